@@ -20,6 +20,7 @@ from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
 from cluster.lifeline import end_with_parent
+from cluster.open_files import allow_open_files
 from cluster.options import log_level_option
 from cluster.stop_signal import stop_signal
 from cluster.system_errors import explain
@@ -152,6 +153,7 @@ def _run(config: Path, log_level: str, name: str, work: Work, *, lock: str | Non
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     threading.stack_size(THREAD_STACK_BYTES)
+    allow_open_files()
     gc.freeze()
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     with _reasons(config, log_level), ExitStack() as held:

@@ -156,9 +156,12 @@ HTTP_LINGER_MS: Final = 1_000
 """If a request is refused before its body has ended, the client may keep sending for this long. Otherwise it would
 never read the answer."""
 
-HTTP_CONNECTIONS_MAX: Final = 512
-"""Connections to the public port. Together with databases and peers, they stay below the usual limit of 1,024 open
-files."""
+HTTP_CONNECTIONS_MAX: Final = 2_048
+"""Connections to the public port, with WebSockets. They never take more than half of the files that the process may
+open."""
+
+OPEN_FILES: Final = 16_384
+"""What each process asks the system for. The usual 1,024 are too few for that port, or for dozens of databases."""
 
 ADMIN_CONNECTIONS_MAX: Final = 32
 """Connections to the admin port: there are few operators."""

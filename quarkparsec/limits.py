@@ -101,7 +101,7 @@ SUBMITTED_CACHE_MAX: Final = 200_000
 """Transactions whose shards a gateway remembers: a minute at full load."""
 
 SMALL_ANSWER_BYTES_MAX: Final = 2**16
-"""Answers up to this size don't count towards ANSWER_ROOM_BYTES. One for each connection takes 32 MB."""
+"""Answers up to this size don't count towards ANSWER_ROOM_BYTES. One for each connection takes 128 MB."""
 
 ANSWER_ROOM_BYTES: Final = 128 * 2**20
 """Memory for large answers that one port is making or sending."""
@@ -477,7 +477,7 @@ TXPOOL_BYTES_MAX: Final = 2**22
 """Waiting transactions that txpool_content can show: 30,000 transfers, which take 20 MB in JSON."""
 
 SUBSCRIPTIONS_MAX: Final = 4_096
-"""Subscriptions of all clients of a gateway: eight for each connection. One that costs more counts as several."""
+"""Subscriptions of all clients of a gateway: two for each connection. One that costs more counts as several."""
 
 SUBSCRIPTIONS_PER_CONNECTION_MAX: Final = 128
 """A page has one for each kind of event that it shows."""
@@ -531,7 +531,7 @@ CALLERS_KNOWN_MAX: Final = 1_024
 """Clients whose use of the sandboxes is tracked: twice as many as can wait for one."""
 
 CALLS_WAITING_MAX: Final = 512
-"""Calls and searches that wait for a sandbox in one slave: one for each connection of a gateway."""
+"""Calls and searches that wait for a sandbox in one slave: a quarter of a second of ordinary calls."""
 
 KNOWN_ROWS_MAX: Final = 20_000
 """Accounts and storage words that a sandbox caches: 5 MB."""

@@ -4,6 +4,9 @@ import os
 
 import hypothesis
 
+from cluster.open_files import allow_open_files
+
+allow_open_files()  # attackers hold thousands of connections
 os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")
 
 hypothesis.settings.register_profile("ci", max_examples=200, deadline=None)

@@ -22,7 +22,8 @@ from cluster.gateway.http_server import Answer, HttpServer
 from cluster.gateway.news import News
 from cluster.gateway.router import Router
 from cluster.identity import Identity
-from cluster.limits import ADMIN_CONNECTIONS_MAX
+from cluster.limits import ADMIN_CONNECTIONS_MAX, HTTP_CONNECTIONS_MAX
+from cluster.open_files import allow_open_files
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method
@@ -95,6 +96,7 @@ def _public_server(config: GatewayConfig, node: ClusterNode, news: News) -> Http
         _answer(node, methods, node),
         config.door,
         at_key=at_key,
+        connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
         show_page=partial(page, node),
         budget=config.client_budget,
         news=news,
