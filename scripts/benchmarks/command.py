@@ -13,7 +13,9 @@ from rich.console import Console
 from rich.progress import Progress
 from rich.table import Table
 
+from benchmarks.anvil.command import against_anvil
 from benchmarks.cross_shard.command import cross_shard
+from benchmarks.door import door
 from benchmarks.engine.comparison import Comparison, render
 from benchmarks.engine.ordering import measure_ordering, render_ordering
 from benchmarks.engine.ours import Ours
@@ -159,7 +161,9 @@ def _milliseconds(latency: Latency | None) -> tuple[str, str]:
     return f"{latency.p50_ms:,.0f}", f"{latency.p99_ms:,.0f}"
 
 
+main.add_command(against_anvil)
 main.add_command(cross_shard)
+main.add_command(door)
 main.add_command(gas)
 main.add_command(lua)
 main.add_command(replication)

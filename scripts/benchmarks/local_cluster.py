@@ -51,7 +51,7 @@ def running_cluster(
     options: Sequence[str], start_timeout_s: float = START_TIMEOUT_MS / 1_000
 ) -> Iterator[LocalCluster]:
     """Run a cluster with its own ports and folder. Raises Unavailable if it does not start."""
-    port = _free_port()
+    port = free_port()
     with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
         output = Path(folder) / "launcher.log"
         data_dir = Path(folder) / "data"
@@ -100,7 +100,7 @@ def _stop(launcher: subprocess.Popen[bytes]) -> None:
         launcher.wait()
 
 
-def _free_port() -> int:
+def free_port() -> int:
     """A port whose neighbour is free, too."""
     for _ in range(PORT_TRIES_MAX):
         port = random.choice(PORTS)  # noqa: S311 - any will do

@@ -47,6 +47,10 @@ slaves_option: Final = click.option(
     "--slaves", type=click.IntRange(1), default=2, help="Number of slaves."
 )
 
+questions_option: Final = click.option(
+    "--questions", type=click.IntRange(100), default=10_000, help="Number of questions in a load."
+)
+
 json_option: Final = click.option(
     "--json", "json_path", type=UserPath(), help="Also save the results to this JSON file."
 )

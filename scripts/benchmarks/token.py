@@ -28,11 +28,17 @@ MINT_GAS: Final = 80_000
 
 _TRANSFER: Final = keccak(b"transfer(address,uint256)")[:4]
 _MINT: Final = keccak(b"mint(address[],uint256)")[:4]
+_BALANCE: Final = keccak(b"balanceOf(address)")[:4]
 
 
 def transfer_call(to: Recipient, value: int) -> bytes:
     """Calldata that moves `value` units from the sender to `to`."""
     return _TRANSFER + _word(to) + value.to_bytes(32, "big")
+
+
+def balance_call(holder: Recipient) -> bytes:
+    """Calldata that asks for the units of a holder."""
+    return _BALANCE + _word(holder)
 
 
 def mint_call(holders: Sequence[Recipient], value: int) -> bytes:
