@@ -34,6 +34,7 @@ from quarkparsec.errors import (
     Unavailable,
 )
 from quarkparsec.jsonrpc.arguments.block import is_committed
+from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -105,6 +106,10 @@ class ClusterNode:
     def fork(self) -> Fork:
         return self._genesis.fork
 
+    @property
+    def bookmarks(self) -> Bookmarks:
+        return self._router.bookmarks
+
     def entropy(self) -> bytes:
         return os.urandom(32)
 
@@ -119,9 +124,9 @@ class ClusterNode:
     def heard(self) -> RootBlock:
         return self._router.root.head()
 
-    async def head_after(self, epoch: Epoch) -> RootBlock:
-        """Wait until there is a later block than that of `epoch`, and return the last one."""
-        return await self._router.head_after(epoch)
+    async def until_news(self) -> None:
+        """Wait until the head, or anything else, has changed."""
+        await self._router.news.wait()
 
     def cluster_view(self) -> ClusterView:
         root, slaves = self._router.root, self._router.slaves

@@ -26,6 +26,7 @@ from cluster.limits import (
 )
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import QuarkparsecError
+from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.frames import notifications
 from quarkparsec.jsonrpc.news.reports import (
     Report,
@@ -59,8 +60,8 @@ _NOT_SYNCING: Final = b"false"
 class LiveNode(Node, Protocol):
     """A node that tells when there is a new block."""
 
-    async def head_after(self, epoch: Epoch) -> RootBlock:
-        """Wait until there is a later block than that of `epoch`, and return the last one."""
+    async def until_news(self) -> None:
+        """Wait until the head may have changed."""
 
 
 class News:
@@ -81,16 +82,16 @@ class News:
         place: Mapping[str, int] = {}
         if isinstance(subject, Incoming) and Incoming not in self._reporters:
             place = (await self._node.arrivals(place)).place
-        since = self._node.heard().number
+        since = self._node.bookmarks.at(self._node.heard().number)
         self._subscriptions.add(
             Subscription(subscription_id, outbox, since), subject, outbox.network
         )
         if isinstance(subject, Syncing):
             outbox.tell(notifications(subject.namespace, subscription_id, [_NOT_SYNCING]))
         elif isinstance(subject, Heads):
-            self._start(Heads, lambda: self._follow(Heads, self._tell_head))
+            self._start(Heads, lambda: self._follow(Heads, since, self._tell_head))
         elif isinstance(subject, Logs):
-            self._start(Logs, lambda: self._follow(Logs, self._tell_logs))
+            self._start(Logs, lambda: self._follow(Logs, since, self._tell_logs))
         elif isinstance(subject, Incoming):
             self._start(Incoming, lambda: self._tell_incoming(place))
         elif isinstance(subject, Course):
@@ -141,21 +142,23 @@ class News:
             subscription.listener.disconnect()
 
     async def _follow(
-        self, kind: type[Subject], tell: Callable[[RootBlock], Awaitable[None]]
+        self, kind: type[Subject], told: Bookmark, tell: Callable[[RootBlock], Awaitable[None]]
     ) -> None:
-        """Tell about every block from now on."""
-        position = self._node.heard().number
+        """Tell about every block after a bookmark."""
         while self._subscriptions.subjects(kind):
-            head = await self._node.head_after(position)
-            for epoch in range(position + 1, head.number + 1):
-                await _patiently(partial(self._tell_block, Epoch(epoch), tell))
-            position = head.number
+            told = await _patiently(partial(self._tell_next, told, tell))
 
-    async def _tell_block(
-        self, epoch: Epoch, tell: Callable[[RootBlock], Awaitable[None]]
-    ) -> None:
-        (block,) = await self._node.root_blocks([epoch])
+    async def _tell_next(
+        self, told: Bookmark, tell: Callable[[RootBlock], Awaitable[None]]
+    ) -> Bookmark:
+        """Wait for the block after a bookmark, and tell about it. Returns its own bookmark."""
+        bookmarks = self._node.bookmarks
+        while bookmarks.find(told) >= self._node.heard().number:
+            await self._node.until_news()
+        following = bookmarks.at(Epoch(bookmarks.find(told) + 1))
+        (block,) = await self._node.root_blocks([following.epoch])
         await tell(block)
+        return following
 
     async def _tell_head(self, block: RootBlock) -> None:
         await self._tell(Heads(), [head_report(block)], block.number)
@@ -210,7 +213,9 @@ class News:
         loop = asyncio.get_running_loop()
         written_bytes, began_s = 0, loop.time()
         for subscription in self._subscriptions.of(subject):
-            if reports and (epoch is None or epoch > subscription.since):
+            if reports and (
+                epoch is None or epoch > self._node.bookmarks.find(subscription.since)
+            ):
                 frames = notifications(subject.namespace, subscription.id, reports)
                 subscription.listener.tell(frames)
                 written_bytes += len(frames)

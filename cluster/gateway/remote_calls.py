@@ -139,7 +139,9 @@ class RemoteCalls:
 
     async def _surroundings(self, epoch: Epoch) -> Surroundings:
         header = (await self._root_block(epoch)).header
-        return Surroundings(epoch, header.timestamp, to_amount(header.base_fee), header.prevrandao)
+        return Surroundings(
+            epoch, header.timestamp, to_amount(header.base_fee), header.prevrandao, header.hash
+        )
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)

@@ -22,6 +22,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
 from quarkparsec.gateway.placement import Placement
+from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
@@ -31,7 +32,7 @@ from quarkparsec.questions.question import Question
 from quarkparsec.questions.table import encode_question, read_answer
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.account import delegate_of
-from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.types import Address, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Answer, Ask, LogsAnswer, ReadLogs, Submission
 from quarkparsec.wire.root_queries import Locate, Located, Location
 
@@ -59,6 +60,7 @@ class Router:
         )
         self.slaves: Final = Slaves(credentials)
         self.placement: Final = Placement(identity.genesis)
+        self.bookmarks: Final = Bookmarks()
         self.on_new_pools: Callable[[Sequence[ShardId]], None] = lambda _: None
         """Called with shards whose pool may be empty: they were away, or another replica leads them now."""
         self.on_way_back: Callable[[], None] = lambda: None
@@ -145,12 +147,6 @@ class Router:
         head, topology = self.root.head(), self.slaves.topology
         return Arrangement(head.shard_count, topology.version, self._returns)
 
-    async def head_after(self, epoch: Epoch) -> RootBlock:
-        """Wait until the head is later than `epoch`, and return it. Raises Unavailable before the first one."""
-        while self.root.head().number <= epoch:
-            await self.news.wait()
-        return self.root.head()
-
     async def rearranged(self, known: Arrangement) -> None:
         """Wait until the arrangement isn't `known` any more. Raises Unavailable."""
         try:
@@ -190,6 +186,7 @@ class Router:
 
     def _go_back(self, block: RootBlock) -> None:
         self.placement.go_back(block)
+        self.bookmarks.go_back(block.number)
         self.on_way_back()
         self._tell_news()
 

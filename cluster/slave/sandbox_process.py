@@ -91,7 +91,8 @@ class SandboxProcess:
         try:
             if isinstance(task.query, ReadLogs):
                 return find(reader, task.query)
-            lend = RemoteShards(task.query.shard_count, self._known, self._ask).lend
+            shard_count, block_hash = task.query.shard_count, task.query.upon.block_hash
+            lend = RemoteShards(shard_count, block_hash, self._known, self._ask).lend
             if isinstance(task.query, TraceTransactions):
                 return trace_again(chain, reader, lend, task.query, out_of_time)
             if isinstance(task.query, TraceCall):

@@ -52,7 +52,7 @@ class KnownRows:
         self.rows: Final[Cache[bytes, bytes]] = Cache(KNOWN_ROWS_MAX)
         """By shard, head and key. b"" means that there is no row, because no account or word is stored as b"".
 
-        Also the answers of other shards, by question. Those with code are among the codes.
+        Also the answers of other shards, by block and question. Those with code are among the codes.
         """
 
 
@@ -105,7 +105,11 @@ class RemoteReader:
 class RemoteShards:
     """Asks shards other than the task's."""
 
-    def __init__(self, shard_count: int, known: KnownRows, ask: AskSlave) -> None:
+    def __init__(
+        self, shard_count: int, block_hash: bytes, known: KnownRows, ask: AskSlave
+    ) -> None:
+        """`block_hash`: that of the task's block. Answers about another one are never used."""
+        self._block_hash: Final = block_hash
         self._shard_count: Final = shard_count
         self._known: Final = known
         self._ask: Final = ask
@@ -114,14 +118,14 @@ class RemoteShards:
         """The answer of the shard with the question's key. Raises Elsewhere, Unavailable."""
         encoded = encode_question(question)
         cache = self._known.codes if question.with_code else self._known.rows
-        value = cache.get(encoded)
+        value = cache.get(self._block_hash + encoded)
         if value is None:
             shard_id = shard_of(question.shard_key, self._shard_count)
             answer = self._ask(Ask(shard_id, self._shard_count, encoded))
             if not isinstance(answer, Answer):
                 raise InvalidInput(f"a question was answered with {type(answer).__name__}")
             value = answer.value
-            cache.put(encoded, value)
+            cache.put(self._block_hash + encoded, value)
         return read_answer(question, value)
 
 

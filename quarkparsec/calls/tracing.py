@@ -191,6 +191,6 @@ def _context(chain: ChainParameters, reader: Reader, block: ShardBlock) -> Block
         return found
 
     upon = Surroundings(
-        header.number, header.timestamp, to_amount(header.base_fee), header.prevrandao
+        header.number, header.timestamp, to_amount(header.base_fee), header.prevrandao, header.hash
     )
     return block_of(chain, reader, upon)._replace(block_hash=block_hash)

@@ -22,6 +22,7 @@ from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
+from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -84,6 +85,10 @@ class KeyNode:
     @property
     def fork(self) -> Fork:
         return self._cluster.fork
+
+    @property
+    def bookmarks(self) -> Bookmarks:
+        return self._cluster.bookmarks
 
     def entropy(self) -> bytes:
         return self._cluster.entropy()

@@ -28,6 +28,7 @@ from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.transaction import AccessList, Authorization
 from quarkparsec.errors import QuarkparsecError, Rejected
+from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.quotas import LogResults
 from quarkparsec.questions.blocks import BlockId, MinedTransaction
 from quarkparsec.questions.question import Question, Result
@@ -261,6 +262,10 @@ class Node(Protocol):
     @property
     def fork(self) -> Fork:
         """The fork whose rules the chain follows."""
+
+    @property
+    def bookmarks(self) -> Bookmarks:
+        """Says where clients that follow the chain go on."""
 
     def entropy(self) -> bytes:
         """32 unpredictable bytes."""

@@ -261,6 +261,8 @@ class Surroundings(msgspec.Struct, frozen=True, array_like=True):
     timestamp: int
     base_fee: bytes
     prevrandao: bytes
+    block_hash: bytes
+    """Tells this block from others with the same number, which a development chain may have had."""
 
 
 class ReadOnlyCall(AtKey, frozen=True):

@@ -119,14 +119,14 @@ class ClusterInMemory:
         kind: type[ReadOnlyCall | EstimateGas | ListAccesses],
         overrides: Overrides,
     ) -> object:
-        upon = Surroundings(self._epoch, 1_700_000_000, b"", bytes(32))
+        upon = Surroundings(self._epoch, 1_700_000_000, b"", bytes(32), b"")
         return self.ask(kind(shard_id, len(self.stores), call, upon, "client", overrides))
 
     def rehearse(
         self, shard_id: int, transaction: Transaction, frame_key: int
     ) -> tuple[Need, ...]:
         """Rehearse a transaction in a shard."""
-        upon = Surroundings(self._epoch, 1_700_000_000, b"", bytes(32))
+        upon = Surroundings(self._epoch, 1_700_000_000, b"", bytes(32), b"")
         raw, sender = transaction.raw, transaction.sender
         count = len(self.stores)
         query = RehearseTransaction(shard_id, count, raw, sender, frame_key, upon, "client")
@@ -140,7 +140,7 @@ class ClusterInMemory:
         return home_key(to) if key is None else key
 
     def _shards(self) -> RemoteShards:
-        return RemoteShards(len(self.stores), self._known, self._answer_question)
+        return RemoteShards(len(self.stores), b"", self._known, self._answer_question)
 
     def _answer_question(self, asked: object) -> Answer:
         assert isinstance(asked, Ask)

@@ -73,7 +73,7 @@ def block(
 
 
 def simulation(*blocks: PlannedBlock, **options: bool) -> Simulate:
-    upon = Surroundings(PARENT.number, PARENT.timestamp, to_amount(BASE_FEE), ZERO_HASH)
+    upon = Surroundings(PARENT.number, PARENT.timestamp, to_amount(BASE_FEE), ZERO_HASH, ZERO_HASH)
     rest = {"validates": False, "traces_transfers": False} | options
     parent = PARENT.encode()
     return Simulate(0, SHARD_COUNT, blocks, upon, "", parent, to_amount(BASE_FEE), **rest)

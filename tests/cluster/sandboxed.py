@@ -48,7 +48,9 @@ def creation(
 ) -> ReadOnlyCall:
     """A call that runs init code on shard 0."""
     call = UnsignedCall(SENDER, b"", 0, gas_limit, b"", b"", b"", init_code, [], [], None)
-    return ReadOnlyCall(0, GENESIS.shard_count, call, Surroundings(0, 1, b"", bytes(32)), client)
+    return ReadOnlyCall(
+        0, GENESIS.shard_count, call, Surroundings(0, 1, b"", bytes(32), bytes(32)), client
+    )
 
 
 async def no_other_shard(question: Ask) -> Message:

@@ -28,6 +28,7 @@ from quarkparsec.gateway.notes import Notes
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Cost, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
+from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -127,6 +128,7 @@ class MemoryCluster:
             for i in range(SHARD_COUNT)
         ]
         self.roots = [root_block(None, summaries, (), EMPTY_BLOOM)]
+        self.bookmarks = Bookmarks()
         self.blocks: dict[BlockId, ShardBlock] = {}
         self.block_receipts: dict[BlockId, list[Receipt]] = {}
         self.mined: dict[Hash32, MinedTransaction] = {}

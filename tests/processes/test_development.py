@@ -8,6 +8,8 @@ from typing import Any, Final
 
 import pytest
 
+from tests.patience import wait_for
+from tests.processes.listener import listening
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_restart import launch
 from tests.processes.test_wallets import counter_code, word
@@ -57,6 +59,29 @@ def test_a_snapshot_outlives_every_process_and_brings_everything_back(
     assert cluster.rpc("eth_getTransactionReceipt", late[0]) is None
     send(cluster, to=contract, data="0x" + word(44).hex())
     assert int(cluster.rpc("eth_call", {"to": contract}, "latest"), 16) == 44
+
+
+def test_blocks_that_replace_reverted_ones_are_news(cluster: RunningCluster) -> None:
+    filter_id, made = cluster.rpc("eth_newBlockFilter"), []
+    with listening(cluster.url) as listener:
+        (heads,) = listener.subscribe(("eth_subscribe", ["newHeads"]))
+        for value in ("0x1", "0x2"):
+            snapshot = cluster.rpc("evm_snapshot")
+            made.append(send(cluster, to=STRANGERS[0], value=value)["blockHash"])
+            assert cluster.rpc("eth_getFilterChanges", filter_id) == made[-1:]
+            wait_for(lambda: [each["hash"] for each in heads] == made, "a block wasn't told")
+            cluster.rpc("evm_revert", snapshot)
+
+
+def test_a_call_sees_nothing_of_a_reverted_block_on_any_shard(cluster: RunningCluster) -> None:
+    for value in (5, 6):
+        snapshot = cluster.rpc("evm_snapshot")
+        for who in STRANGERS:
+            cluster.rpc("hardhat_setBalance", who, hex(value))
+        for who in STRANGERS:
+            code = f"0x73{who[2:]}3160005260206000f3"  # returns the balance
+            assert int(cluster.rpc("eth_call", {"data": code}, "latest"), 16) == value
+        cluster.rpc("evm_revert", snapshot)
 
 
 def test_accounts_change_in_every_shard(cluster: RunningCluster) -> None:

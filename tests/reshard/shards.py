@@ -236,7 +236,7 @@ class Shards:
         transaction, context = candidate.transaction, self.context()
         origin = shard_of(transaction.origin_key, self.count)
         base_fee = context.base_fee.to_bytes(32, "big")
-        upon = Surroundings(self.epoch, context.timestamp, base_fee, context.prevrandao)
+        upon = Surroundings(self.epoch, context.timestamp, base_fee, context.prevrandao, b"")
         raw, sender, key = transaction.raw, transaction.sender, candidate.frame_key
         query = RehearseTransaction(origin, self.count, raw, sender, key, upon, "")
         chain = ChainParameters(

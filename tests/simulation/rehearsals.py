@@ -52,7 +52,9 @@ class Rehearsals:
             return ()
         (transaction, frame_key, *_), header = effect.candidate, effect.header
         base_fee = header.base_fee.to_bytes(32, "big")
-        upon = Surroundings(header.number, header.timestamp, base_fee, header.prevrandao)
+        upon = Surroundings(
+            header.number, header.timestamp, base_fee, header.prevrandao, header.hash
+        )
         place = StateView(process.disk, None).place
         query = RehearseTransaction(
             place.shard_id,

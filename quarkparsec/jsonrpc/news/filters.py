@@ -14,20 +14,20 @@ import msgspec
 
 from quarkparsec.errors import MALFORMED, Corrupt
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery
-from quarkparsec.types import Epoch
+from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 
 
 class BlockFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
     """Returns the hashes of new blocks."""
 
-    position: Epoch
+    position: Bookmark
     """The last block that was returned."""
 
 
 class LogsFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
     """Returns the matching logs of new blocks."""
 
-    position: Epoch
+    position: Bookmark
     """The last block that was searched."""
     query: LogQuery
 

@@ -10,10 +10,10 @@ from collections.abc import Hashable, Iterable
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.subjects import Subject
 from quarkparsec.jsonrpc.quotas import AnswerRoom
 from quarkparsec.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
-from quarkparsec.types import Epoch
 
 Listener = TypeVar("Listener", bound=Hashable)
 Wanted = TypeVar("Wanted", bound=Subject)
@@ -24,7 +24,7 @@ class Subscription(NamedTuple, Generic[Listener]):
 
     id: str
     listener: Listener
-    since: Epoch
+    since: Bookmark
     """The latest block when it began. It only covers later ones."""
 
 

@@ -19,7 +19,7 @@ from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.policy import Door
 from quarkparsec.jsonrpc.service import Service
-from quarkparsec.types import Epoch, ShardKey
+from quarkparsec.types import ShardKey
 from tests.cluster.free_port import free_port
 from tests.jsonrpc.cluster import Did, MemoryCluster
 
@@ -40,10 +40,8 @@ class LiveCluster(MemoryCluster):
     def entropy(self) -> bytes:
         return os.urandom(32)
 
-    async def head_after(self, epoch: Epoch) -> RootBlock:
-        while self.head().number <= epoch:
-            await self._sealed.wait()
-        return self.head()
+    async def until_news(self) -> None:
+        await self._sealed.wait()
 
 
 @asynccontextmanager

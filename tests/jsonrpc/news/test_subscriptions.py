@@ -6,6 +6,7 @@ import pytest
 
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.subjects import (
     Course,
     Heads,
@@ -24,7 +25,7 @@ EVERYTHING = Logs(LogFilter(frozenset(), ()))
 def subscribe(
     table: Subscriptions[str], listener: str, number: int, subject: Subject, network: str = "home"
 ) -> None:
-    table.add(Subscription(f"{listener}-{number}", listener, Epoch(0)), subject, network)
+    table.add(Subscription(f"{listener}-{number}", listener, Bookmark(Epoch(0))), subject, network)
 
 
 def ids(table: Subscriptions[str], subject: Subject) -> list[str]:

@@ -35,12 +35,12 @@ _GONE: Final = b""
 
 async def new_filter(node: Node, client: Client, query: LogQuery) -> str:
     """Begin to collect the logs of new blocks that match a filter. Returns the filter's id."""
-    return await _create(node, client, LogsFilter(node.head().number, query))
+    return await _create(node, client, LogsFilter(node.bookmarks.at(node.head().number), query))
 
 
 async def new_block_filter(node: Node, client: Client) -> str:
     """Begin to collect the hashes of new blocks. Returns the filter's id."""
-    return await _create(node, client, BlockFilter(node.head().number))
+    return await _create(node, client, BlockFilter(node.bookmarks.at(node.head().number)))
 
 
 async def new_pending_transaction_filter(node: Node, client: Client, full: bool) -> str:
@@ -83,15 +83,16 @@ async def _changes(
     if isinstance(before, IncomingFilter):
         new = await node.arrivals(before.place)
         return replace(before, place=dict(new.place)), incoming_views(new, full=before.full)
-    first, last = before.position + 1, node.head().number
-    last = Epoch(min(last, before.position + FILTER_BLOCKS_MAX))
+    known = node.bookmarks.find(before.position)
+    first, last = known + 1, Epoch(min(node.head().number, known + FILTER_BLOCKS_MAX))
+    position = node.bookmarks.at(last)
     if first > last:
         return before, []
     if isinstance(before, BlockFilter):
         blocks = await node.root_blocks([Epoch(each) for each in range(first, last + 1)])
-        return replace(before, position=last), [data(block.hash) for block in blocks]
+        return replace(before, position=position), [data(block.hash) for block in blocks]
     last, logs = await _new_logs(node, client, before.query, Epoch(first), last)
-    return replace(before, position=last), logs
+    return replace(before, position=position._replace(epoch=last)), logs
 
 
 async def _new_logs(
