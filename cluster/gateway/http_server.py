@@ -178,7 +178,10 @@ class HttpServer:
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
         socket, network = new_socket(), self._network(request)
-        await socket.prepare(request)
+        try:
+            await socket.prepare(request)
+        except ValueError:  # aiohttp expects ASCII in these headers
+            return web.Response(status=400, text="malformed WebSocket handshake")
         if request.transport is not None:
             outbox = Outbox(request.transport, self._room, network.name)
             ask, hold = partial(self._work, request, answer_at), partial(self._holding, network)
@@ -345,7 +348,7 @@ async def _read(request: web.BaseRequest, held: AnswerBytes) -> bytes:
 def _is_our_fault(record: logging.LogRecord) -> bool:
     """Whether to log a message. Errors of clients aren't logged, because they could fill the disk."""
     error = record.exc_info[1] if record.exc_info else None
-    return not isinstance(error, HttpProcessingError)
+    return not isinstance(error, HttpProcessingError | ConnectionError)
 
 
 def _head(request: web.BaseRequest) -> RequestHead:

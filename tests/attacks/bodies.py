@@ -47,7 +47,7 @@ NOT_A_REQUEST: Final[dict[str, bytes]] = {
     "an object as id": b'{"jsonrpc":"2.0","id":{},"method":"eth_chainId"}',
     "a truth value as id": b'{"jsonrpc":"2.0","id":true,"method":"eth_chainId"}',
     "a batch of 100,000": b"[" + b"1," * 100_000 + b"1]",
-    "a batch of 101": b"[" + b",".join([VALID] * 101) + b"]",
+    "a batch of 1,001": b"[" + b",".join([VALID] * 1_001) + b"]",
 }
 
 _RECIPIENT: Final = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266"

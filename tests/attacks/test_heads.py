@@ -155,11 +155,13 @@ def test_an_ambiguous_request_gets_no_result(target: Target, sent: bytes) -> Non
     assert is_refused(answer)
 
 
-def test_websockets_are_refused(target: Target) -> None:
+def test_a_foreign_web_page_gets_no_websocket(target: Target) -> None:
     upgrade = b"Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
     upgrade += b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
-    sent = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n" + upgrade + b"\r\n"
-    assert exchange(target.port, sent).startswith((b"HTTP/1.1 200 ", b"HTTP/1.1 400 "))
+    sent = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n" + upgrade
+    assert exchange(target.port, sent + b"\r\n").startswith(b"HTTP/1.1 101 ")
+    foreign = sent + b"Origin: https://evil.example\r\n\r\n"
+    assert exchange(target.port, foreign).startswith(b"HTTP/1.1 403 ")
 
 
 def test_pipelined_requests_are_answered_once_each_and_in_order(target: Target) -> None:
