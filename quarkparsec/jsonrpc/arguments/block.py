@@ -12,7 +12,7 @@ from typing import Final, Union
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_hash, parse_uint64
+from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.types import Epoch, Hash32
@@ -56,6 +56,11 @@ def parse_block(value: object) -> BlockReference:
     if type(value) is str and len(value) == _HASH_TEXT_SIZE:
         return parse_hash(value)
     return parse_height(value)
+
+
+def parse_explorer_block(value: object) -> BlockReference:
+    """Read a block whose number may be a JSON number, as Otterscan sends it."""
+    return parse_count(value) if type(value) is int else parse_block(value)
 
 
 BLOCK: Final = Argument("block", parse_block, Tag.LATEST)

@@ -11,9 +11,9 @@ import orjson
 
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
-    BLOCK,
     BlockReference,
-    parse_block,
+    Tag,
+    parse_explorer_block,
     resolve_epoch,
 )
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_hash, parse_recipient
@@ -29,14 +29,9 @@ from quarkparsec.wire.traces import TraceOptions
 API_LEVEL: Final = 8
 
 _HASH: Final = Argument("transaction hash", parse_hash)
-
-
-def _parse_block(value: object) -> BlockReference:
-    """Read a block. Otterscan sends its number as a JSON number."""
-    return parse_count(value) if type(value) is int else parse_block(value)
-
-
-_BLOCK: Final = Argument("block", _parse_block)
+_BLOCK: Final = Argument("block", parse_explorer_block)
+_STATE: Final = Argument("block", parse_explorer_block, Tag.LATEST)
+_ADDRESS: Final = Argument("address", parse_recipient)
 
 
 async def get_api_level(_: Node) -> int:
@@ -89,7 +84,7 @@ async def _find(node: Node, client: Client, wanted: Hash32, tracer: str) -> orjs
 
 METHODS: Final = (
     Method("ots_getApiLevel", get_api_level, (), Cost.MEMORY),
-    Method("ots_hasCode", has_code, (Argument("address", parse_recipient), BLOCK), Cost.LOOKUP),
+    Method("ots_hasCode", has_code, (_ADDRESS, _STATE), Cost.LOOKUP),
     Method("ots_traceTransaction", trace_transaction, (_HASH,), Cost.TRACE, sees_client=True),
     Method(
         "ots_getInternalOperations",

@@ -7,7 +7,7 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from quarkparsec.chain.creation import KEY_CHOICES
-from quarkparsec.jsonrpc.arguments.block import parse_block, parse_height
+from quarkparsec.jsonrpc.arguments.block import parse_block, parse_explorer_block, parse_height
 from quarkparsec.jsonrpc.arguments.call import parse_call
 from quarkparsec.jsonrpc.arguments.fingerprint import parse_fingerprint
 from quarkparsec.jsonrpc.arguments.lists import (
@@ -34,12 +34,19 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint64,
 )
 from quarkparsec.jsonrpc.arguments.simulation import parse_simulation
+from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
+from quarkparsec.jsonrpc.arguments.trace_options import (
+    TRACERS,
+    parse_call_trace_options,
+    parse_trace_options,
+)
 from quarkparsec.jsonrpc.schemas.notation import (
     ADDRESS,
     ANYTHING,
     BOOLEAN,
     DATA,
     HASH,
+    INTEGER,
     NUMBER,
     QUANTITY,
     RECIPIENT,
@@ -118,6 +125,27 @@ _LOG_QUERY: Final = members(
     topics=list_of(or_null(any_of(HASH, list_of(or_null(HASH))))),
 )
 
+_TRACE_OPTIONS: Final[Mapping[str, Schema]] = {
+    "tracer": word("", *TRACERS),
+    "tracerConfig": map_of(or_null(BOOLEAN)),
+    "timeout": TEXT,
+    "limit": INTEGER,
+    "disableStack": BOOLEAN,
+    "disableStorage": BOOLEAN,
+    "enableMemory": BOOLEAN,
+    "enableReturnData": BOOLEAN,
+}
+
+_TRACE_FILTER: Final = members(
+    fromBlock=_HEIGHT,
+    toBlock=_HEIGHT,
+    fromAddress=any_of(RECIPIENT, list_of(RECIPIENT)),
+    toAddress=any_of(RECIPIENT, list_of(RECIPIENT)),
+    mode=word("union", "intersection"),
+    after=_COUNT,
+    count=_COUNT,
+)
+
 SHARED: Final[Mapping[str, Schema]] = MappingProxyType(
     {
         "BlockNumberOrTag": any_of(
@@ -156,6 +184,14 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
         parse_percentiles: list_of(NUMBER),
         parse_fingerprint: record({"epoch": _COUNT, "lane": _COUNT, "n": _COUNT}),
         parse_key_choice: word(*KEY_CHOICES),
+        parse_explorer_block: any_of(_COUNT, component("BlockReference")),
+        parse_trace_filter: _TRACE_FILTER,
+        parse_trace_options: members(**_TRACE_OPTIONS),
+        parse_call_trace_options: members(
+            **_TRACE_OPTIONS,
+            stateOverrides=component("StateOverrides"),
+            blockOverrides=component("BlockOverrides"),
+        ),
         parse_text: TEXT,
         parse_json: ANYTHING,
     }

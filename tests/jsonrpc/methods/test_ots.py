@@ -13,6 +13,7 @@ def test_the_interface_has_a_version(door: Door) -> None:
 
 def test_contracts_have_code_and_users_have_none(door: Door) -> None:
     assert door.ask("ots_hasCode", "0x" + TOKEN.hex(), "latest") is True
+    assert door.ask("ots_hasCode", "0x" + TOKEN.hex(), 1) is True
     assert door.ask("ots_hasCode", ALICE.address) is False
 
 
