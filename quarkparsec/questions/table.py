@@ -23,6 +23,7 @@ from quarkparsec.questions.blocks import (
     ReadSize,
     ReadTransaction,
 )
+from quarkparsec.questions.changes import FindNonce, ReadChanges
 from quarkparsec.questions.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.questions.question import Question, Result
 from quarkparsec.questions.shard import Shard
@@ -41,6 +42,8 @@ QUESTIONS: Final = (
     ReadOldestState,
     ReadPoolSize,
     ReadWaiting,
+    ReadChanges,
+    FindNonce,
 )
 
 _encoder: Final = msgspec.msgpack.Encoder()

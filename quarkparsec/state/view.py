@@ -10,7 +10,7 @@ from typing import Final
 
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.state.account import Account
-from quarkparsec.state.history import value_as_of
+from quarkparsec.state.history import first_changes, last_changes, value_as_of
 from quarkparsec.state.stored import (
     decode_account,
     decode_word,
@@ -59,6 +59,16 @@ class StateView:
 
     def code(self, code_hash: Hash32) -> bytes:
         return read_code(self._snapshot, code_hash)
+
+    def changes(
+        self, recipient: Recipient, epochs: range, count: int, *, newest: bool
+    ) -> list[Epoch]:
+        """The oldest or newest `count` of these epochs that changed an account or its storage, in ascending order."""
+        # Not from 0, because LevelDB is slow to skip rows that were just deleted.
+        start = max(epochs.start, read_oldest(self._snapshot) + 1)
+        kept = range(start, max(start, min(epochs.stop, self.epoch + 1)))
+        find = last_changes if newest else first_changes
+        return find(self._snapshot, account_key(recipient), kept, count)
 
     def _value(self, key: bytes) -> bytes | None:
         if self._is_head:
