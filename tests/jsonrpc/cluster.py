@@ -469,6 +469,10 @@ class _State:
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         return self._cluster.slots.get((recipient, slot), 0)
 
+    def changes(self, _: Recipient, epochs: range, count: int, *, newest: bool) -> list[int]:
+        """Every epoch changes every account."""
+        return list(epochs[-count:] if newest else epochs[:count])
+
 
 class _Blocks:
     """As `shard.blocks.store.BlockStore`."""

@@ -1,6 +1,6 @@
 """ots_*: what the explorer Otterscan asks for, besides eth_*.
 
-It also wants lists of the transactions of an account. They need an index by account, which this node doesn't have.
+It was made for the node Erigon, and doesn't start without erigon_getHeaderByNumber.
 """
 
 from __future__ import annotations
@@ -9,10 +9,13 @@ from typing import Any, Final
 
 import orjson
 
+from quarkparsec.codec.quantities import data
+from quarkparsec.jsonrpc.account_search import AccountSearch
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BlockReference,
     Tag,
+    find_block,
     parse_explorer_block,
     resolve_epoch,
 )
@@ -21,7 +24,8 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace
 from quarkparsec.jsonrpc.methods.eth.blocks import get_block, get_block_receipts
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.views.otterscan import details_view, page_view
+from quarkparsec.jsonrpc.views.block import header_view
+from quarkparsec.jsonrpc.views.otterscan import account_page_view, details_view, page_view
 from quarkparsec.questions.accounts import ReadCode
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.traces import TraceOptions
@@ -32,6 +36,8 @@ _HASH: Final = Argument("transaction hash", parse_hash)
 _BLOCK: Final = Argument("block", parse_explorer_block)
 _STATE: Final = Argument("block", parse_explorer_block, Tag.LATEST)
 _ADDRESS: Final = Argument("address", parse_recipient)
+_SIZE: Final = Argument("page size", parse_count)
+_SEARCH: Final = (_ADDRESS, Argument("block number", parse_count), _SIZE)
 
 
 async def get_api_level(_: Node) -> int:
@@ -77,6 +83,50 @@ async def get_block_transactions(
     return None if block is None or receipts is None else page_view(block, receipts, page, size)
 
 
+async def get_header(node: Node, which: BlockReference) -> dict[str, Any] | None:
+    """The header of a block."""
+    block = await find_block(node, which)
+    return None if block is None else header_view(block.header)
+
+
+async def search_before(
+    node: Node, client: Client, recipient: Recipient, number: int, size: int
+) -> dict[str, Any]:
+    """A page of an account's transactions before a block, the newest first; with 0, its latest ones."""
+    end = node.head().number + 1
+    epochs = range(1, min(number or end, end))
+    found, is_complete = await AccountSearch(node, client, recipient).page(
+        epochs, size, newest=True
+    )
+    return await node.make(len(found), lambda: account_page_view(found, number == 0, is_complete))
+
+
+async def search_after(
+    node: Node, client: Client, recipient: Recipient, number: int, size: int
+) -> dict[str, Any]:
+    """A page of an account's transactions after a block, the newest first; with 0, its earliest ones."""
+    epochs = range(number + 1, node.head().number + 1)
+    found, is_complete = await AccountSearch(node, client, recipient).page(
+        epochs, size, newest=False
+    )
+    return await node.make(len(found), lambda: account_page_view(found, is_complete, number == 0))
+
+
+async def get_by_nonce(node: Node, client: Client, sender: Recipient, nonce: int) -> str | None:
+    """The hash of a sender's committed transaction with a nonce; null if there is none."""
+    found = await AccountSearch(node, client, sender).sent(nonce)
+    return None if found is None else data(found)
+
+
+async def get_creator(node: Node, client: Client, contract: Recipient) -> dict[str, str] | None:
+    """The `hash` of the transaction that created a contract, and its `creator`; null if no transaction did."""
+    found = await AccountSearch(node, client, contract).creation()
+    if found is None:
+        return None
+    transaction_hash, creator = found
+    return {"hash": data(transaction_hash), "creator": data(creator)}
+
+
 async def _find(node: Node, client: Client, wanted: Hash32, tracer: str) -> orjson.Fragment | None:
     trace = await find_trace(node, client, wanted, TraceOptions(tracer=tracer))
     return None if trace is None else orjson.Fragment(trace.json)
@@ -106,7 +156,18 @@ METHODS: Final = (
     Method(
         "ots_getBlockTransactions",
         get_block_transactions,
-        (_BLOCK, Argument("page", parse_count), Argument("page size", parse_count)),
+        (_BLOCK, Argument("page", parse_count), _SIZE),
         Cost.BLOCK,
     ),
+    Method("ots_searchTransactionsBefore", search_before, _SEARCH, Cost.SEARCH, sees_client=True),
+    Method("ots_searchTransactionsAfter", search_after, _SEARCH, Cost.SEARCH, sees_client=True),
+    Method(
+        "ots_getTransactionBySenderAndNonce",
+        get_by_nonce,
+        (Argument("sender", parse_recipient), Argument("nonce", parse_count)),
+        Cost.SEARCH,
+        sees_client=True,
+    ),
+    Method("ots_getContractCreator", get_creator, (_ADDRESS,), Cost.SEARCH, sees_client=True),
+    Method("erigon_getHeaderByNumber", get_header, (_BLOCK,), Cost.LOOKUP),
 )

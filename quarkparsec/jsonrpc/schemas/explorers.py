@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.jsonrpc.schemas.chain import BLOCK_MEMBERS, CHAIN
+from quarkparsec.jsonrpc.schemas.chain import BLOCK_MEMBERS, CHAIN, TRANSACTION
 from quarkparsec.jsonrpc.schemas.notation import (
     ANYTHING,
+    BOOLEAN,
     DATA,
     HASH,
     INTEGER,
@@ -60,3 +61,14 @@ BLOCK_DETAILS: Final = record(
 BLOCK_PAGE: Final = record(
     {"fullblock": record(_BLOCK), "receipts": list_of(record({**_RECEIPT, "logs": NULL}))}
 )
+
+ACCOUNT_PAGE: Final = record(
+    {
+        "txs": list_of(TRANSACTION),
+        "receipts": list_of(record(_RECEIPT)),
+        "firstPage": BOOLEAN,
+        "lastPage": BOOLEAN,
+    }
+)
+
+CREATOR: Final = record({"hash": HASH, "creator": RECIPIENT})

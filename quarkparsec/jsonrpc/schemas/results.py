@@ -9,6 +9,7 @@ from typing import Final
 from quarkparsec.jsonrpc.schemas.chain import (
     BLOCK,
     FEE_HISTORY,
+    HEADER,
     LOG,
     PROOF,
     RECEIPT,
@@ -25,10 +26,12 @@ from quarkparsec.jsonrpc.schemas.cluster import (
     TICKET,
 )
 from quarkparsec.jsonrpc.schemas.explorers import (
+    ACCOUNT_PAGE,
     BLOCK_DETAILS,
     BLOCK_PAGE,
     BLOCK_TRACES,
     CALLS,
+    CREATOR,
     FLAT_CALLS,
     OPERATIONS,
     TRACE,
@@ -47,6 +50,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     list_of,
     map_of,
     or_null,
+    record,
 )
 from quarkparsec.jsonrpc.schemas.queries import (
     ACCESSES,
@@ -136,6 +140,11 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "ots_getBlockDetails": or_null(BLOCK_DETAILS),
         "ots_getBlockDetailsByHash": or_null(BLOCK_DETAILS),
         "ots_getBlockTransactions": or_null(BLOCK_PAGE),
+        "ots_searchTransactionsBefore": ACCOUNT_PAGE,
+        "ots_searchTransactionsAfter": ACCOUNT_PAGE,
+        "ots_getTransactionBySenderAndNonce": or_null(HASH),
+        "ots_getContractCreator": or_null(CREATOR),
+        "erigon_getHeaderByNumber": or_null(record(HEADER)),
         "qp_subscribe": QUANTITY,
         "qp_unsubscribe": BOOLEAN,
         "qp_getCluster": CLUSTER,

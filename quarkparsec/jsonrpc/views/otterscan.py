@@ -1,10 +1,17 @@
-"""Blocks as the explorer Otterscan wants them: without what it doesn't show."""
+"""Blocks and transactions as the explorer Otterscan wants them: without what it doesn't show."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, Final
 
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import quantity
+from quarkparsec.jsonrpc.views.offsets import mark, offsets_of
+from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
+from quarkparsec.jsonrpc.views.transaction import transaction_view
+from quarkparsec.questions.blocks import MinedTransaction
 
 _SELECTOR_TEXT_SIZE: Final = 10
 """0x and four bytes: which function was called."""
@@ -30,12 +37,35 @@ def page_view(
     count = len(receipts)
     stop = max(count - page * size, 0)
     part = slice(max(stop - size, 0), stop)
-    transactions = [
-        each | {"input": each["input"][:_SELECTOR_TEXT_SIZE]}
-        for each in block["transactions"][part]
-    ]
+    transactions = [_shortened(each) for each in block["transactions"][part]]
     without = {"logs": None, "logsBloom": None, "timestamp": block["timestamp"]}
     return {
         "fullblock": block | {"transactions": transactions, "transactionCount": count},
         "receipts": [receipt | without for receipt in receipts[part]],
     }
+
+
+def account_page_view(
+    found: Sequence[tuple[RootBlock, MinedTransaction]], has_newest: bool, has_oldest: bool
+) -> dict[str, Any]:
+    """Transactions of an account. Here, Otterscan needs a list of logs in each receipt, but doesn't read it."""
+    transactions, receipts = [], []
+    for block, mined in found:
+        block_mark = mark(block)
+        index = offsets_of(block, mined.block.shard_id).transactions + mined.transaction_index
+        transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
+        transactions.append(_shortened(transaction_view(transaction, block_mark, index)))
+        receipt = mined_receipt_view(
+            mined._replace(receipt=mined.receipt._replace(logs=())), block
+        )
+        receipts.append(receipt | {"logsBloom": None, "timestamp": block_mark.timestamp})
+    return {
+        "txs": transactions,
+        "receipts": receipts,
+        "firstPage": has_newest,
+        "lastPage": has_oldest,
+    }
+
+
+def _shortened(transaction: dict[str, Any]) -> dict[str, Any]:
+    return transaction | {"input": transaction["input"][:_SELECTOR_TEXT_SIZE]}

@@ -63,3 +63,10 @@ def test_a_page_has_only_the_selectors_of_inputs(door: Door) -> None:
     assert all(len(each["input"]) <= 10 for each in page["fullblock"]["transactions"])
     assert all(each["logs"] is None for each in page["receipts"])
     assert door.ask("ots_getBlockTransactions", 99, 0, 9) is None
+
+
+def test_a_header_is_a_part_of_its_block(door: Door) -> None:
+    header = door.ask("erigon_getHeaderByNumber", 2)
+    assert header == door.ask("erigon_getHeaderByNumber", "latest")
+    assert header.items() < door.ask("eth_getBlockByNumber", "0x2", False).items()
+    assert door.ask("erigon_getHeaderByNumber", 99) is None

@@ -1,0 +1,232 @@
+"""Finds the transactions of an account, without an index of its own.
+
+The history of states lists the epochs that changed an account. Their blocks are searched for transactions that *name*
+it: as sender, target or new contract, or as the source of a log. If a block has none, a contract may have called or
+paid the account, and the block is traced. The README says what can't be found that way.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final, NamedTuple
+
+import orjson
+
+from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.chain_ids import split_chain_id
+from quarkparsec.chain.fees import TRANSACTION_GAS
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
+from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
+from quarkparsec.jsonrpc.method import Client, Cost
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
+from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
+from quarkparsec.questions.accounts import ReadCode
+from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadBlock, ReadReceipts
+from quarkparsec.questions.changes import CHANGES_MAX, FindNonce, ReadChanges
+from quarkparsec.state.account import delegate_of
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
+from quarkparsec.wire.traces import Trace, TraceOptions
+
+SEARCHED_ITEMS_MAX: Final = 50_000
+"""A search begins no other block after so many transactions and logs, all of which the gateway has to decode."""
+
+SEARCH_TRACES_MAX: Final = 25
+"""Blocks that one search may run again. That is enough to fill one of Otterscan's pages."""
+
+_NONCE_MAX: Final = 2**64 - 1
+"""No transaction has this nonce or a higher one (EIP-2681)."""
+
+_CREATIONS: Final = (2, 3)
+"""CREATE and CREATE2 among the operations of `calls/tracers/otterscan.py`."""
+
+
+class AccountPage(NamedTuple):
+    """Transactions of an account, each with its block, the newest first."""
+
+    found: Sequence[tuple[RootBlock, MinedTransaction]]
+    is_complete: bool
+    """Whether the search has reached the end of its range."""
+
+
+class AccountSearch:
+    """The search of one request. Its client pays for each block that is read or traced."""
+
+    def __init__(self, node: Node, client: Client, recipient: Recipient) -> None:
+        self._node: Final = node
+        self._client: Final = client
+        self._recipient: Final = recipient
+        self._items = 0
+        self._traced = 0
+
+    async def page(self, epochs: range, size: int, *, newest: bool) -> AccountPage:
+        """The oldest or newest `size` transactions in some epochs, and the others of their blocks.
+
+        At a limit, the page is shorter. If it would be empty, nobody could continue after it: raises TooManyResults.
+        """
+        changes = await self._changes(epochs, newest)
+        found: list[tuple[RootBlock, MinedTransaction]] = []
+        searched = 0
+        for epoch in changes:
+            block, mined = await self._read(epoch)
+            own = await self._select(block, mined, self._is_named) or await self._callers(
+                block, mined
+            )
+            part = [(block, each) for each in reversed(own)]
+            found = found + part if newest else part + found
+            searched += 1
+            if len(found) >= max(size, 1) or self._is_spent:
+                break
+        is_complete = searched == len(changes) < CHANGES_MAX
+        if not found and not is_complete:
+            raise TooManyResults(
+                f"no transaction found yet, continue from block {changes[searched - 1]}"
+            )
+        return AccountPage(found, is_complete)
+
+    async def sent(self, nonce: int) -> Hash32 | None:
+        """The committed transaction that the account sent with a nonce. Raises PrunedHistory."""
+
+        def is_wanted(mined: MinedTransaction) -> bool:
+            if mined.entry.sender != self._recipient:
+                return False
+            transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
+            return (transaction.nonce, transaction.origin_key) == (nonce, self._key)
+
+        epoch = await self._epoch_of(min(nonce, _NONCE_MAX))
+        if epoch is None:
+            return None
+        found = await self._select(*await self._read(epoch), is_wanted)
+        return keccak(found[0].entry.raw) if found else None
+
+    async def creation(self) -> tuple[Hash32, Recipient] | None:
+        """The transaction that created the contract, and the account that did. Raises PrunedHistory."""
+        code = await self._node.ask(ReadCode(self._recipient, self._node.head().number))
+        if not code or delegate_of(code) is not None:
+            return None
+        epoch = await self._epoch_of(0)  # a contract begins with nonce 1 (EIP-161)
+        if epoch is None:
+            return None
+        block, mined = await self._read(epoch)
+        for each in await self._select(block, mined, self._is_created):
+            return keccak(each.entry.raw), each.entry.sender
+        traces = await self._trace(block, "otsOperations")
+        return await self._node.make(_items_of(traces), lambda: self._factory(traces))
+
+    # --- which blocks
+
+    @property
+    def _key(self) -> ShardKey:
+        """The key of the URL, or else the home key."""
+        _, key = split_chain_id(self._node.chain_id)
+        return home_key(self._recipient) if key is None else key
+
+    @property
+    def _is_spent(self) -> bool:
+        return self._items >= SEARCHED_ITEMS_MAX or self._traced >= SEARCH_TRACES_MAX
+
+    async def _epoch_of(self, nonce: int) -> Epoch | None:
+        return await self._node.ask(FindNonce(self._recipient, self._node.head().number, nonce))
+
+    async def _changes(self, epochs: range, newest: bool) -> list[Epoch]:
+        """The epochs to search, in order. A contract's address may have been paid at home before the creation."""
+        if epochs.start >= epochs.stop:
+            return []
+        keys = {self._key, (await self._node.address(self._recipient)).shard_key}
+        first, last = Epoch(epochs[0]), Epoch(epochs[-1])
+        answers = await self._node.ask_all(
+            [ReadChanges(self._recipient, key, first, last, newest) for key in sorted(keys)]
+        )
+        return sorted({epoch for each in answers for epoch in each}, reverse=newest)[:CHANGES_MAX]
+
+    # --- which transactions
+
+    async def _read(self, epoch: Epoch) -> tuple[RootBlock, list[MinedTransaction]]:
+        self._pay(Cost.BLOCK)
+        (block,) = await self._node.root_blocks([epoch])
+        ids = [
+            each
+            for each in participating(block)
+            if block.summaries[each.shard_id].transaction_count
+        ]
+        bodies = await self._node.ask_all([ReadBlock(*each) for each in ids])
+        receipts = await self._node.ask_all([ReadReceipts(*each) for each in ids])
+        self._items += transaction_count(block) + log_count(block)
+        parts = zip(ids, bodies, receipts, strict=True)
+        return block, await self._node.make(
+            transaction_count(block), lambda: [each for part in parts for each in _mined(*part)]
+        )
+
+    async def _select(
+        self,
+        block: RootBlock,
+        mined: Sequence[MinedTransaction],
+        is_wanted: Callable[[MinedTransaction], bool],
+    ) -> list[MinedTransaction]:
+        return await self._node.make(
+            len(mined) + log_count(block), lambda: list(filter(is_wanted, mined))
+        )
+
+    def _is_created(self, mined: MinedTransaction) -> bool:
+        return mined.receipt.contract == self._recipient
+
+    def _is_named(self, mined: MinedTransaction) -> bool:
+        wanted, entry = bytes(self._recipient), mined.entry
+        return (
+            wanted in (entry.sender, mined.receipt.contract)
+            or any(log.recipient == wanted for log in mined.receipt.logs)
+            or (wanted in entry.raw and decode_transaction(entry.raw, entry.sender).to == wanted)
+        )
+
+    async def _callers(
+        self, block: RootBlock, mined: Sequence[MinedTransaction]
+    ) -> list[MinedTransaction]:
+        """The transactions in which a contract called, paid or created the account."""
+        if all(each.receipt.gas_used == TRANSACTION_GAS for each in mined):
+            return []
+        try:
+            traces = await self._trace(block, "otsCalls")
+        except (PrunedHistory, Rejected):
+            return []  # otherwise, one stranger's huge transaction would hide all that came before it
+        quoted = b'"to":' + orjson.dumps(data(self._recipient))
+        pairs = zip(mined, traces, strict=True)
+        return await self._node.make(
+            _items_of(traces), lambda: [each for each, trace in pairs if quoted in trace.json]
+        )
+
+    def _factory(self, traces: Sequence[Trace]) -> tuple[Hash32, Recipient] | None:
+        """The last creation counts: an earlier one was deleted by its own transaction (EIP-6780)."""
+        shown = data(self._recipient)
+        for trace in reversed(traces):
+            for operation in orjson.loads(trace.json):
+                if operation["type"] in _CREATIONS and operation["to"] == shown:
+                    return Hash32(trace.transaction_hash), parse_recipient(operation["from"])
+        return None
+
+    async def _trace(self, block: RootBlock, tracer: str) -> Sequence[Trace]:
+        self._pay(Cost.TRACE)
+        self._traced += 1
+        options = TraceOptions(tracer=tracer)
+        return await self._node.traces(block, None, options, self._client.network_address)
+
+    def _pay(self, cost: Cost) -> None:
+        if not self._client.spend(cost):
+            raise RpcError(LIMIT_EXCEEDED, "too many requests")
+
+
+def _mined(
+    block_id: BlockId, body: ShardBlock, receipts: Sequence[Receipt]
+) -> Iterator[MinedTransaction]:
+    logs = 0
+    for index, (entry, receipt) in enumerate(zip(body.entries, receipts, strict=True)):
+        yield MinedTransaction(block_id, index, logs, entry, receipt)
+        logs += len(receipt.logs)
+
+
+def _items_of(traces: Sequence[Trace]) -> int:
+    """How large traces are for `Node.make`: a KB counts as a transaction."""
+    return sum(len(trace.json) for trace in traces) // 1024
