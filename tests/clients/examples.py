@@ -43,6 +43,7 @@ def answered(scene: Scene) -> list[Example]:
         *_execution(scene),
         *_news(scene),
         *_cluster(scene),
+        *_explorers(scene),
     ]
 
 
@@ -167,6 +168,35 @@ def _cluster(scene: Scene) -> list[Example]:
         *_all("qp_getTicket", (transaction_hash,)),
         *_all("qp_getTransactionStatus", (transaction_hash,)),
         *_all("qp_sendRawTransaction", (scene.signed(ahead=2, **FEES),)),
+    ]
+
+
+def _explorers(scene: Scene) -> list[Example]:
+    number, block_hash = scene.last["blockNumber"], scene.last["blockHash"]
+    sent, height = scene.last["transactionHash"], int(number, 16)
+    calls = {"tracer": "callTracer", "timeout": "5s"}
+    call = {"from": scene.account, "to": scene.token, "data": scene.transfer}
+    return [
+        *_all("debug_traceTransaction", (sent,), (sent, calls)),
+        *_all("debug_traceCall", (call, "latest", calls)),
+        *_all("debug_traceBlockByNumber", (number, calls)),
+        *_all("debug_traceBlockByHash", (block_hash, calls)),
+        *_all("trace_transaction", (sent,)),
+        *_all("trace_block", (number,)),
+        *_all("trace_filter", ({"fromBlock": number, "toAddress": [scene.token]},)),
+        *_all("ots_getApiLevel", ()),
+        *_all("ots_hasCode", (scene.token, "latest"), (scene.token, height)),
+        *_all("ots_traceTransaction", (sent,)),
+        *_all("ots_getInternalOperations", (sent,)),
+        *_all("ots_getTransactionError", (sent,)),
+        *_all("ots_getBlockDetails", (height,)),
+        *_all("ots_getBlockDetailsByHash", (block_hash,)),
+        *_all("ots_getBlockTransactions", (height, 0, 25)),
+        *_all("ots_searchTransactionsBefore", (scene.account, 0, 25)),
+        *_all("ots_searchTransactionsAfter", (scene.token, 0, 25)),
+        *_all("ots_getTransactionBySenderAndNonce", (scene.account, 0)),
+        *_all("ots_getContractCreator", (scene.token,)),
+        *_all("erigon_getHeaderByNumber", ("latest",), (height,)),
     ]
 
 
