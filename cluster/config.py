@@ -50,8 +50,8 @@ from typing import Final, Literal, TypeVar
 import msgspec
 
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
-from quarkparsec.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.wire.session import SECRET_BYTES
 

@@ -1,6 +1,6 @@
 """Every limit on which a decision depends, with its reason. A queue, an input or a wait without a limit is a bug.
 
-Those that only the processes need are in cluster/limits.py.
+Those that only JSON-RPC needs are in jsonrpc/limits.py, and those of the processes in cluster/limits.py.
 """
 
 from __future__ import annotations
@@ -99,12 +99,6 @@ LOCATION_CACHE_MAX: Final = 200_000
 
 SUBMITTED_CACHE_MAX: Final = 200_000
 """Transactions whose shards a gateway remembers: a minute at full load."""
-
-SMALL_ANSWER_BYTES_MAX: Final = 2**16
-"""Answers up to this size don't count towards ANSWER_ROOM_BYTES. One for each connection takes 128 MB."""
-
-ANSWER_ROOM_BYTES: Final = 128 * 2**20
-"""Memory for large answers that one port is making or sending."""
 
 OFFERS_MAX: Final = 20_000
 """Accepted transactions that a gateway remembers, to offer them again to a new leader: usually 4 MB."""
@@ -223,9 +217,6 @@ POOL_LIFETIME_MS: Final = 3 * 3_600_000
 
 REFUSED_TRANSACTIONS_MAX: Final = 4_096
 """Dropped transactions whose reasons a shard remembers: about 2 MB."""
-
-FILTER_BLOCKS_MAX: Final = 1_024
-"""Blocks that one poll of a filter covers: almost a minute. The next poll goes on from there."""
 
 NOTES_BYTES_MAX: Final = 16 * 2**20
 """Notes of gateways that a slave keeps: 25,000 filters with a few contracts and topics."""
@@ -418,87 +409,19 @@ EARLY_MESSAGES_MAX: Final = 4_096
 
 # --- searches
 
-LOG_RESULTS_MAX: Final = 10_000
-"""Logs that one search returns (the usual limit of public providers)."""
-
-LOG_ANSWER_BYTES_MAX: Final = 10_000_000
-"""Their size in JSON: 10,000 logs with 200 bytes of data each."""
-
 LOG_PAGE_BYTES: Final = 2**20
 """A shard sends this much of them at once: 10,000 small logs, or so little data that nothing else has to wait."""
 
-# --- JSON-RPC
-
-RPC_BODY_BYTES_MAX: Final = 1_048_576
-"""One request body: four of the largest transactions in hexadecimal, or a batch of 100 large calls."""
-
-RPC_DEPTH_MAX: Final = 32
-"""Nested lists and objects in a body. A batch of log queries needs six levels."""
-
-RPC_BATCH_MAX: Final = 1_000
-"""Requests in a batch, as in geth. Indexers send as many."""
-
-RPC_BATCH_PARALLEL_MAX: Final = 16
-"""Requests that run at once, of one batch and of all batches from one network: enough to hide the latency to the
-slaves, few enough that other clients don't wait."""
-
-RECEIPT_WAIT_MS: Final = 500
-"""The answer about the receipt of a waiting transaction may wait this long for its block: ten epochs. Otherwise,
-libraries would ask again after four seconds."""
-
-SYNC_WAIT_MS: Final = 2_000
-"""How long eth_sendRawTransactionSync waits unless the client says otherwise (EIP-7966)."""
-
-SYNC_WAIT_MS_MAX: Final = 20_000
-"""The longest wait that a client can ask for: two thirds of the time for one answer."""
-
-BLOCK_WAITS_MAX: Final = 256
-"""Requests that wait for blocks. Each of them looks for its transaction after every block. So all together cost as
-much as a few thousand lookups a second."""
-
-RPC_ANSWER_BYTES_MAX: Final = 60_000_000
-"""One answer: four full blocks of call data, with two digits for each byte. It fits in half of ANSWER_ROOM_BYTES,
-which is what one client may use."""
-
-RPC_BATCH_ANSWER_BYTES_MAX: Final = 25_000_000
-"""All answers of a batch, as in geth. Later requests of the batch are refused."""
-
-RPC_BUDGET_PER_SECOND: Final = 100_000
-"""What one client may spend each second, in units of jsonrpc.method.Cost: 1,000 calls or 25,000 transactions."""
-
-RPC_BUDGET_SECONDS: Final = 2
-"""An idle client can save up its budget for this time, and a busy one can spend as much in advance."""
-
-RPC_BYTES_PER_UNIT: Final = 1_000
-"""Bytes of a large answer that cost one unit. The largest answer costs 60,000 units, a third of what a client can
-save up."""
-
-TXPOOL_BYTES_MAX: Final = 2**22
-"""Waiting transactions that txpool_content can show: 30,000 transfers, which take 20 MB in JSON."""
-
-SUBSCRIPTIONS_MAX: Final = 4_096
-"""Subscriptions of all clients of a gateway: two for each connection. One that costs more counts as several."""
-
-SUBSCRIPTIONS_PER_CONNECTION_MAX: Final = 128
-"""A page has one for each kind of event that it shows."""
-
-FRAGMENT_BYTES: Final = 2**18
-"""Longer messages to a WebSocket are sent in parts of this size."""
+# --- calls and traces
 
 CALL_GAS_MAX: Final = 50_000_000
 """Gas of one eth_call or eth_estimateGas; geth's RPCGasCap."""
-
-OVERRIDE_BYTES_MAX: Final = 2**20
-"""The code and storage that one call may assume: 16,000 slots, or 21 codes of the largest size."""
 
 CALL_OUTPUT_BYTES_MAX: Final = 2**20
 """What one eth_call may return. Its gas would pay for five times as much, but many calls run at once."""
 
 SIMULATED_BLOCKS_MAX: Final = 256
 """Blocks of one eth_simulateV1, with those that fill gaps, as in geth."""
-
-SIMULATED_CALLS_MAX: Final = 1_000
-"""Its calls. More wouldn't be done in CALL_TIME_MS_MAX."""
 
 SIMULATED_BYTES_MAX: Final = 4 * 2**20
 """What its calls may be, return and log. In JSON, that takes twice as much."""
@@ -517,9 +440,6 @@ TRACE_WAIT_MS_MAX: Final = 8_000
 
 TRACE_BYTES_MAX: Final = 24_000_000
 """What a shard's traces may take in one answer. It fits in a frame between processes."""
-
-TRACED_BLOCKS_MAX: Final = 100
-"""Blocks with transactions that one trace_filter runs again. Small ones take about 20 ms each."""
 
 CALL_USE_HALVES_MS: Final = 5_000
 """The half-life of the time that a client's long calls have used: a few times CALL_TIME_MS_MAX."""
@@ -552,27 +472,6 @@ READING_REST_MS_MIN: Final = 5
 ASKING_MS: Final = 0.1
 """What a call's question to another shard costs the slaves. It counts like reading, so a call can ask a thousand a
 second."""
-
-LOG_RANGE_BLOCKS_MAX: Final = 10_000
-"""Blocks that one eth_getLogs may cover. It reads one bloom filter for each."""
-
-LOG_FILTER_ITEMS_MAX: Final = 1_000
-"""Recipients in a filter, or alternatives for one topic, as in geth."""
-
-FEE_HISTORY_BLOCKS_MAX: Final = 1_024
-"""Blocks of one eth_feeHistory, as in geth. A request for more gets this many."""
-
-FEE_HISTORY_REWARD_BLOCKS_MAX: Final = 128
-"""The same limit if the request asks for rewards: every receipt of these blocks is read."""
-
-FEE_HISTORY_PERCENTILES_MAX: Final = 100
-"""Percentiles of one eth_feeHistory, as in geth."""
-
-PROOF_SLOTS_MAX: Final = 1_024
-"""Storage proofs in one eth_getProof, as in geth."""
-
-STORAGE_VALUES_MAX: Final = 1_024
-"""Words in one eth_getStorageValues, as in geth."""
 
 # --- development chains
 

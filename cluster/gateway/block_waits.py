@@ -11,8 +11,8 @@ from typing import Final
 
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
+from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.quotas import Shares
-from quarkparsec.limits import BLOCK_WAITS_MAX
 from quarkparsec.types import Hash32
 from quarkparsec.wire.queries import FoundTransaction
 from quarkparsec.wire.seats import network_of

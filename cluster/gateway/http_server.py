@@ -40,6 +40,11 @@ from cluster.limits import (
 from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.key_node import parse_path
+from quarkparsec.jsonrpc.limits import (
+    RPC_BATCH_PARALLEL_MAX,
+    RPC_BODY_BYTES_MAX,
+    RPC_BUDGET_PER_SECOND,
+)
 from quarkparsec.jsonrpc.method import Client, Subscriber
 from quarkparsec.jsonrpc.pages import Page
 from quarkparsec.jsonrpc.policy import (
@@ -51,11 +56,6 @@ from quarkparsec.jsonrpc.policy import (
     refuse_socket,
 )
 from quarkparsec.jsonrpc.quotas import Allowance, AnswerBytes, AnswerRoom
-from quarkparsec.limits import (
-    RPC_BATCH_PARALLEL_MAX,
-    RPC_BODY_BYTES_MAX,
-    RPC_BUDGET_PER_SECOND,
-)
 from quarkparsec.types import ShardKey
 from quarkparsec.wire.seats import Seats, network_of
 

@@ -26,6 +26,7 @@ from cluster.limits import (
 )
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import QuarkparsecError
+from quarkparsec.jsonrpc.limits import LOG_RESULTS_MAX
 from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.frames import notifications
 from quarkparsec.jsonrpc.news.reports import (
@@ -47,7 +48,6 @@ from quarkparsec.jsonrpc.news.subjects import (
 )
 from quarkparsec.jsonrpc.news.subscriptions import Subscription, Subscriptions
 from quarkparsec.jsonrpc.node import NewArrivals, Node
-from quarkparsec.limits import LOG_RESULTS_MAX
 from quarkparsec.types import Epoch
 
 log = logging.getLogger("news")

@@ -24,9 +24,9 @@ from cluster.limits import (
     UNREAD_POLL_MS,
     UNREAD_REVIEW_MS,
 )
+from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
 from quarkparsec.jsonrpc.news.frames import message
 from quarkparsec.jsonrpc.quotas import AnswerRoom
-from quarkparsec.limits import SMALL_ANSWER_BYTES_MAX
 
 
 class Outbox:

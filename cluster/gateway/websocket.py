@@ -17,12 +17,12 @@ from cluster.gateway.news import News
 from cluster.gateway.outbox import Outbox
 from cluster.limits import SOCKET_PARALLEL_MAX, SOCKET_PING_MS
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.method import Subscriber
 from quarkparsec.jsonrpc.news.subjects import Subject
 from quarkparsec.jsonrpc.protocol import encode_refusal
 from quarkparsec.jsonrpc.quotas import AnswerBytes
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE, RpcError
-from quarkparsec.limits import RPC_BODY_BYTES_MAX
 
 Ask = Callable[[bytes, AnswerBytes, Subscriber], Awaitable[bytes]]
 """Answers a message. Raises TimeoutError, Unavailable."""

@@ -22,7 +22,7 @@ import re
 from ipaddress import ip_address
 from typing import Final, NamedTuple
 
-from quarkparsec.limits import RPC_BODY_BYTES_MAX
+from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 
 ANY: Final = "*"
 """On a list, this allows everything."""

@@ -17,8 +17,8 @@ from typing import Any, Final, NamedTuple, Union
 
 import orjson
 
+from quarkparsec.jsonrpc.limits import RPC_DEPTH_MAX
 from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
-from quarkparsec.limits import RPC_DEPTH_MAX
 
 Id = Union[int, float, str, None]
 

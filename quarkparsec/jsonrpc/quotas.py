@@ -26,7 +26,7 @@ from types import TracebackType
 from typing import Final, Self
 
 from quarkparsec.errors import TooManyResults, Unavailable
-from quarkparsec.limits import (
+from quarkparsec.jsonrpc.limits import (
     ANSWER_ROOM_BYTES,
     LOG_ANSWER_BYTES_MAX,
     LOG_RESULTS_MAX,

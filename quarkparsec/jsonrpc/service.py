@@ -21,6 +21,12 @@ from typing import Any, Final, NamedTuple, Union
 
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import read_arguments
+from quarkparsec.jsonrpc.limits import (
+    RPC_ANSWER_BYTES_MAX,
+    RPC_BATCH_ANSWER_BYTES_MAX,
+    RPC_BATCH_MAX,
+    RPC_BATCH_PARALLEL_MAX,
+)
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.protocol import (
@@ -40,12 +46,6 @@ from quarkparsec.jsonrpc.rpc_error import (
     RpcError,
     as_rpc_error,
     method_not_found,
-)
-from quarkparsec.limits import (
-    RPC_ANSWER_BYTES_MAX,
-    RPC_BATCH_ANSWER_BYTES_MAX,
-    RPC_BATCH_MAX,
-    RPC_BATCH_PARALLEL_MAX,
 )
 
 Together = Callable[[Sequence[Coroutine[Any, Any, list[bytes]]]], Awaitable[Sequence[list[bytes]]]]

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from quarkparsec.limits import RPC_BUDGET_PER_SECOND
+from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from tests.attacks.target import Target
 from tests.processes.running_cluster import RunningCluster
 

@@ -9,6 +9,7 @@ import time
 import orjson
 import pytest
 
+from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.rpc_error import (
     INTERNAL_ERROR,
     INVALID_PARAMS,
@@ -17,7 +18,6 @@ from quarkparsec.jsonrpc.rpc_error import (
     METHOD_NOT_FOUND,
     PARSE_ERROR,
 )
-from quarkparsec.limits import RPC_BODY_BYTES_MAX
 from tests.attacks.bodies import (
     BAD_ARGUMENTS,
     NOT_A_REQUEST,

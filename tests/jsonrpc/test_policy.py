@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.policy import (
     ANY,
     LOCALHOST,
@@ -16,7 +17,6 @@ from quarkparsec.jsonrpc.policy import (
     refuse,
     refuse_socket,
 )
-from quarkparsec.limits import RPC_BODY_BYTES_MAX
 
 DOOR = Door()
 HEAD = RequestHead("POST", "127.0.0.1:8545", "application/json", None, 100)

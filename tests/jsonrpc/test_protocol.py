@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quarkparsec.jsonrpc.limits import RPC_DEPTH_MAX
 from quarkparsec.jsonrpc.protocol import (
     InvalidRequest,
     Request,
@@ -20,7 +21,6 @@ from quarkparsec.jsonrpc.protocol import (
     read_request,
 )
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from quarkparsec.limits import RPC_DEPTH_MAX
 
 JSON = st.recursive(
     st.none()

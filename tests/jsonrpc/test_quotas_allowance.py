@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from quarkparsec.jsonrpc.limits import (
+    RPC_BUDGET_PER_SECOND,
+    RPC_BUDGET_SECONDS,
+    RPC_BYTES_PER_UNIT,
+)
 from quarkparsec.jsonrpc.quotas import Allowance
-from quarkparsec.limits import RPC_BUDGET_PER_SECOND, RPC_BUDGET_SECONDS, RPC_BYTES_PER_UNIT
 
 RATE = RPC_BUDGET_PER_SECOND
 SAVED = RATE * RPC_BUDGET_SECONDS

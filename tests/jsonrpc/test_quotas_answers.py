@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
 from quarkparsec.jsonrpc.quotas import AnswerBytes, AnswerRoom
-from quarkparsec.limits import SMALL_ANSWER_BYTES_MAX
 
 SMALL = SMALL_ANSWER_BYTES_MAX
 

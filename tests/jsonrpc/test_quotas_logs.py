@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import TooManyResults, Unavailable
+from quarkparsec.jsonrpc.limits import LOG_ANSWER_BYTES_MAX, LOG_RESULTS_MAX
 from quarkparsec.jsonrpc.quotas import LogResults
-from quarkparsec.limits import LOG_ANSWER_BYTES_MAX, LOG_RESULTS_MAX
 
 
 def roomy(size_bytes: int) -> bool:

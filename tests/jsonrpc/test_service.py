@@ -14,8 +14,8 @@ from quarkparsec.errors import (
     Unavailable,
 )
 from quarkparsec.jsonrpc import service
+from quarkparsec.jsonrpc.limits import RPC_BATCH_ANSWER_BYTES_MAX, RPC_BATCH_MAX
 from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted
-from quarkparsec.limits import RPC_BATCH_ANSWER_BYTES_MAX, RPC_BATCH_MAX
 from tests.jsonrpc.cluster import Door, MemoryCluster, sign
 
 CALL = {"to": "0x" + "70" * 20}

@@ -66,8 +66,9 @@ def test_a_chain_of_elifs_is_one_level() -> None:
     assert list(complaints(Source(PurePath("cluster/x.py"), text))) == []
 
 
-def test_every_limit_is_explained() -> None:
-    text = (ROOT / "quarkparsec" / "limits.py").read_text()
+@pytest.mark.parametrize("path", [each for each in PRODUCT if each.name == "limits.py"], ids=str)
+def test_every_limit_is_explained(path: Path) -> None:
+    text = (ROOT / path).read_text()
     names = re.findall(r"^([A-Z_]+): Final", text, re.MULTILINE)
     explained = re.findall(r'^([A-Z_]+): Final[^\n]*\n"""', text, re.MULTILINE)
     assert names == explained

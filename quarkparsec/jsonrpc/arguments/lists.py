@@ -9,7 +9,7 @@ from quarkparsec.codec.quantities import quantity
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.members import as_list, as_object
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
-from quarkparsec.limits import FEE_HISTORY_PERCENTILES_MAX, PROOF_SLOTS_MAX
+from quarkparsec.jsonrpc.limits import FEE_HISTORY_PERCENTILES_MAX, PROOF_SLOTS_MAX
 from quarkparsec.types import Recipient, Slot
 
 _FULL_TEXT_SIZE: Final = 66

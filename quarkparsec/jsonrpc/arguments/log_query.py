@@ -8,7 +8,7 @@ from quarkparsec.chain.log import TOPICS_MAX, LogFilter, TopicAlternatives
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash, parse_recipient
-from quarkparsec.limits import LOG_FILTER_ITEMS_MAX
+from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.types import Hash32, Recipient
 
 

@@ -18,7 +18,8 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint64,
     parse_uint256,
 )
-from quarkparsec.limits import INITCODE_BYTES_MAX, OVERRIDE_BYTES_MAX
+from quarkparsec.jsonrpc.limits import OVERRIDE_BYTES_MAX
+from quarkparsec.limits import INITCODE_BYTES_MAX
 from quarkparsec.types import Gas, Hash32, Slot
 from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides

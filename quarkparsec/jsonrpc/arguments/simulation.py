@@ -8,8 +8,9 @@ from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.members import as_list, as_object, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool
+from quarkparsec.jsonrpc.limits import SIMULATED_CALLS_MAX
 from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
-from quarkparsec.limits import SIMULATED_BLOCKS_MAX, SIMULATED_CALLS_MAX
+from quarkparsec.limits import SIMULATED_BLOCKS_MAX
 from quarkparsec.wire.overrides import BlockOverrides, Overrides
 
 

@@ -7,8 +7,8 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height, resolve_epoch
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_recipient
+from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
 from quarkparsec.types import Epoch
 
 _UNION: Final = "union"

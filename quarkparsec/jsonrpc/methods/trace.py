@@ -11,12 +11,12 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BlockReference, find_block, parse_block
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
 from quarkparsec.jsonrpc.arguments.trace_filter import TraceFilter, parse_trace_filter
+from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 from quarkparsec.jsonrpc.views.offsets import transaction_count
-from quarkparsec.limits import TRACED_BLOCKS_MAX
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import TraceOptions
 

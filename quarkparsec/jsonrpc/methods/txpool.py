@@ -10,10 +10,10 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
+from quarkparsec.jsonrpc.limits import TXPOOL_BYTES_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.limits import TXPOOL_BYTES_MAX
 from quarkparsec.questions.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
 from quarkparsec.types import Recipient, ShardId
 

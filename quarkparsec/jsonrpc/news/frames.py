@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Final
 
-from quarkparsec.limits import FRAGMENT_BYTES
+from quarkparsec.jsonrpc.limits import FRAGMENT_BYTES
 
 _TEXT: Final = 0x1
 _CONTINUATION: Final = 0x0

@@ -15,6 +15,7 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.jsonrpc.limits import LOG_RESULTS_MAX
 from quarkparsec.jsonrpc.methods.qp import get_cluster
 from quarkparsec.jsonrpc.methods.qp_transactions import get_transaction_status
 from quarkparsec.jsonrpc.news.log_index import LogIndex
@@ -23,7 +24,6 @@ from quarkparsec.jsonrpc.views.block import header_view
 from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, log_count, mark, offsets
 from quarkparsec.jsonrpc.views.receipt import log_view
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.limits import LOG_RESULTS_MAX
 from quarkparsec.questions.blocks import ReadBlock, ReadReceipts
 from quarkparsec.types import Hash32
 

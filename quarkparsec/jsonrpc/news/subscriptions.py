@@ -10,10 +10,10 @@ from collections.abc import Hashable, Iterable
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.subjects import Subject
 from quarkparsec.jsonrpc.quotas import AnswerRoom
-from quarkparsec.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 
 Listener = TypeVar("Listener", bound=Hashable)
 Wanted = TypeVar("Wanted", bound=Subject)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.chain.block import BodyEntry
-from quarkparsec.limits import BLOCK_WAITS_MAX
+from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.types import Hash32
 from tests.cluster.gateway.test_cluster_node import ask
 from tests.cluster.one_loop import ALICE, BOB, transfer

@@ -15,10 +15,14 @@ from aiohttp import web
 from cluster.gateway import http_server
 from cluster.gateway.http_server import Guard, HttpServer, ShowPage
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import (
+    RPC_ANSWER_BYTES_MAX,
+    RPC_BODY_BYTES_MAX,
+    RPC_BUDGET_PER_SECOND,
+)
 from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.pages import Page
 from quarkparsec.jsonrpc.policy import Door
-from quarkparsec.limits import RPC_ANSWER_BYTES_MAX, RPC_BODY_BYTES_MAX, RPC_BUDGET_PER_SECOND
 from quarkparsec.types import ShardKey
 from tests.cluster.free_port import free_port
 

@@ -11,8 +11,8 @@ import orjson
 import pytest
 
 from cluster.gateway import http_server, outbox
+from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.jsonrpc.policy import Door
-from quarkparsec.limits import RPC_BODY_BYTES_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.types import Address, Recipient, ShardKey
 from tests.cluster.gateway.live_cluster import LiveCluster, calling, serving
 

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from cluster.local.client_rules import ClientRules, rule_options, rules_of
 from cluster.local.layout import DataDirectory, Options
-from quarkparsec.limits import RPC_BUDGET_PER_SECOND
+from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from tests.cluster.free_port import free_port
 
 

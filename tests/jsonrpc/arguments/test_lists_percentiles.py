@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.lists import parse_percentiles
-from quarkparsec.limits import FEE_HISTORY_PERCENTILES_MAX
+from quarkparsec.jsonrpc.limits import FEE_HISTORY_PERCENTILES_MAX
 
 
 @pytest.mark.parametrize("value", [[], [50], [20.0], [0, 12.5, 100], [10, 20, 30]])

@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.lists import parse_proof_keys
-from quarkparsec.limits import PROOF_SLOTS_MAX
+from quarkparsec.jsonrpc.limits import PROOF_SLOTS_MAX
 
 FULL = "0x" + "00" * 31 + "0A"
 

@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.log_query import parse_log_query
-from quarkparsec.limits import LOG_FILTER_ITEMS_MAX
+from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 
 A, B = "0x" + "aa" * 20, "0x" + "bb" * 20
 T, U = "0x" + "01" * 32, "0x" + "02" * 32

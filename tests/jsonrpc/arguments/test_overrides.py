@@ -8,7 +8,7 @@ import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
-from quarkparsec.limits import OVERRIDE_BYTES_MAX
+from quarkparsec.jsonrpc.limits import OVERRIDE_BYTES_MAX
 from quarkparsec.types import Gas, Hash32, Recipient, Slot
 from quarkparsec.wire.amounts import Amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides

@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from quarkparsec.jsonrpc.arguments.simulation import parse_simulation
+from quarkparsec.jsonrpc.limits import SIMULATED_CALLS_MAX
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from quarkparsec.limits import SIMULATED_BLOCKS_MAX, SIMULATED_CALLS_MAX
+from quarkparsec.limits import SIMULATED_BLOCKS_MAX
 
 
 def test_everything_but_the_blocks_can_be_left_out() -> None:

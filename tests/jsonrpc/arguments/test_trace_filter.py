@@ -9,7 +9,7 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
-from quarkparsec.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
+from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
 from tests.jsonrpc.cluster import Door
 
 ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20

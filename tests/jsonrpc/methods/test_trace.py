@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.limits import TRACED_BLOCKS_MAX
+from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
 
 ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20

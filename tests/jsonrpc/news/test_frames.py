@@ -7,8 +7,8 @@ import pytest
 from websockets.frames import Frame, Opcode
 from websockets.protocol import OPEN, Protocol, Side
 
+from quarkparsec.jsonrpc.limits import FRAGMENT_BYTES
 from quarkparsec.jsonrpc.news.frames import message, notifications
-from quarkparsec.limits import FRAGMENT_BYTES
 
 ID = "0x" + "ab" * 16
 

@@ -6,6 +6,7 @@ import pytest
 
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.subjects import (
     Course,
@@ -16,7 +17,6 @@ from quarkparsec.jsonrpc.news.subjects import (
     Syncing,
 )
 from quarkparsec.jsonrpc.news.subscriptions import Subscription, Subscriptions
-from quarkparsec.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 EVERYTHING = Logs(LogFilter(frozenset(), ()))

@@ -19,11 +19,11 @@ from quarkparsec.jsonrpc.fees import (
     fee_history_view,
     suggested_tip,
 )
+from quarkparsec.jsonrpc.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWARD_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.jsonrpc.views.offsets import participating
-from quarkparsec.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWARD_BLOCKS_MAX
 from quarkparsec.questions.blocks import ReadReceipts
 from quarkparsec.types import Epoch, Wei
 

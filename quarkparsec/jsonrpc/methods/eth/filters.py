@@ -11,6 +11,7 @@ from quarkparsec.errors import Rejected, TooManyResults
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
+from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.logs import find_logs, get_logs
 from quarkparsec.jsonrpc.news.filters import (
@@ -24,7 +25,6 @@ from quarkparsec.jsonrpc.news.filters import (
 from quarkparsec.jsonrpc.news.reports import incoming_views
 from quarkparsec.jsonrpc.news.subjects import new_id
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.limits import FILTER_BLOCKS_MAX
 from quarkparsec.types import Epoch
 from quarkparsec.wire.queries import Note, WriteNote
 from quarkparsec.wire.seats import network_of

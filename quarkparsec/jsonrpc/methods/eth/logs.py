@@ -10,6 +10,7 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, find_block
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
+from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import MinedLog, Node
 from quarkparsec.jsonrpc.quotas import LogResults
@@ -21,7 +22,6 @@ from quarkparsec.jsonrpc.rpc_error import (
 )
 from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, mark, offsets
 from quarkparsec.jsonrpc.views.receipt import log_view
-from quarkparsec.limits import LOG_RANGE_BLOCKS_MAX
 from quarkparsec.types import Epoch, ShardId
 
 

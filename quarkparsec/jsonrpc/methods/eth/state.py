@@ -11,11 +11,11 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_epoch
 from quarkparsec.jsonrpc.arguments.lists import ProofKey, parse_proof_keys, parse_storage_slots
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
+from quarkparsec.jsonrpc.limits import STORAGE_VALUES_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
 from quarkparsec.jsonrpc.views.proof import proof_view
-from quarkparsec.limits import STORAGE_VALUES_MAX
 from quarkparsec.questions.accounts import (
     Prove,
     ReadAccount,

@@ -17,13 +17,13 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_hash,
     parse_uint64,
 )
+from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, SYNC_WAIT_MS, SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
 from quarkparsec.jsonrpc.views.offsets import mark, offsets, offsets_of
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
-from quarkparsec.limits import RECEIPT_WAIT_MS, SYNC_WAIT_MS, SYNC_WAIT_MS_MAX
 from quarkparsec.questions.blocks import MinedTransaction, ReadBlock
 from quarkparsec.types import Hash32, Stage
 

@@ -8,9 +8,10 @@ import pytest
 
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.errors import TooManyResults
+from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
 from quarkparsec.jsonrpc.node import MinedLog
 from quarkparsec.jsonrpc.quotas import LogResults
-from quarkparsec.limits import FILTER_BLOCKS_MAX, NOTES_MS
+from quarkparsec.limits import NOTES_MS
 from quarkparsec.types import Epoch
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import TOKEN, Did, Door, MemoryCluster, sign, transfer_log

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.limits import LOG_RANGE_BLOCKS_MAX, LOG_RESULTS_MAX
+from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX, LOG_RESULTS_MAX
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import TOKEN, TRANSFER, Did, Door, MemoryCluster, sign, transfer_log
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, RPC_BATCH_PARALLEL_MAX
 from quarkparsec.jsonrpc.node import TransactionStatus
-from quarkparsec.limits import RECEIPT_WAIT_MS, RPC_BATCH_PARALLEL_MAX
 from quarkparsec.types import Epoch, ShardId, Stage
 from tests.jsonrpc.cluster import ALICE, Did, Door, MemoryCluster, sign
 from tests.jsonrpc.headers import GWEI

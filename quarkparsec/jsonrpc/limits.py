@@ -1,0 +1,106 @@
+"""The limits on what clients may ask for, each with its reason."""
+
+from __future__ import annotations
+
+from typing import Final
+
+SMALL_ANSWER_BYTES_MAX: Final = 2**16
+"""Answers up to this size don't count towards ANSWER_ROOM_BYTES. One for each connection takes 128 MB."""
+
+ANSWER_ROOM_BYTES: Final = 128 * 2**20
+"""Memory for large answers that one port is making or sending."""
+
+FILTER_BLOCKS_MAX: Final = 1_024
+"""Blocks that one poll of a filter covers: almost a minute. The next poll goes on from there."""
+
+LOG_RESULTS_MAX: Final = 10_000
+"""Logs that one search returns (the usual limit of public providers)."""
+
+LOG_ANSWER_BYTES_MAX: Final = 10_000_000
+"""Their size in JSON: 10,000 logs with 200 bytes of data each."""
+
+RPC_BODY_BYTES_MAX: Final = 1_048_576
+"""One request body: four of the largest transactions in hexadecimal, or a batch of 100 large calls."""
+
+RPC_DEPTH_MAX: Final = 32
+"""Nested lists and objects in a body. A batch of log queries needs six levels."""
+
+RPC_BATCH_MAX: Final = 1_000
+"""Requests in a batch, as in geth. Indexers send as many."""
+
+RPC_BATCH_PARALLEL_MAX: Final = 16
+"""Requests that run at once, of one batch and of all batches from one network: enough to hide the latency to the
+slaves, few enough that other clients don't wait."""
+
+RECEIPT_WAIT_MS: Final = 500
+"""The answer about the receipt of a waiting transaction may wait this long for its block: ten epochs. Otherwise,
+libraries would ask again after four seconds."""
+
+SYNC_WAIT_MS: Final = 2_000
+"""How long eth_sendRawTransactionSync waits unless the client says otherwise (EIP-7966)."""
+
+SYNC_WAIT_MS_MAX: Final = 20_000
+"""The longest wait that a client can ask for: two thirds of the time for one answer."""
+
+BLOCK_WAITS_MAX: Final = 256
+"""Requests that wait for blocks. Each of them looks for its transaction after every block. So all together cost as
+much as a few thousand lookups a second."""
+
+RPC_ANSWER_BYTES_MAX: Final = 60_000_000
+"""One answer: four full blocks of call data, with two digits for each byte. It fits in half of ANSWER_ROOM_BYTES,
+which is what one client may use."""
+
+RPC_BATCH_ANSWER_BYTES_MAX: Final = 25_000_000
+"""All answers of a batch, as in geth. Later requests of the batch are refused."""
+
+RPC_BUDGET_PER_SECOND: Final = 100_000
+"""What one client may spend each second, in units of jsonrpc.method.Cost: 1,000 calls or 25,000 transactions."""
+
+RPC_BUDGET_SECONDS: Final = 2
+"""An idle client can save up its budget for this time, and a busy one can spend as much in advance."""
+
+RPC_BYTES_PER_UNIT: Final = 1_000
+"""Bytes of a large answer that cost one unit. The largest answer costs 60,000 units, a third of what a client can
+save up."""
+
+TXPOOL_BYTES_MAX: Final = 2**22
+"""Waiting transactions that txpool_content can show: 30,000 transfers, which take 20 MB in JSON."""
+
+SUBSCRIPTIONS_MAX: Final = 4_096
+"""Subscriptions of all clients of a gateway: two for each connection. One that costs more counts as several."""
+
+SUBSCRIPTIONS_PER_CONNECTION_MAX: Final = 128
+"""A page has one for each kind of event that it shows."""
+
+FRAGMENT_BYTES: Final = 2**18
+"""Longer messages to a WebSocket are sent in parts of this size."""
+
+OVERRIDE_BYTES_MAX: Final = 2**20
+"""The code and storage that one call may assume: 16,000 slots, or 21 codes of the largest size."""
+
+SIMULATED_CALLS_MAX: Final = 1_000
+"""Its calls. More wouldn't be done in CALL_TIME_MS_MAX."""
+
+TRACED_BLOCKS_MAX: Final = 100
+"""Blocks with transactions that one trace_filter runs again. Small ones take about 20 ms each."""
+
+LOG_RANGE_BLOCKS_MAX: Final = 10_000
+"""Blocks that one eth_getLogs may cover. It reads one bloom filter for each."""
+
+LOG_FILTER_ITEMS_MAX: Final = 1_000
+"""Recipients in a filter, or alternatives for one topic, as in geth."""
+
+FEE_HISTORY_BLOCKS_MAX: Final = 1_024
+"""Blocks of one eth_feeHistory, as in geth. A request for more gets this many."""
+
+FEE_HISTORY_REWARD_BLOCKS_MAX: Final = 128
+"""The same limit if the request asks for rewards: every receipt of these blocks is read."""
+
+FEE_HISTORY_PERCENTILES_MAX: Final = 100
+"""Percentiles of one eth_feeHistory, as in geth."""
+
+PROOF_SLOTS_MAX: Final = 1_024
+"""Storage proofs in one eth_getProof, as in geth."""
+
+STORAGE_VALUES_MAX: Final = 1_024
+"""Words in one eth_getStorageValues, as in geth."""
