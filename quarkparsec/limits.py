@@ -487,6 +487,12 @@ IMPERSONATED_MAX: Final = 1_000
 MINED_BLOCKS_MAX: Final = 100_000
 """Blocks of a single order. Votes in governance tests last 50,000 blocks."""
 
+CHOSEN_TIME_S_MAX: Final = 1 << 42
+"""No order moves the clock further. That is after the year 100,000, and still fits 64 bits in milliseconds."""
+
+SUPPLY_MAX: Final = (1 << 256) - 1
+"""All balances together. If their sum fits a word of the EVM, no payment can overflow."""
+
 EMPTY_BLOCKS_MIN: Final = 3
 """From this number on, empty blocks are made without the shards. That costs as much as two ordinary blocks."""
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
 import pytest
 
+from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from tests.patience import wait_for
 from tests.processes.listener import listening
 from tests.processes.running_cluster import RunningCluster
@@ -135,6 +137,22 @@ def test_time_and_blocks_are_the_owners(cluster: RunningCluster) -> None:
     cluster.rpc("evm_mine")
     assert cluster.rpc("eth_getTransactionReceipt", waiting)["blockNumber"] == hex(number + 12)
     cluster.rpc("evm_setAutomine", True)
+
+
+def test_the_greatest_balance_and_the_latest_time_stop_nothing(cluster: RunningCluster) -> None:
+    snapshot, rich = cluster.rpc("evm_snapshot"), cluster.rpc("eth_accounts")[1]
+    with pytest.raises(Exception, match="balance is too high") as refusal:
+        cluster.rpc("hardhat_setBalance", rich, hex(2**256 - 1))
+    (most,) = re.findall("at most (0x[0-9a-f]+)", str(refusal.value))
+    cluster.rpc("hardhat_setBalance", rich, most)
+    cluster.rpc("evm_mine", CHOSEN_TIME_S_MAX - 1)
+    send(cluster, to=rich, value="0x1")
+    assert int(cluster.rpc("eth_getBalance", rich, "latest"), 16) == int(most, 16) + 1
+    send(
+        cluster,
+        **{"from": rich, "to": STRANGERS[0], "value": hex(2**255), "gasPrice": hex(2**230)},
+    )
+    assert cluster.rpc("evm_revert", snapshot) is True
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:

@@ -23,11 +23,13 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects
 from quarkparsec.errors import InvariantBroken, Rejected
 from quarkparsec.limits import (
+    CHOSEN_TIME_S_MAX,
     DEVELOPMENT_ORDERS_MAX,
     EMPTY_BLOCKS_AT_ONCE,
     EMPTY_BLOCKS_MIN,
     IMPERSONATED_MAX,
     MINED_BLOCKS_MAX,
+    SUPPLY_MAX,
 )
 from quarkparsec.root.development import jumps
 from quarkparsec.root.development.record import Record, Snapshot, read_record
@@ -118,10 +120,12 @@ class Desk:
             raise Rejected("too many orders are waiting")
         match order:
             case ChangeAccount():
+                self._check_supply(head, order.change)
                 self._tasks.append(_Changing(number, order.change))
             case Mine():
                 if order.count > MINED_BLOCKS_MAX:
                     raise Rejected(f"at most {MINED_BLOCKS_MAX} blocks can be mined at once")
+                self._check_leap(clock_ms, head, (order.count - 1) * order.interval_s)
                 self._tasks.append(_Mining(number, order.count, order.interval_s))
             case Restart():
                 self._go_back(head, number, Snapshot(0, Epoch(0), clock_ms))
@@ -133,9 +137,43 @@ class Desk:
                     self._go_back(head, number, then)
             case TakeSnapshot():
                 self._store(number, self._snapshot(clock_ms, head), self._record.last_number + 1)
+            case ShiftTime():
+                self._check_leap(clock_ms, head, order.seconds)
+                self._shift_time(clock_ms, head, number, order.seconds)
             case _:
-                settings, value = _changed(self.settings, head, order)
-                self._store(number, replace(self._record, settings=settings), value)
+                settings = _changed(self.settings, head, order)
+                self._store(number, replace(self._record, settings=settings), 0)
+
+    def _check_supply(self, head: RootBlock, change: AccountChange) -> None:
+        """Raise Rejected if the supply might overflow. Only the shard knows the old balance, so it counts as 0."""
+        supply: int = head.supply
+        for task in self._tasks:
+            if isinstance(task, _Changing):
+                supply += _balance(task.change)
+            elif isinstance(task, _GoingBack):
+                supply = max(supply, jumps.supply_at(self._reader, task.then.epoch))
+        if supply + _balance(change) > SUPPLY_MAX:
+            raise Rejected(
+                "the balance is too high: all balances together must stay below 2^256 wei, so that "
+                f"no payment overflows. Choose at most {SUPPLY_MAX - supply:#x}, "
+                "or set a high balance to 0 first"
+            )
+
+    def _check_leap(self, clock_ms: int, head: RootBlock, seconds: int) -> None:
+        """Raise Rejected if the clock can't go so far ahead, after the blocks that are ordered already."""
+        last_s, settings = head.header.timestamp, self.settings
+        now_s = max(last_s, (clock_ms + settings.ahead_ms) // 1_000, settings.next_time or 0)
+        mining = (task for task in self._tasks if isinstance(task, _Mining))
+        ordered_s = sum(task.left * task.interval_s for task in mining)
+        if seconds and now_s + ordered_s + seconds > CHOSEN_TIME_S_MAX:
+            raise Rejected(f"the chain's time can't be moved beyond {CHOSEN_TIME_S_MAX}")
+
+    def _shift_time(self, clock_ms: int, head: RootBlock, number: int, seconds: int) -> None:
+        """Quick blocks run ahead of the clock. Then the jump begins at the last one, so that none of it is lost."""
+        lead_ms = 1_000 * head.header.timestamp - clock_ms
+        ahead_ms = max(self.settings.ahead_ms, lead_ms) + 1_000 * seconds
+        settings = replace(self.settings, ahead_ms=ahead_ms)
+        self._store(number, replace(self._record, settings=settings), ahead_ms // 1_000)
 
     def _snapshot(self, clock_ms: int, head: RootBlock) -> Record:
         return self._record.with_snapshot(head.number, clock_ms + self.settings.ahead_ms)
@@ -167,16 +205,15 @@ class Desk:
         last_ms, settings = 1_000 * head.header.timestamp, self.settings
         changing = self._changing
         mining = self._mining
+        is_chosen = settings.next_time is not None
         if changing:
             changes = self._by_shard(changing, head.shard_count)
             self._planned = Wishes(len(changing), last_ms, changes)
-        elif settings.next_time is not None:
-            self._planned = Wishes(int(mining is not None), 1_000 * settings.next_time, None, True)
-        elif mining is not None and mining.is_begun:
+        elif mining is not None and mining.is_begun and not is_chosen:
             self._planned = Wishes(1, last_ms + 1_000 * mining.interval_s, None, True)
         else:
-            time_ms = max(clock_ms + settings.ahead_ms, last_ms + 1_000)
-            self._planned = Wishes(int(mining is not None), time_ms)
+            time_ms = settings.next_time_ms(clock_ms, head.header.timestamp)
+            self._planned = Wishes(int(mining is not None), time_ms, None, is_chosen)
         return self._planned
 
     def batch(self, clock_ms: int) -> Batch:
@@ -264,12 +301,13 @@ class Desk:
         return task if isinstance(task, _Mining) else None
 
 
-def _changed(settings: Settings, head: RootBlock, order: Order) -> tuple[Settings, int]:
-    """The settings after an order, and what to answer. Raises Rejected."""
+def _balance(change: AccountChange) -> int:
+    return int.from_bytes(change.balance or b"", "big")
+
+
+def _changed(settings: Settings, head: RootBlock, order: Order) -> Settings:
+    """The settings after an order. Raises Rejected."""
     match order:
-        case ShiftTime():
-            ahead_ms = settings.ahead_ms + 1_000 * order.seconds
-            return replace(settings, ahead_ms=ahead_ms), ahead_ms // 1_000
         case SetNextTime():
             last = head.header.timestamp
             if order.timestamp <= last:
@@ -277,16 +315,16 @@ def _changed(settings: Settings, head: RootBlock, order: Order) -> tuple[Setting
                     f"Timestamp {order.timestamp} is lower than or equal to "
                     f"previous block's timestamp {last}"
                 )
-            return replace(settings, next_time=order.timestamp), 0
+            return replace(settings, next_time=order.timestamp)
         case SetMining():
             at_once = settings.at_once if order.at_once is None else order.at_once
             interval = settings.interval_ms if order.interval_ms is None else order.interval_ms
-            return replace(settings, at_once=at_once, interval_ms=interval), 0
+            return replace(settings, at_once=at_once, interval_ms=interval)
         case Impersonate(recipient, is_allowed):
             if recipient is None:
-                return replace(settings, impersonates_all=is_allowed), 0
+                return replace(settings, impersonates_all=is_allowed)
             known, one = settings.impersonated, frozenset[bytes]((recipient,))
             if is_allowed and len(known) >= IMPERSONATED_MAX:
                 raise Rejected(f"{IMPERSONATED_MAX} accounts are impersonated already")
-            return replace(settings, impersonated=known | one if is_allowed else known - one), 0
+            return replace(settings, impersonated=known | one if is_allowed else known - one)
     raise InvariantBroken(f"{type(order).__name__} changes no setting")

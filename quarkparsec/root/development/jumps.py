@@ -26,6 +26,12 @@ def check_way_back(reader: Reader, head: RootBlock, epoch: Epoch) -> None:
         raise Rejected(f"the shards have been split since block {epoch}, and can't go back there")
 
 
+def supply_at(reader: Reader, epoch: Epoch) -> Wei:
+    """The supply that the chain has if it goes back to `epoch`; 0 if that block is gone."""
+    block = RootStore(reader).block(epoch)
+    return Wei(0) if block is None else block.supply
+
+
 def back(reader: Reader, genesis: Genesis, head: RootBlock, epoch: Epoch) -> Batch:
     """Make `epoch` the last root block again."""
     batch = head_batch(epoch)

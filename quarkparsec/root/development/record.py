@@ -28,6 +28,8 @@ class Snapshot(Struct, frozen=True, array_like=True):
     epoch: Epoch
     clock_ms: int
     """The chain's clock at that moment. It goes on from there."""
+    next_time: int | None = None
+    """The time that was chosen for the next block."""
 
 
 class Record(Struct, frozen=True):
@@ -42,16 +44,17 @@ class Record(Struct, frozen=True):
     def with_snapshot(self, epoch: Epoch, clock_ms: int) -> Record:
         """With one more snapshot. If there are too many, the oldest is forgotten."""
         number = self.last_number + 1
-        snapshots = (*self.snapshots, Snapshot(number, epoch, clock_ms))[-SNAPSHOTS_MAX:]
+        taken = Snapshot(number, epoch, clock_ms, self.settings.next_time)
+        snapshots = (*self.snapshots, taken)[-SNAPSHOTS_MAX:]
         return replace(self, snapshots=snapshots, last_number=number)
 
     def find(self, number: int) -> Snapshot | None:
         """The snapshot with this number, unless it was forgotten."""
         return next((each for each in self.snapshots if each.number == number), None)
 
-    def at(self, time_ms: int, clock_ms: int) -> Record:
+    def at(self, time_ms: int, clock_ms: int, next_time: int | None = None) -> Record:
         """With this time. `clock_ms` is the clock on the wall."""
-        settings = replace(self.settings, ahead_ms=time_ms - clock_ms, next_time=None)
+        settings = replace(self.settings, ahead_ms=time_ms - clock_ms, next_time=next_time)
         return replace(self, settings=settings)
 
     def back_at(self, then: Snapshot, clock_ms: int) -> Record:
@@ -62,7 +65,7 @@ class Record(Struct, frozen=True):
         if then.number == 0:
             return Record(last_number=self.last_number)
         kept = tuple([each for each in self.snapshots if each.number < then.number])
-        return replace(self.at(then.clock_ms, clock_ms), snapshots=kept)
+        return replace(self.at(then.clock_ms, clock_ms, then.next_time), snapshots=kept)
 
     def batch(self) -> Batch:
         """The row that stores it."""

@@ -10,12 +10,22 @@ from msgspec.structs import replace as with_fields
 
 from quarkparsec.effects import Effects, Persist
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import DEVELOPMENT_ORDERS_MAX, MINED_BLOCKS_MAX
+from quarkparsec.limits import CHOSEN_TIME_S_MAX, DEVELOPMENT_ORDERS_MAX, MINED_BLOCKS_MAX
 from quarkparsec.root.development.desk import Desk
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.states import Ordered
 from quarkparsec.store import MemoryStore
-from quarkparsec.wire.development import Mine, Order, Rewind, SetNextTime, ShiftTime, TakeSnapshot
+from quarkparsec.types import Recipient, ShardKey
+from quarkparsec.wire.development import (
+    AccountChange,
+    ChangeAccount,
+    Mine,
+    Order,
+    Rewind,
+    SetNextTime,
+    ShiftTime,
+    TakeSnapshot,
+)
 from tests.root.two_shards import GENESIS
 
 NOW_S = 1_700_000_000
@@ -100,3 +110,29 @@ def test_a_mined_block_counts_only_if_it_was_planned_for_the_order() -> None:
     driven.desk.plan(driven.clock_ms, replace(HEAD))
     driven.desk.committed()
     assert not driven.desk.awaits_block
+
+
+def test_balances_that_wait_count_towards_the_greatest_supply() -> None:
+    half = AccountChange(Recipient(bytes(20)), ShardKey(0), (2**255).to_bytes(32, "big"))
+    driven = Driven()
+    driven.order(ChangeAccount(half))
+    with pytest.raises(Rejected, match="balance is too high"):
+        driven.order(ChangeAccount(half))
+
+
+@pytest.mark.parametrize(
+    "leap", [ShiftTime(CHOSEN_TIME_S_MAX // 2), Mine(3, CHOSEN_TIME_S_MAX // 4)]
+)
+def test_leaps_do_not_add_up_to_more_than_the_clock_can_show(leap: Order) -> None:
+    driven = Driven()
+    driven.order(leap)
+    with pytest.raises(Rejected, match="can't be moved beyond"):
+        driven.order(leap)
+    driven.order(Mine(1, 1))
+
+
+def test_a_leap_begins_at_the_last_block_if_that_is_ahead_of_the_clock() -> None:
+    driven = Driven()
+    driven.clock_ms -= 100_000
+    driven.order(ShiftTime(60))
+    assert driven.next_s() == NOW_S + 60

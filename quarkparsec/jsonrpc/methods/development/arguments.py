@@ -17,10 +17,8 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint256,
 )
 from quarkparsec.jsonrpc.methods.development.typed_data import hash_typed_data
+from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from quarkparsec.types import Hash32
-
-_NUMBERS_END: Final = 1 << 42
-"""Greater numbers aren't meant: in seconds, they are after the year 100,000."""
 
 
 class Sending(NamedTuple):
@@ -42,7 +40,7 @@ class Mining(NamedTuple):
 def parse_number(value: object) -> int:
     """Read a number of blocks, or a time in seconds or milliseconds."""
     number = parse_count(value)
-    if number >= _NUMBERS_END:
+    if number >= CHOSEN_TIME_S_MAX:
         raise InvalidInput("the number is too large")
     return number
 
@@ -92,9 +90,7 @@ def parse_typed_data(value: object) -> Hash32:
 
 def parse_wei(value: object) -> int:
     """Read an amount of wei."""
-    if type(value) is int and value >= 0:
-        return value
-    return parse_uint256(value)
+    return parse_uint256(hex(value) if type(value) is int else value)
 
 
 def parse_reset(value: object) -> None:

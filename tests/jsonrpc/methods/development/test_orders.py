@@ -91,6 +91,7 @@ def test_a_method_gives_its_orders(
         ("hardhat_mine", [2**42]),
         ("evm_setAutomine", ["true"]),
         ("hardhat_setBalance", [WHO, -1]),
+        ("hardhat_setBalance", [WHO, 2**300]),
         ("hardhat_setStorageAt", [WHO, "0x7"]),
     ],
 )
