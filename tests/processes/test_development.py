@@ -155,6 +155,12 @@ def test_the_greatest_balance_and_the_latest_time_stop_nothing(cluster: RunningC
     assert cluster.rpc("evm_revert", snapshot) is True
 
 
+def test_a_nonce_does_not_go_down_so_no_transaction_runs_twice(cluster: RunningCluster) -> None:
+    sender = send(cluster, to=STRANGERS[0])["from"]
+    with pytest.raises(Exception, match="must not be smaller"):
+        cluster.rpc("hardhat_setNonce", sender, "0x0")
+
+
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:
     for first, second in ((("--dev",), ()), ((), ("--dev",))):
         folder = tmp_path / str(len(first))

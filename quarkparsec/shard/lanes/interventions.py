@@ -29,5 +29,6 @@ def changed(journal: Journal, change: AccountChange) -> EntryCopy:
     if change.balance is not None:
         account = account._replace(balance=Wei(int.from_bytes(change.balance, "big")))
     if change.nonce is not None:
-        account = account._replace(nonce=Nonce(change.nonce))
+        # Transactions may have overtaken the order. With a lower nonce, they could be in two blocks.
+        account = account._replace(nonce=Nonce(max(account.nonce, change.nonce)))
     return EntryCopy(recipient, account.encode(), slots=change.words, code=change.code or b"")

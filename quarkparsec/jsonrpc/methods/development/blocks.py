@@ -107,7 +107,7 @@ METHODS: Final = (
     Method("hardhat_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("anvil_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("evm_setAutomine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
-    Method("anvil_setAutoMine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
+    Method("anvil_setAutomine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
     Method("hardhat_getAutomine", get_automine, (), Cost.LOOKUP),
     Method("anvil_getAutomine", get_automine, (), Cost.LOOKUP),
     Method(

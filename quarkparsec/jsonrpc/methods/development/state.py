@@ -5,11 +5,13 @@ from __future__ import annotations
 from typing import Any, Final
 
 from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_slot, parse_uint64
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import ADDRESS, parse_wei
 from quarkparsec.jsonrpc.node import Owner
+from quarkparsec.questions.accounts import ReadPendingNonce
 from quarkparsec.types import Recipient, Slot
 from quarkparsec.wire.development import AccountChange, ChangeAccount
 
@@ -20,7 +22,12 @@ async def set_balance(owner: Owner, recipient: Recipient, balance: int) -> bool:
 
 
 async def set_nonce(owner: Owner, recipient: Recipient, nonce: int) -> bool:
-    """Set the nonce of an account."""
+    """Set the nonce of an account. It can't go down, as in hardhat's node."""
+    present = await owner.ask(ReadPendingNonce(recipient))
+    if nonce < present:
+        raise Rejected(
+            f"New nonce ({nonce}) must not be smaller than the existing nonce ({present})"
+        )
     return await _change(owner, recipient, nonce=nonce)
 
 

@@ -18,9 +18,9 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Hash32
 
 _DOMAIN: Final = "EIP712Domain"
-_ARRAY: Final = re.compile(r"(.*)\[(\d*)\]")
-_NUMBER: Final = re.compile(r"(u?)int(\d+)")
-_FIXED: Final = re.compile(r"bytes(\d+)")
+_ARRAY: Final = re.compile(r"(.*)\[(\d{0,9})\]")
+_NUMBER: Final = re.compile(r"(u?)int([1-9]\d{0,2})")
+_FIXED: Final = re.compile(r"bytes([1-9]|[12]\d|3[0-2])")
 
 
 class Field(NamedTuple):
@@ -95,7 +95,7 @@ def _encode_scalar(kind: str, value: object) -> bytes:
         return parse_data(value, size=RECIPIENT_BYTES).rjust(32, b"\0")
     if fixed := _FIXED.fullmatch(kind):
         return parse_data(value, size=int(fixed[1])).ljust(32, b"\0")
-    if number := _NUMBER.fullmatch(kind):
+    if (number := _NUMBER.fullmatch(kind)) and int(number[2]) in range(8, 257, 8):
         bits = int(number[2])
         top = 1 << (bits if number[1] else bits - 1)
         return _number(_integer(value), top - 1, 0 if number[1] else -top)
@@ -104,7 +104,7 @@ def _encode_scalar(kind: str, value: object) -> bytes:
 
 def _number(value: int, greatest: int, least: int) -> bytes:
     if not least <= value <= greatest:
-        raise InvalidInput(f"{value} doesn't fit its type")
+        raise InvalidInput("a number in typed data doesn't fit its type")
     return (value % (1 << 256)).to_bytes(32, "big")
 
 

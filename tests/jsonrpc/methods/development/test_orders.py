@@ -44,7 +44,7 @@ ORDERS: Final[list[tuple[str, list[Any], list[Order], Any]]] = [
     ("hardhat_mine", ["0x0"], [], True),
     ("anvil_mine", [5, 12], [Mine(5, 12)], True),
     ("evm_setAutomine", [False], [SetMining(at_once=False)], True),
-    ("anvil_setAutoMine", [True], [SetMining(at_once=True)], True),
+    ("anvil_setAutomine", [True], [SetMining(at_once=True)], True),
     ("evm_setIntervalMining", [5_000], [SetMining(interval_ms=5_000)], True),
     ("anvil_setIntervalMining", [5], [SetMining(interval_ms=5_000)], True),
     ("evm_increaseTime", [3_600], [ShiftTime(3_600)], "4"),

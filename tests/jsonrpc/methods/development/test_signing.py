@@ -165,3 +165,13 @@ def test_malformed_structured_data_is_refused(door: Door, wrong: object) -> None
 
 def test_nothing_is_signed_for_others(door: Door) -> None:
     assert "no key" in door.refusal("eth_sign", STRANGER, "0x00")["message"]
+
+
+@pytest.mark.parametrize("kind", ["int0", "uint7", "uint264", "uint4000000000", "bytes33"])
+def test_structured_data_has_only_the_types_of_solidity(door: Door, kind: str) -> None:
+    wrong = {
+        "types": {"EIP712Domain": [{"name": "a", "type": kind}]},
+        "primaryType": "EIP712Domain",
+        "domain": {"a": "0x" + "00" * 33},
+    }
+    assert "unknown type" in door.refusal("eth_signTypedData_v4", SECOND, wrong)["message"]
