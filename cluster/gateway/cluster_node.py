@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import os
 import platform
+import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
@@ -88,6 +89,7 @@ class ClusterNode:
         self._traces: Final = RemoteTraces(router, self._calls)
         self._workbench: Final = Workbench()
         self._version: Final = version
+        self.turn_to_sign: Final = asyncio.Lock()
 
     def close(self) -> None:
         """Stop the thread for large answers."""
@@ -318,6 +320,10 @@ class ClusterNode:
         if not isinstance(answer, Settings):
             raise InvalidInput(f"the master answered with {type(answer).__name__}")
         return answer
+
+    async def next_timestamp(self) -> int:
+        settings, clock_ms = await self.settings(), int(1_000 * time.time())
+        return settings.next_time_ms(clock_ms, self.head().header.timestamp) // 1_000
 
     async def until_mined(self, transaction_hash: Hash32) -> None:
         if not (await self.settings()).at_once:

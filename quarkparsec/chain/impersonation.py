@@ -1,30 +1,38 @@
 """Transactions that somebody sends for an account without its key. Only development chains accept them.
 
-They are of type 2, and in place of a signature they name the sender:  r = "impersonated" ‖ sender,  s = 1. Nobody can
-find a key with which such a signature is true. So on every other chain, it belongs to an account without money.
+They are of type 2, and in place of a signature they name the sender:  r = "stand-in" ‖ recipient ‖ shard key,  s = 1.
+The shard key is there because a contract needn't live at its home. Nobody can find a private key with which such a
+signature is true. So on every other chain, it belongs to an account without money.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.chain.signer import Unsigned, wrap_dynamic_fee
-from quarkparsec.types import RECIPIENT_BYTES, Recipient
+from quarkparsec.types import Address, Recipient, ShardKey, home_key
 
-_MARK: Final = b"impersonated"
+_MARK: Final = b"stand-in"
 _S: Final = 1
 
+# The signature comes last, so its parts are found from the end of the encoding.
+_MARK_AT: Final = slice(-33, -25)
+_RECIPIENT_AT: Final = slice(-25, -5)
+_KEY_AT: Final = slice(-5, -1)
 
-def impersonate(unsigned: Unsigned, sender: Recipient) -> bytes:
-    """The transaction, as if `sender` had signed it."""
-    return wrap_dynamic_fee(unsigned, (0, int.from_bytes(_MARK + sender, "big"), _S))
+
+def stand_in_for(sender: Address) -> tuple[int, int, int]:
+    """What takes the place of the sender's signature: parity, r and s."""
+    r = _MARK + sender.recipient + sender.shard_key.to_bytes(4, "big")
+    return 0, int.from_bytes(r, "big"), _S
 
 
 def impersonated_in(raw: bytes) -> Recipient | None:
-    """The account for which a transaction was sent without its key; None if it has a true signature.
+    """The account for which a transaction was sent without its key; None if it has a true signature."""
+    is_marked = raw[_MARK_AT] == _MARK and raw[-1] == _S
+    return Recipient(raw[_RECIPIENT_AT]) if is_marked else None
 
-    The signature comes last, so the end of the encoding is enough.
-    """
-    sender, s = raw[-1 - RECIPIENT_BYTES : -1], raw[-1:]
-    is_marked = raw[: -1 - RECIPIENT_BYTES].endswith(_MARK) and s == bytes((_S,))
-    return Recipient(sender) if is_marked else None
+
+def impersonated_key(raw: bytes, sender: Recipient) -> ShardKey | None:
+    """The shard key of the account that an impersonated transaction names; None if that is its home key."""
+    key = ShardKey(int.from_bytes(raw[_KEY_AT], "big"))
+    return None if key == home_key(sender) else key

@@ -27,6 +27,7 @@ from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.chain_ids import is_cluster_chain_id, split_chain_id
+from quarkparsec.chain.impersonation import impersonated_in, impersonated_key
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import check_signature, recover
@@ -276,6 +277,8 @@ def _decode_typed(kind: int, raw: bytes, sender: Recipient | None, is_signed: bo
         check_signature(parity, r, s)
     if sender is None:
         sender = recover(typed_signing_hash(raw, parity, r, s), parity, r, s)
+    elif impersonated_in(raw) == sender:
+        from_key = impersonated_key(raw, sender)
     return Transaction(
         kind,
         chain_id,

@@ -21,6 +21,7 @@ An implementation must keep these rules:
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
@@ -381,6 +382,13 @@ class Operator(Node, Protocol):
 
 class Owner(Node, Protocol):
     """A development chain, as its owner sees it."""
+
+    @property
+    def turn_to_sign(self) -> AbstractAsyncContextManager[None]:
+        """Held from the choice of a nonce until the pool has the transaction, so that no nonce is chosen twice."""
+
+    async def next_timestamp(self) -> int:
+        """The time that a block would have if it were made now."""
 
     async def order(self, order: Order) -> int:
         """Let the master carry out an order, and return its result. Raises Rejected."""

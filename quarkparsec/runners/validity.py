@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
 from quarkparsec.chain.fork import PRECOMPILES, Fork
+from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import SET_CODE, Transaction, UnsupportedType
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
@@ -67,7 +68,7 @@ def check_sender(journal: Journal, transaction: Transaction, block: BlockContext
     """Check nonce, fee cap and funds. Raises Rejected, and KeysNeeded if the sender's account isn't here."""
     sender = journal.entry(transaction.sender)
     check_nonce(transaction, sender.nonce)
-    if sender.has_code:
+    if sender.has_code and impersonated_in(transaction.raw) != transaction.sender:
         _check_sender_code(journal, sender, block)
     if transaction.max_fee_per_gas < block.base_fee:
         raise _fee_cap_too_low(transaction, block)

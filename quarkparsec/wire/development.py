@@ -116,7 +116,7 @@ class Settings(Query, frozen=True):
     impersonates_all: bool = False
 
     def next_time_ms(self, clock_ms: int, last_s: int) -> int:
-        """The time of a block that is made now, after one of the time `last_s`. `clock_ms` is the clock on the wall."""
+        """The time of a block made now, after one at `last_s`. `clock_ms` is the clock on the wall."""
         wanted_ms = clock_ms + self.ahead_ms if self.next_time is None else 1_000 * self.next_time
         return max(wanted_ms, 1_000 * (last_s + 1))
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError
@@ -17,6 +19,7 @@ class OwnedCluster(MemoryCluster):
     def __init__(self) -> None:
         super().__init__()
         self.orders: list[Order] = []
+        self.turn_to_sign = nullcontext()
         self.answer = 0
         """To every order."""
         self.present = Settings()
@@ -30,6 +33,9 @@ class OwnedCluster(MemoryCluster):
 
     async def settings(self) -> Settings:
         return self.present
+
+    async def next_timestamp(self) -> int:
+        return self.head().header.timestamp + 1
 
     async def until_mined(self, transaction_hash: Hash32) -> None:
         self.awaited.append(transaction_hash)

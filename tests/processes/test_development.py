@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
@@ -159,6 +160,43 @@ def test_a_nonce_does_not_go_down_so_no_transaction_runs_twice(cluster: RunningC
     sender = send(cluster, to=STRANGERS[0])["from"]
     with pytest.raises(Exception, match="must not be smaller"):
         cluster.rpc("hardhat_setNonce", sender, "0x0")
+
+
+def test_contracts_and_the_zero_address_can_be_impersonated(cluster: RunningCluster) -> None:
+    accounts, creation = cluster.rpc("eth_accounts"), "0x" + counter_code().hex()
+    made = [send(cluster, **{"from": each, "data": creation}) for each in accounts[:2]]
+    for who in ("0x" + "00" * 20, *(each["contractAddress"] for each in made)):
+        cluster.rpc("hardhat_setBalance", who, hex(10**18))
+        cluster.rpc("hardhat_impersonateAccount", who)
+        wanted = [{"to": to, "value": "0x1"} for to in (*STRANGERS, *accounts[:2])]
+        receipts = [
+            send(cluster, **{"from": who}, **each) for each in (*wanted, {"data": creation})
+        ]
+        fees = sum(int(one["gasUsed"], 16) * int(one["effectiveGasPrice"], 16) for one in receipts)
+        assert {each["from"] for each in receipts} == {who}
+        assert int(cluster.rpc("eth_getBalance", who, "latest"), 16) == 10**18 - fees - len(wanted)
+
+
+def test_transactions_that_are_sent_at_once_get_their_own_nonces(cluster: RunningCluster) -> None:
+    with ThreadPoolExecutor(8) as threads:
+        receipts = threads.map(lambda _: send(cluster, to=STRANGERS[0]), range(8))
+    assert len({each["transactionHash"] for each in receipts}) == 8
+
+
+def test_estimates_and_pending_calls_have_the_next_time(cluster: RunningCluster) -> None:
+    lock = {"to": "0x" + "cd" * 20}
+    end = int(state(cluster)[0]["timestamp"], 16) + 10_000
+    cluster.rpc("hardhat_setCode", lock["to"], f"0x63{end:08x}4210600b57005b5f5ffd")
+    for order in (("evm_setNextBlockTimestamp", end), ("evm_increaseTime", 10_000)):
+        snapshot = cluster.rpc("evm_snapshot")
+        cluster.rpc(*order)
+        cluster.rpc("evm_revert", cluster.rpc("evm_snapshot"))  # which keeps the chosen time
+        with pytest.raises(Exception, match="reverted"):
+            cluster.rpc("eth_call", lock, "latest")
+        assert cluster.rpc("eth_call", lock, "pending") == "0x"
+        assert int(cluster.rpc("eth_estimateGas", lock), 16) > 21_000
+        send(cluster, **lock, gas=None)
+        cluster.rpc("evm_revert", snapshot)
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:

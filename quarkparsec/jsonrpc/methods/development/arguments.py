@@ -28,6 +28,7 @@ class Sending(NamedTuple):
     nonce: int | None
     gas_limit: int | None
     has_fees: bool
+    has_sender: bool
 
 
 class Mining(NamedTuple):
@@ -56,6 +57,7 @@ def parse_sending(value: object) -> Sending:
         None if nonce is None else parse_uint64(nonce),
         None if gas_limit is None else parse_uint64(gas_limit),
         fees != (None, None),
+        members.get("from") is not None,
     )
 
 

@@ -12,8 +12,8 @@ from functools import cache
 from typing import Any, Final
 
 from quarkparsec.chain.fees import base_fee_after
-from quarkparsec.chain.impersonation import impersonate
-from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee
+from quarkparsec.chain.impersonation import stand_in_for
+from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee, wrap_dynamic_fee
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
@@ -29,14 +29,14 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
     parse_sending,
     parse_typed_data,
 )
-from quarkparsec.jsonrpc.methods.eth.transactions import send_raw_transactions as send_raw
+from quarkparsec.jsonrpc.methods.development.pending import in_next_block
+from quarkparsec.jsonrpc.methods.eth import transactions
 from quarkparsec.jsonrpc.node import CallFailed, Owner
 from quarkparsec.questions.accounts import ReadPendingNonce
 from quarkparsec.questions.blocks import MinedTransaction
-from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, Wei
+from quarkparsec.types import Hash32, Recipient, Wei
 from quarkparsec.wire.development import Impersonate
-
-_NOBODY: Final = bytes(RECIPIENT_BYTES)
+from quarkparsec.wire.overrides import BlockOverrides, Overrides
 
 
 @cache
@@ -55,8 +55,10 @@ async def accounts(_owner: Owner) -> list[str]:
 
 async def send_transaction(owner: Owner, sending: Sending) -> str:
     """Sign a transaction of a development account, or send one for an impersonated account. Waits for its block."""
-    raw = await _complete(owner, sending)
-    sent = await send_raw_transaction(owner, raw)
+    async with owner.turn_to_sign:
+        raw = await _complete(owner, sending)
+        sent = await transactions.send_raw_transaction(owner, raw)
+    await owner.until_mined(Hash32(keccak(raw)))
     found = await owner.find_transaction(Hash32(keccak(raw)))
     if isinstance(found, MinedTransaction) and not found.receipt.status:
         # Hardhat's tools don't estimate the gas first, and expect the reason here.
@@ -78,7 +80,7 @@ async def send_raw_transactions(
     owner: Owner, arguments: Sequence[Sequence[bytes]]
 ) -> Sequence[str | QuarkparsecError]:
     """Send consecutive transactions of a batch."""
-    outcomes = await send_raw(owner, arguments)
+    outcomes = await transactions.send_raw_transactions(owner, arguments)
     for outcome in outcomes:
         if isinstance(outcome, str):
             await owner.until_mined(Hash32(bytes.fromhex(outcome[2:])))
@@ -88,12 +90,13 @@ async def send_raw_transactions(
 async def _complete(owner: Owner, sending: Sending) -> bytes:
     """The transaction with what its sender has left out, signed."""
     request = sending.call.request
-    sender = next(iter(keys())) if request.sender == _NOBODY else request.sender
+    sender = request.sender if sending.has_sender else next(iter(keys()))
     request = request._replace(sender=sender)
     head = owner.head()
     nonce, gas_limit = sending.nonce, sending.gas_limit
     if gas_limit is None:
-        gas_limit = await owner.estimate_gas(request, head.number)
+        overrides = Overrides(block=await in_next_block(owner, BlockOverrides()))
+        gas_limit = await owner.estimate_gas(request._replace(overrides=overrides), head.number)
     if nonce is None:
         nonce = await owner.ask(ReadPendingNonce(sender))
     tip, fee_cap = request.max_priority_fee_per_gas, request.max_fee_per_gas
@@ -119,7 +122,7 @@ async def _complete(owner: Owner, sending: Sending) -> bytes:
         raise Rejected(
             f"unknown account {data(sender)}: the node has no key of it, and it isn't impersonated"
         )
-    return impersonate(unsigned, sender)
+    return wrap_dynamic_fee(unsigned, stand_in_for(await owner.address(sender)))
 
 
 # --- messages

@@ -59,7 +59,7 @@ def check_call(node: Node, client: Client, wanted: CallObject, *overrides: Any) 
     return wanted.request._replace(client=client.network_address, overrides=Overrides(*overrides))
 
 
-_ARGUMENTS: Final = (
+ARGUMENTS: Final = (
     Argument("transaction", parse_call),
     BLOCK,
     STATE_OVERRIDES,
@@ -67,9 +67,9 @@ _ARGUMENTS: Final = (
 )
 
 METHODS: Final = (
-    Method("eth_call", call, _ARGUMENTS, Cost.EXECUTION, sees_client=True),
-    Method("eth_estimateGas", estimate_gas, _ARGUMENTS, Cost.EXECUTION, sees_client=True),
+    Method("eth_call", call, ARGUMENTS, Cost.EXECUTION, sees_client=True),
+    Method("eth_estimateGas", estimate_gas, ARGUMENTS, Cost.EXECUTION, sees_client=True),
     Method(
-        "eth_createAccessList", create_access_list, _ARGUMENTS, Cost.EXECUTION, sees_client=True
+        "eth_createAccessList", create_access_list, ARGUMENTS, Cost.EXECUTION, sees_client=True
     ),
 )
