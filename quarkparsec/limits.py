@@ -493,6 +493,10 @@ CHOSEN_TIME_S_MAX: Final = 1 << 42
 SUPPLY_MAX: Final = (1 << 256) - 1
 """All balances together. If their sum fits a word of the EVM, no payment can overflow."""
 
+DEVELOPMENT_PATIENCE: Final = 10
+"""A block has so many times the usual time. Tests expect all that waits in one block, also on a busy machine. Lane 2
+still ends before a waiting shard counts as silent."""
+
 EMPTY_BLOCKS_MIN: Final = 3
 """From this number on, empty blocks are made without the shards. That costs as much as two ordinary blocks."""
 

@@ -10,7 +10,8 @@ the owner can change all this (`development.desk`).
 All shards wait for the slowest one, and only heavy transactions are slow (`shard/candidate.py`). So a long epoch is
 followed by light ones for as long as it took: payments have half of the time for themselves, however many heavy
 transactions arrive. And for a minute, the shards of one slave take turns with heavy transactions, one shard in each
-epoch. They share one interpreter, so their times would add up.
+epoch. They share one interpreter, so their times would add up. A development chain does neither: it has one user,
+who expects all that waits in the next block.
 
 The shards' brokers need tickets for every attempt at an epoch. The master makes a supply of them durable before it
 grants any.
@@ -78,7 +79,7 @@ class Pace:
         """An epoch has ended. `is_empty`: its block has no transactions."""
         self._confirmations = max(0, self._confirmations - 1) if is_empty else CONFIRMATIONS
         took_ms = now_ms - self._opened_ms
-        if took_ms >= LONG_EPOCH_MS:
+        if took_ms >= LONG_EPOCH_MS and not self._genesis.development:
             self._light_until_ms = now_ms + took_ms
             self._cautious_until_ms = now_ms + CAUTION_MS
 

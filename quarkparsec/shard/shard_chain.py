@@ -13,6 +13,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
 from quarkparsec.errors import Corrupt, invariant
+from quarkparsec.limits import DEVELOPMENT_PATIENCE
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.division import parent_batch
 from quarkparsec.shard.blocks.garbage import collect
@@ -84,7 +85,8 @@ class ShardChain:
         is_divided = event.shard_count == self.state.shard_count
         invariant(follows and is_divided, "an epoch follows the root chain's head")
         opening = open_block(self._genesis, self.block_hash, event, self.blocks.root_hash)
-        return begin_round(event, opening, self.state, pool, self._forecasts)
+        patience = DEVELOPMENT_PATIENCE if self._genesis.development else 1
+        return begin_round(event, opening, self.state, pool, self._forecasts, patience)
 
     def replay(self, block: ShardBlock) -> BuiltBlock:
         """Execute the block after the last one again. Raises Corrupt."""

@@ -142,7 +142,7 @@ def test_time_and_blocks_are_the_owners(cluster: RunningCluster) -> None:
 
 def test_the_greatest_balance_and_the_latest_time_stop_nothing(cluster: RunningCluster) -> None:
     snapshot, rich = cluster.rpc("evm_snapshot"), cluster.rpc("eth_accounts")[1]
-    with pytest.raises(Exception, match="balance is too high") as refusal:
+    with pytest.raises(RuntimeError, match="balance is too high") as refusal:
         cluster.rpc("hardhat_setBalance", rich, hex(2**256 - 1))
     (most,) = re.findall("at most (0x[0-9a-f]+)", str(refusal.value))
     cluster.rpc("hardhat_setBalance", rich, most)
@@ -158,7 +158,7 @@ def test_the_greatest_balance_and_the_latest_time_stop_nothing(cluster: RunningC
 
 def test_a_nonce_does_not_go_down_so_no_transaction_runs_twice(cluster: RunningCluster) -> None:
     sender = send(cluster, to=STRANGERS[0])["from"]
-    with pytest.raises(Exception, match="must not be smaller"):
+    with pytest.raises(RuntimeError, match="must not be smaller"):
         cluster.rpc("hardhat_setNonce", sender, "0x0")
 
 
@@ -191,12 +191,29 @@ def test_estimates_and_pending_calls_have_the_next_time(cluster: RunningCluster)
         snapshot = cluster.rpc("evm_snapshot")
         cluster.rpc(*order)
         cluster.rpc("evm_revert", cluster.rpc("evm_snapshot"))  # which keeps the chosen time
-        with pytest.raises(Exception, match="reverted"):
+        with pytest.raises(RuntimeError, match="reverted"):
             cluster.rpc("eth_call", lock, "latest")
         assert cluster.rpc("eth_call", lock, "pending") == "0x"
         assert int(cluster.rpc("eth_estimateGas", lock), 16) > 21_000
         send(cluster, **lock, gas=None)
         cluster.rpc("evm_revert", snapshot)
+
+
+def test_one_block_has_all_that_waits(cluster: RunningCluster) -> None:
+    slow = "0x6103e85b600190038060035700"  # counts down from 1,000
+    for who in STRANGERS:
+        cluster.rpc("hardhat_setCode", who, slow)
+    accounts = cluster.rpc("eth_accounts")[:4]
+    cluster.rpc("evm_setAutomine", False)
+    sent = {
+        cluster.rpc("eth_sendTransaction", {"from": who, "to": to, "gas": hex(gas)})
+        for who, gas in zip(accounts, (10**5, 10**6) * 2, strict=True)
+        for to in (accounts[1], *STRANGERS)
+    }
+    cluster.rpc("evm_mine")
+    mined = state(cluster)[0]["transactions"]
+    cluster.rpc("evm_setAutomine", True)
+    assert set(mined) == sent
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from quarkparsec.limits import (
     CAUTION_MS,
     CONFIRMATION_MS,
@@ -14,6 +16,7 @@ from quarkparsec.root.schedule import Pace, participants
 from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import Visit, Work
+from tests.root.two_shards import GENESIS
 from tests.simulation.scenery import genesis_of
 
 START_MS = 10_000
@@ -83,6 +86,12 @@ def test_no_epoch_opens_while_a_shard_lags() -> None:
 
 def test_transactions_that_need_an_absent_shard_are_retried_occasionally() -> None:
     assert pace(50).due_ms([member(0, Work.STUCK)], HEAD) == START_MS + SLOW_EPOCH_MS
+
+
+def test_a_development_chain_takes_heavy_transactions_in_every_epoch() -> None:
+    busy = Pace(replace(GENESIS, development=True))
+    busy.committed(LONG_EPOCH_MS, is_empty=False)
+    assert takes_heavy(busy, LONG_EPOCH_MS)
 
 
 def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:

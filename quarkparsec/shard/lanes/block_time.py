@@ -31,7 +31,9 @@ Result = TypeVar("Result")
 class BlockTime:
     """The remaining time of one block, across all jobs that execute its transactions."""
 
-    def __init__(self, *, takes_heavy: bool = True) -> None:
+    def __init__(self, *, takes_heavy: bool = True, patience: int = 1) -> None:
+        self.patience: Final = patience
+        """How many times the usual time the block has."""
         self.demand = Demand.MET
         """Whether transactions have to wait because of the time limits."""
         self._takes_heavy: Final = takes_heavy
@@ -41,11 +43,13 @@ class BlockTime:
         """The kind of the current or last transaction."""
         self._since_ms = 0.0
         """The time on that watch up to which the budgets are charged."""
-        self._left_ms: Final = [float(BLOCK_TIME_MS)] * len(Kind)
+        self._left_ms: Final = [float(self.patience * BLOCK_TIME_MS)] * len(Kind)
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
-        self._left_ms[Kind.PAYMENT] = self._left_ms[Kind.LIGHT] = float(BLOCK_TIME_MS)
+        self._left_ms[Kind.PAYMENT] = self._left_ms[Kind.LIGHT] = float(
+            self.patience * BLOCK_TIME_MS
+        )
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:

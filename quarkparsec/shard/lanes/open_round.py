@@ -69,7 +69,12 @@ class OpenRound(NamedTuple):
 
 
 def begin_round(
-    event: Open, opening: Opening, state: ShardState, pool: Pool, forecasts: Forecasts
+    event: Open,
+    opening: Opening,
+    state: ShardState,
+    pool: Pool,
+    forecasts: Forecasts,
+    patience: int,
 ) -> OpenRound:
     """Begin the round of the master's `Open`, with the current state and pool."""
     context = opening.context
@@ -84,7 +89,7 @@ def begin_round(
         Neighbourhood(state.shard_id, event.shard_count, frozenset(event.present)),
         CandidateOrder(candidates, opening.order_seed),
         event.tickets,
-        BlockTime(takes_heavy=event.takes_heavy),
+        BlockTime(takes_heavy=event.takes_heavy, patience=patience),
         forecasts,
         [],
         event.changes or (),

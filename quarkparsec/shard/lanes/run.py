@@ -53,7 +53,7 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
     """Create lane 2 or 3 of a round."""
     draft, neighbourhood = open_round.draft, open_round.neighbourhood
     if number == Lane.TICKETS:
-        deadline_ms = now_ms + TICKET_LANE_BUDGET_MS
+        deadline_ms = now_ms + open_round.time.patience * TICKET_LANE_BUDGET_MS
         open_round.time.renew()
         return TicketLane(
             draft,

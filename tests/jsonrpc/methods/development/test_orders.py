@@ -6,6 +6,8 @@ from typing import Any, Final
 
 import pytest
 
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.methods.development.arguments import parse_wei
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.types import Recipient, Slot, home_key
 from quarkparsec.wire.development import (
@@ -91,7 +93,6 @@ def test_a_method_gives_its_orders(
         ("hardhat_mine", [2**42]),
         ("evm_setAutomine", ["true"]),
         ("hardhat_setBalance", [WHO, -1]),
-        ("hardhat_setBalance", [WHO, 2**300]),
         ("hardhat_setStorageAt", [WHO, "0x7"]),
     ],
 )
@@ -100,3 +101,8 @@ def test_malformed_arguments_give_no_order(method: str, arguments: list[Any]) ->
     error = Door(cluster, methods=DEVELOPMENT_METHODS).refusal(method, *arguments)
     assert error["code"] == -32602
     assert cluster.orders == []
+
+
+def test_a_balance_in_a_json_number_fits_a_word_too() -> None:
+    with pytest.raises(InvalidInput):
+        parse_wei(2**256)
