@@ -28,7 +28,7 @@ from cluster.local.banner import banner, known_keys
 from cluster.local.block_lines import Block, follow_blocks
 from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.layout import DataDirectory, Options, check_options
 from cluster.local.leaving import leave_log, leaves_log
 from cluster.local.ports import check_ports
 from cluster.local.readiness import Readiness
@@ -112,14 +112,15 @@ def main(
     The first start creates the chain in the data directory; later starts continue it.
     """
     console = Console()
+    rules = rules_of(options)
+    wanted = Options(**options, rules=rules)
+    check_options(wanted)
     directory = DataDirectory(data_dir)
     directory.check_is_ours()
     with directory.lock() as lock:
         lock.take_alone()
         if clean:
             directory.clear()
-        rules = rules_of(options)
-        wanted = Options(**options, rules=rules)
         if leaves_log(directory, wanted):
             lock.share()
             asyncio.run(leave_log(console, directory, log_level))

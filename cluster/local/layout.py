@@ -129,8 +129,6 @@ class DataDirectory:
 
     def prepare(self, options: Options) -> ClusterConfig:
         """Create what is missing, and return the configuration to run. Raises InvalidInput, Rejected, OSError."""
-        if options.dev and (options.replicas or 1) > 1:
-            raise InvalidInput("a development chain has one replica; start it without --replicas")
         if self.config.exists():
             self._check_chain(options)
             config = self._resume(options)
@@ -232,6 +230,12 @@ class DataDirectory:
             held = with_replicas(held, replicas, options.doors)
         held = msgspec.structs.replace(held, min_epoch_ms=options.min_epoch_ms)
         return with_doors(held, options.doors)
+
+
+def check_options(options: Options) -> None:
+    """Raise InvalidInput if the options contradict each other."""
+    if options.dev and (options.replicas or 1) > 1:
+        raise InvalidInput("a development chain has one replica; start it without --replicas")
 
 
 def for_development(text: bytes, now_s: int) -> bytes:

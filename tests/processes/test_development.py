@@ -224,6 +224,8 @@ def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) 
         code, said = launch(folder, *second)
         assert code == 2
         assert "development chain" in said
-    code, said = launch(tmp_path / "third", "--dev", "--replicas", "3")
+    held = set(folder.iterdir())
+    code, said = launch(folder, "--dev", "--clean", "--replicas", "3")
     assert code == 2
     assert "has one replica" in said
+    assert set(folder.iterdir()) == held, "a refused start deletes nothing"
