@@ -115,7 +115,10 @@ class ShardHost(OpenShard):
         """Drop a transaction for the owner of a development chain. Raises Rejected on any other chain."""
         if not self._genesis.development:
             raise Rejected("this isn't a development chain")
-        self.machine.pool.drop(transaction_hash)
+        pool = self.machine.pool
+        if (waiting := pool.find(transaction_hash)) is not None:
+            pool.refusals.note(waiting, "dropped by the chain's owner")
+            pool.drop(transaction_hash)
 
     def end_rehearsal(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> None:
         """Tell the shard what a transaction needs of others. Does nothing if the shard has stopped."""

@@ -216,6 +216,16 @@ def test_one_block_has_all_that_waits(cluster: RunningCluster) -> None:
     assert set(mined) == sent
 
 
+def test_a_dropped_transaction_stays_away_and_keeps_its_reason(cluster: RunningCluster) -> None:
+    cluster.rpc("evm_setAutomine", False)
+    sent = cluster.rpc("eth_sendTransaction", {"to": STRANGERS[0], "gas": "0x493e0"})
+    assert cluster.rpc("hardhat_dropTransaction", sent) is True
+    cluster.rpc("hardhat_mine", "0xa")
+    cluster.rpc("evm_mine")
+    cluster.rpc("evm_setAutomine", True)
+    assert "dropped" in cluster.rpc("qp_getTransactionStatus", sent)["reason"]
+
+
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:
     for first, second in ((("--dev",), ()), ((), ("--dev",))):
         folder = tmp_path / str(len(first))
