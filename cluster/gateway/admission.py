@@ -60,6 +60,10 @@ class Admission:
         self._start_batch()
         return await verdict
 
+    def withdraw(self, transaction_hash: Hash32) -> None:
+        """Don't offer a transaction to its shard again."""
+        self._offers.forget(transaction_hash)
+
     def close(self) -> None:
         """Stop the threads."""
         self._threads.shutdown(wait=False, cancel_futures=True)

@@ -344,6 +344,7 @@ class ClusterNode:
         found = await self.transaction_status(transaction_hash)
         if found is None or found.stage is not Stage.ADMITTED:
             return False
+        self._admission.withdraw(transaction_hash)
         slave = self._router.slaves.holder(found.shard_id)
         await self._router.slaves.ask(
             slave, Drop(found.shard_id, transaction_hash), queries.Nothing

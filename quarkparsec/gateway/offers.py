@@ -45,6 +45,10 @@ class Offers:
             self._offers.popitem(last=False)
             oldest = next(iter(self._offers.values()))
 
+    def forget(self, transaction_hash: Hash32) -> None:
+        """Forget one transaction."""
+        self._offers.pop(transaction_hash, None)
+
     def clear(self) -> None:
         """Forget them all."""
         self._offers.clear()
