@@ -177,6 +177,12 @@ def test_contracts_and_the_zero_address_can_be_impersonated(cluster: RunningClus
         assert int(cluster.rpc("eth_getBalance", who, "latest"), 16) == 10**18 - fees - len(wanted)
 
 
+def test_a_development_account_with_code_still_sends(cluster: RunningCluster) -> None:
+    who = cluster.rpc("eth_accounts")[-1]
+    cluster.rpc("hardhat_setCode", who, "0x00")
+    assert send(cluster, **{"from": who, "to": STRANGERS[0]})["from"] == who
+
+
 def test_transactions_that_are_sent_at_once_get_their_own_nonces(cluster: RunningCluster) -> None:
     with ThreadPoolExecutor(8) as threads:
         receipts = threads.map(lambda _: send(cluster, to=STRANGERS[0]), range(8))

@@ -32,8 +32,9 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
 from quarkparsec.jsonrpc.methods.development.pending import in_next_block
 from quarkparsec.jsonrpc.methods.eth import transactions
 from quarkparsec.jsonrpc.node import CallFailed, Owner
-from quarkparsec.questions.accounts import ReadPendingNonce
+from quarkparsec.questions.accounts import ReadCode, ReadPendingNonce
 from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Hash32, Recipient, Wei
 from quarkparsec.wire.development import Impersonate
 from quarkparsec.wire.overrides import BlockOverrides, Overrides
@@ -115,10 +116,17 @@ async def _complete(owner: Owner, sending: Sending) -> bytes:
         request.data,
         request.access_list,
     )
+    return await _signed(owner, unsigned, sender)
+
+
+async def _signed(owner: Owner, unsigned: Unsigned, sender: Recipient) -> bytes:
+    """A development account that was given code is impersonated, because its signature doesn't count (EIP-3607)."""
     if sender in keys():
-        return sign_dynamic_fee(unsigned, keys()[sender])
+        code = await owner.ask(ReadCode(sender, owner.head().number))
+        if not code or delegate_of(code) is not None:
+            return sign_dynamic_fee(unsigned, keys()[sender])
     settings = await owner.settings()
-    if not settings.impersonates_all and sender not in settings.impersonated:
+    if not (sender in keys() or settings.impersonates_all or sender in settings.impersonated):
         raise Rejected(
             f"unknown account {data(sender)}: the node has no key of it, and it isn't impersonated"
         )
