@@ -4,15 +4,16 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ContractFactory, JsonRpcProvider, Wallet, parseEther } from "ethers";
+import { ContractFactory, JsonRpcProvider, parseEther } from "ethers";
 import solc from "solc";
-import { key, somebody, url } from "./world.mjs";
+import { signer } from "./signer.mjs";
+import { somebody, url } from "./world.mjs";
 
 const entryPoint = "0x0000000071727De22E5E9d8BAf0edAc6f37da032";
 const port = process.env.BUNDLER_PORT;
 const provider = new JsonRpcProvider(url);
 const bundler = new JsonRpcProvider(`http://127.0.0.1:${port}`, 20803, { staticNetwork: true });
-const wallet = new Wallet(key, provider);
+const wallet = signer(provider);
 let alto;
 
 after(() => {
@@ -64,5 +65,5 @@ test("a smart account pays through a bundler", async () => {
   const hash = await bundler.send("eth_sendUserOperation", [{ ...operation, ...limits }, entryPoint]);
   const receipt = await until(() => bundler.send("eth_getUserOperationReceipt", [hash]));
   assert.equal(receipt.success, true);
-  assert.equal((await provider.getBalance(somebody)) - before, 5n);
+  assert.equal((await provider.getBalance(somebody, receipt.receipt.blockNumber)) - before, 5n);
 });

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { Contract, ContractFactory, JsonRpcProvider, Wallet, parseEther } from "ethers";
-import { chainId, key, somebody, token, url } from "./world.mjs";
+import { me, signer } from "./signer.mjs";
+import { chainId, somebody, token, url } from "./world.mjs";
 
 const provider = new JsonRpcProvider(url);
-const wallet = new Wallet(key, provider);
+const wallet = signer(provider);
 let bench;
 
 after(() => provider.destroy());
@@ -27,8 +28,8 @@ test("a payment arrives", async () => {
 test("a contract is deployed and used", async () => {
   bench = await new ContractFactory(token.abi, token.bytecode, wallet).deploy();
   await bench.waitForDeployment();
-  await (await bench.mint([wallet.address], 1000n)).wait();
-  assert.equal(await bench.balanceOf(wallet.address), 1000n);
+  await (await bench.mint([me], 1000n)).wait();
+  assert.equal(await bench.balanceOf(me), 1000n);
 });
 
 test("a listener hears of an event, and a search finds it", async () => {
@@ -36,7 +37,7 @@ test("a listener hears of an event, and a search finds it", async () => {
   await provider.getBlockNumber();
   const receipt = await (await bench.transfer(somebody, 7n)).wait();
   const [from, to, value] = await heard;
-  assert.deepEqual([from, to, value], [wallet.address, somebody, 7n]);
+  assert.deepEqual([from, to, value], [me, somebody, 7n]);
   const found = await bench.queryFilter(bench.filters.Transfer(null, somebody));
   assert.deepEqual(found.map((log) => log.transactionHash), [receipt.hash]);
 });
@@ -56,7 +57,7 @@ test("an account without money is told so", async () => {
 
 test("a block has its transactions, and an old one can be read", async () => {
   const latest = await new Contract(await bench.getAddress(), token.abi, provider).owner();
-  assert.equal(latest, wallet.address);
+  assert.equal(latest, me);
   const genesis = await provider.getBlock(0, true);
   assert.deepEqual(genesis.prefetchedTransactions, []);
 });

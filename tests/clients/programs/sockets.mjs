@@ -1,14 +1,15 @@
 // The libraries' WebSocket providers are told about blocks, events and waiting transactions.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { ContractFactory, Wallet, WebSocketProvider } from "ethers";
+import { ContractFactory, WebSocketProvider } from "ethers";
 import { createPublicClient, webSocket } from "viem";
 import { Web3 } from "web3";
-import { key, somebody, token, url } from "./world.mjs";
+import { me, signer } from "./signer.mjs";
+import { somebody, token, url } from "./world.mjs";
 
 const socket = url.replace("http", "ws");
 const provider = new WebSocketProvider(socket);
-const wallet = new Wallet(key, provider);
+const wallet = signer(provider);
 let bench;
 
 after(() => provider.destroy());
@@ -18,7 +19,7 @@ const pay = async () => (await bench.transfer(somebody, 7n)).wait();
 test("ethers hears of blocks and events", async () => {
   bench = await new ContractFactory(token.abi, token.bytecode, wallet).deploy();
   await bench.waitForDeployment();
-  await (await bench.mint([wallet.address], 1000n)).wait();
+  await (await bench.mint([me], 1000n)).wait();
   const block = new Promise((resolve) => provider.once("block", resolve));
   const event = new Promise((resolve) => bench.once("Transfer", (from, to, value) => resolve(value)));
   await provider.getNetwork();
