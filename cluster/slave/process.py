@@ -82,10 +82,10 @@ class Slave:
 
     def start(self) -> None:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
+        self._calls.start()  # its process loads the EVM while this one does
         the_evm()
         if self._remembered is not None:
             self.follow(self._remembered)
-        self._calls.start()
 
     def follow(self, topology: Topology) -> None:
         """Adopt a topology: hold the shards that it gives to this slave, and connect to the other slaves."""

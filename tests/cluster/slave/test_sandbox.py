@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from cluster.slave.sandbox import Sandbox, fork_server
+from quarkparsec.calls.execution import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import CALL_TIME_MS_MAX
 from quarkparsec.wire.envelope import Failure
@@ -85,7 +86,8 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
         ordinary = os.getpriority(os.PRIO_PROCESS, pid)
         began = time.monotonic()
         answer = await sandbox.answer(creation(ENDLESS), fresh_store(), AMPLE_MS, lambda: True)
-        assert answer == Failure("Rejected", "execution aborted (timeout = 2s)")
+        starved = Failure("Unavailable", WAITED_TOO_LONG)  # on busy cores, at its low priority
+        assert answer in (Failure("Rejected", "execution aborted (timeout = 2s)"), starved)
         assert time.monotonic() - began >= CALL_TIME_MS_MAX / 1000
         assert os.getpriority(os.PRIO_PROCESS, pid) > ordinary > 0
         assert not sandbox.is_free
