@@ -49,7 +49,7 @@ from quarkparsec.jsonrpc.node import (
     SlaveStatus,
     TransactionStatus,
 )
-from quarkparsec.jsonrpc.quotas import LogResults
+from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadSize
 from quarkparsec.questions.question import Question, Result
@@ -266,9 +266,13 @@ class ClusterNode:
     # --- traces
 
     async def traces(
-        self, block: RootBlock, wanted: MinedTransaction | None, options: TraceOptions, client: str
+        self,
+        block: RootBlock,
+        wanted: MinedTransaction | None,
+        options: TraceOptions,
+        results: TraceResults,
     ) -> Sequence[Trace]:
-        return await self._traces.of_block(block, wanted, options, client)
+        return await self._traces.of_block(block, wanted, options, results)
 
     async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
         return await self._traces.of_call(request, epoch, options)

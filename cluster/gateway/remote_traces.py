@@ -15,6 +15,7 @@ from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import CallRequest
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.offsets import offsets, transaction_count
 from quarkparsec.questions.blocks import MinedTransaction
 from quarkparsec.types import Epoch, ShardId
@@ -29,7 +30,11 @@ class RemoteTraces:
         self._calls: Final = calls
 
     async def of_block(
-        self, block: RootBlock, wanted: MinedTransaction | None, options: TraceOptions, client: str
+        self,
+        block: RootBlock,
+        wanted: MinedTransaction | None,
+        options: TraceOptions,
+        results: TraceResults,
     ) -> Sequence[Trace]:
         """The trace of a transaction in a block, or of all. Raises Rejected, Unavailable."""
         if not transaction_count(block):
@@ -42,8 +47,15 @@ class RemoteTraces:
         for shard_id, start in offsets(block):
             if wanted is None or wanted.block.shard_id == shard_id:
                 upon = PastBlock(block.number, block.hash, parent.shard_count, start.transactions)
-                parts.append(self._ask(shard_id, upon, position, options, client))
-        return [trace for traces in await asyncio.gather(*parts) for trace in traces]
+                asking = self._ask(shard_id, upon, position, options, results)
+                parts.append(asyncio.create_task(asking))
+        try:
+            return [trace for traces in await asyncio.gather(*parts) for trace in traces]
+        finally:
+            while (
+                parts
+            ):  # an error refers to this frame, so the list would keep their traces alive
+                parts.pop().cancel()
 
     async def of_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
         """The trace of a call. Raises Rejected, Unavailable."""
@@ -55,13 +67,17 @@ class RemoteTraces:
         upon: PastBlock,
         position: int | None,
         options: TraceOptions,
-        client: str,
+        results: TraceResults,
     ) -> Sequence[Trace]:
         """Ask one shard. If shards are split or moved meanwhile, ask again."""
 
         async def attempt() -> Sequence[Trace]:
             shard_count = self._router.root.head().shard_count
-            query = TraceTransactions(shard_id, shard_count, upon, position, options, client)
+            query = TraceTransactions(
+                shard_id, shard_count, upon, position, options, results.client
+            )
             return (await self._router.slaves.ask_replica(shard_id, query, Traces)).traces
 
-        return await self._router.settled(attempt)
+        traces = await self._router.settled(attempt)
+        results.add(sum(len(trace.json) for trace in traces))
+        return traces

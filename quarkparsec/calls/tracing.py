@@ -24,7 +24,7 @@ from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected, Unavailable
-from quarkparsec.limits import TRACE_BYTES_MAX
+from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
 from quarkparsec.questions.accounts import Lend
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
@@ -79,6 +79,8 @@ def trace_call(
     journal, wanted, block = scene_of(chain, reader, ask, query)
     block, terms = prepare(journal, wanted, block)
     nonce = Nonce(journal.entry(wanted.sender).nonce)
+    if nonce > NONCE_MAX:
+        raise Rejected(f"nonce has max value: {nonce}")
     transaction = wanted.unsigned()._replace(nonce=nonce)
     journal.begin_transaction(wanted.frame_key)
     tracer, trial = tracer_for(query.options), Trial(Gas(0), out_of_time)

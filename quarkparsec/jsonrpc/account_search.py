@@ -23,6 +23,7 @@ from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
 from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.questions.accounts import ReadCode
@@ -30,7 +31,7 @@ from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadBlock, R
 from quarkparsec.questions.changes import CHANGES_MAX, FindNonce, ReadChanges
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
-from quarkparsec.wire.traces import Trace, TraceOptions
+from quarkparsec.wire.traces import CallFilter, Trace, TraceOptions
 
 SEARCHED_ITEMS_MAX: Final = 50_000
 """A search begins no other block after so many transactions and logs, all of which the gateway has to decode."""
@@ -189,14 +190,10 @@ class AccountSearch:
         if all(each.receipt.gas_used == TRANSACTION_GAS for each in mined):
             return []
         try:
-            traces = await self._trace(block, "otsCalls")
+            traces = await self._trace(block, "otsHasCall")
         except (PrunedHistory, Rejected):
             return []  # otherwise, one stranger's huge transaction would hide all that came before it
-        quoted = b'"to":' + orjson.dumps(data(self._recipient))
-        pairs = zip(mined, traces, strict=True)
-        return await self._node.make(
-            _items_of(traces), lambda: [each for each, trace in pairs if quoted in trace.json]
-        )
+        return [each for each, trace in zip(mined, traces, strict=True) if trace.json == b"true"]
 
     def _factory(self, traces: Sequence[Trace]) -> tuple[Hash32, Recipient] | None:
         """The last creation counts: an earlier one was deleted by its own transaction (EIP-6780)."""
@@ -210,8 +207,9 @@ class AccountSearch:
     async def _trace(self, block: RootBlock, tracer: str) -> Sequence[Trace]:
         self._pay(Cost.TRACE)
         self._traced += 1
-        options = TraceOptions(tracer=tracer)
-        return await self._node.traces(block, None, options, self._client.network_address)
+        options = TraceOptions(tracer, calls=CallFilter(recipients=frozenset({self._recipient})))
+        results = TraceResults(self._client.network_address, self._client.add_bytes)
+        return await self._node.traces(block, None, options, results)
 
     def _pay(self, cost: Cost) -> None:
         if not self._client.spend(cost):

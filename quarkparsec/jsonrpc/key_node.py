@@ -35,7 +35,7 @@ from quarkparsec.jsonrpc.node import (
     Simulation,
     TransactionStatus,
 )
-from quarkparsec.jsonrpc.quotas import LogResults
+from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.questions.blocks import MinedTransaction
 from quarkparsec.questions.question import Question, Result
 from quarkparsec.types import (
@@ -186,9 +186,13 @@ class KeyNode:
     # --- traces
 
     async def traces(
-        self, block: RootBlock, wanted: MinedTransaction | None, options: TraceOptions, client: str
+        self,
+        block: RootBlock,
+        wanted: MinedTransaction | None,
+        options: TraceOptions,
+        results: TraceResults,
     ) -> Sequence[Trace]:
-        return await self._cluster.traces(block, wanted, options, client)
+        return await self._cluster.traces(block, wanted, options, results)
 
     async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
         return await self._cluster.trace_call(self._own(request), epoch, options)

@@ -72,6 +72,9 @@ SUBSCRIPTIONS_MAX: Final = 4_096
 SUBSCRIPTIONS_PER_CONNECTION_MAX: Final = 128
 """A page has one for each kind of event that it shows."""
 
+LOG_PAGE_BYTES: Final = 2**18
+"""A subscription is told a block's logs in pages of about this size: 400 logs, which take 2 ms to encode."""
+
 FRAGMENT_BYTES: Final = 2**18
 """Longer messages to a WebSocket are sent in parts of this size."""
 
@@ -83,6 +86,10 @@ SIMULATED_CALLS_MAX: Final = 1_000
 
 TRACED_BLOCKS_MAX: Final = 100
 """Blocks with transactions that one trace_filter runs again. Small ones take about 20 ms each."""
+
+TRACE_ANSWER_BYTES_MAX: Final = 30_000_000
+"""The traces that one request gets from all shards and blocks. Together with the answer that is made of them, they
+fit in one client's half of ANSWER_ROOM_BYTES."""
 
 LOG_RANGE_BLOCKS_MAX: Final = 10_000
 """Blocks that one eth_getLogs may cover. It reads one bloom filter for each."""

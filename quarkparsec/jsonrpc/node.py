@@ -29,7 +29,7 @@ from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.transaction import AccessList, Authorization
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
-from quarkparsec.jsonrpc.quotas import LogResults
+from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.questions.blocks import BlockId, MinedTransaction
 from quarkparsec.questions.question import Question, Result
 from quarkparsec.types import (
@@ -358,9 +358,16 @@ class Node(Protocol):
     # --- traces
 
     async def traces(
-        self, block: RootBlock, wanted: MinedTransaction | None, options: TraceOptions, client: str
+        self,
+        block: RootBlock,
+        wanted: MinedTransaction | None,
+        options: TraceOptions,
+        results: TraceResults,
     ) -> Sequence[Trace]:
-        """Run the transactions of a block again. Returns the trace of the one that is wanted, or of all, in order."""
+        """Run the transactions of a block again. Returns the trace of the one that is wanted, or of all, in order.
+
+        Each shard's part is reported to `results` as it arrives. If that raises an error, the other shards stop.
+        """
 
     async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
         """The trace of a call. Raises Rejected if it can't begin."""

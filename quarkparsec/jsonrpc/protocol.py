@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple, Union
 
 import orjson
 
+from quarkparsec.codec.json_text import to_json
 from quarkparsec.jsonrpc.limits import RPC_DEPTH_MAX
 from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
 
@@ -79,11 +80,8 @@ def read_request(message: object) -> Request | InvalidRequest:
 
 
 def encode_result(request_id: Id, result: object) -> bytes:
-    """Encode an answer with a result.
-
-    It is copied, because orjson's own output keeps its buffer, which can be ten times as large.
-    """
-    return bytes(memoryview(orjson.dumps({"jsonrpc": "2.0", "id": request_id, "result": result})))
+    """Encode an answer with a result."""
+    return to_json({"jsonrpc": "2.0", "id": request_id, "result": result})
 
 
 def encode_error(request_id: Id, error: RpcError) -> bytes:

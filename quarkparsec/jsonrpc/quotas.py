@@ -17,6 +17,9 @@ bodies count, too, because a client may send one slowly.
 *Logs.* All shards search at once and report their results page by page. As soon as `LogResults` exceed the limits of
 one answer, the search ends with the error messages of public providers. Libraries recognise them, and ask for fewer
 blocks.
+
+*Traces.* A cheap transaction can have a trace of many megabytes. So `TraceResults` count each shard's part as it
+arrives, too.
 """
 
 from __future__ import annotations
@@ -34,6 +37,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_BUDGET_SECONDS,
     RPC_BYTES_PER_UNIT,
     SMALL_ANSWER_BYTES_MAX,
+    TRACE_ANSWER_BYTES_MAX,
 )
 
 
@@ -174,3 +178,24 @@ class LogResults:
             )
         if not self._add_bytes(size_bytes):
             raise Unavailable("too many large searches at once, try again in a moment")
+
+
+class TraceResults:
+    """Counts the traces of one request in all shards and blocks."""
+
+    def __init__(self, client: str, add_bytes: Callable[[int], bool]) -> None:
+        self.client: Final = client
+        """The network address that asks."""
+        self._add_bytes: Final = add_bytes
+        self._size_bytes = 0
+
+    def add(self, size_bytes: int) -> None:
+        """Count more traces of a shard. Raises TooManyResults, or Unavailable if there is no room now."""
+        self._size_bytes += size_bytes
+        if self._size_bytes > TRACE_ANSWER_BYTES_MAX:
+            raise TooManyResults(
+                f"the traces are larger than {TRACE_ANSWER_BYTES_MAX} bytes; "
+                "ask for fewer blocks, or for single transactions"
+            )
+        if not self._add_bytes(size_bytes):
+            raise Unavailable("too many large traces at once, try again in a moment")

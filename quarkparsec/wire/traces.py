@@ -13,6 +13,21 @@ from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import AtKey, Query, Surroundings, UnsignedCall
 
 
+class CallFilter(msgspec.Struct, frozen=True):
+    """The calls from or to some accounts. An empty set matches any."""
+
+    senders: frozenset[bytes] = frozenset()
+    recipients: frozenset[bytes] = frozenset()
+    is_union: bool = False
+    """Whether one of the two is enough."""
+
+    def matches(self, sender: bytes, recipient: bytes | None) -> bool:
+        """Whether a call is wanted."""
+        sides = ((sender, self.senders), (recipient, self.recipients))
+        checks = [who in wanted for who, wanted in sides if wanted]
+        return not checks or (any if self.is_union else all)(checks)
+
+
 class TraceOptions(msgspec.Struct, frozen=True):
     """What a tracer shows. Each tracer has some of these options, and ignores the others."""
 
@@ -32,6 +47,8 @@ class TraceOptions(msgspec.Struct, frozen=True):
     limit: int = 0
     """How many instructions the struct logger shows; 0 for all."""
     time_ms: int = TRACE_TIME_MS_MAX
+    calls: CallFilter = CallFilter()
+    """What a search looks for. Other calls never leave the sandbox."""
 
 
 class PastBlock(msgspec.Struct, frozen=True, array_like=True):

@@ -23,7 +23,7 @@ from quarkparsec.chain.log import EMPTY_BLOOM, Log, LogFilter, bloom, union
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import QuarkparsecError, Rejected
+from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
 from quarkparsec.gateway.notes import Notes
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Cost, Method, Subscriber
@@ -42,7 +42,7 @@ from quarkparsec.jsonrpc.node import (
     SlaveStatus,
     TransactionStatus,
 )
-from quarkparsec.jsonrpc.quotas import LogResults
+from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.questions.blocks import BlockId, MinedTransaction
 from quarkparsec.questions.question import Question, Result
@@ -369,7 +369,11 @@ class MemoryCluster:
         return self.simulated
 
     async def traces(
-        self, block: RootBlock, wanted: MinedTransaction | None, options: TraceOptions, client: str
+        self,
+        block: RootBlock,
+        wanted: MinedTransaction | None,
+        options: TraceOptions,
+        results: TraceResults,
     ) -> Sequence[Trace]:
         """The traces show `trace`, whatever happened."""
         self.traced.append(options)
@@ -379,6 +383,7 @@ class MemoryCluster:
             if each.block.epoch == block.number and wanted in (each, None)
         ]
         mined.sort(key=lambda pair: (pair[1].block.shard_id, pair[1].transaction_index))
+        results.add(len(mined) * len(orjson.dumps(self.trace)))
         return [Trace(transaction_hash, orjson.dumps(self.trace)) for transaction_hash, _ in mined]
 
     async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
@@ -415,7 +420,9 @@ class _Shard:
     def pool(self) -> _Pool:
         return _Pool(self._cluster, self._shard_id)
 
-    def prove(self, recipient: Recipient, slots: Sequence[Slot]) -> Proof:
+    def prove(self, recipient: Recipient, slots: Sequence[Slot], epoch: Epoch | None) -> Proof:
+        if epoch is not None and epoch < self._cluster.oldest_state:
+            raise PrunedHistory(f"the state of block {epoch} is no longer kept")
         words = [(self._cluster.slots.get((recipient, slot), 0), [b"\xc0"]) for slot in slots]
         return Proof(self._cluster.accounts.get(recipient), [b"\xc1\x80"], words)
 

@@ -11,6 +11,7 @@ import orjson
 
 from quarkparsec.calls.tracers.call_tree import REVERTED, CallNode, CallTree, PlacedLog
 from quarkparsec.calls.tracers.tracer import Traced
+from quarkparsec.codec.json_text import to_json
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.codec.revert_reason import reason_of
 from quarkparsec.state.journal import Journal
@@ -25,7 +26,7 @@ class CallTracer(CallTree):
         return orjson.Fragment(b"".join(parts))
 
     def _write(self, call: CallNode, parts: list[bytes]) -> None:
-        view = orjson.dumps(self._view(call))
+        view = to_json(self._view(call))
         if not call.calls:
             parts.append(view)
             return

@@ -54,7 +54,9 @@ class FlatCalls(CallTree):
             view["error"] = self._words(call.error)
             if call.error != REVERTED:
                 del view["result"]
-        yield view
+        recipient = None if call.is_creation and call.error else call.to
+        if self.options.calls.matches(call.sender, recipient):
+            yield view
         for number, each in enumerate(calls):
             yield from self._views(each, [*address, number])
 

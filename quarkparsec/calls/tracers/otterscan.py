@@ -23,6 +23,17 @@ class CallList(CallTree):
         return list(_calls(self.root(traced), 0))
 
 
+class HasCall(CallTree):
+    """Whether any call is one of those that a search looks for."""
+
+    def result(self, traced: Traced, before: Journal) -> Any:
+        return self._is_within(self.root(traced))
+
+    def _is_within(self, call: CallNode) -> bool:
+        is_wanted = self.options.calls.matches(call.sender, call.to)
+        return is_wanted or any(map(self._is_within, call.calls))
+
+
 class Operations(CallTree):
     """The payments, creations and deletions that contracts have made."""
 

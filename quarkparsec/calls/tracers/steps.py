@@ -20,6 +20,7 @@ from eth.exceptions import FullStack, InsufficientStack, OutOfGas, VMError
 from quarkparsec.calls.tracers.call_tree import REVERTED
 from quarkparsec.calls.tracers.opcode_names import NAMES
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
+from quarkparsec.codec.json_text import to_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
@@ -125,7 +126,7 @@ class Steps(Tracer):
         self._keep(step)
 
     def _keep(self, step: _Step) -> None:
-        encoded = orjson.dumps(step.view)
+        encoded = to_json(step.view)
         self.room.take(len(encoded))
         self._steps.append(orjson.Fragment(encoded))
         self._running = None

@@ -7,7 +7,7 @@ from typing import Final
 
 from quarkparsec.calls.tracers.call_tracer import CallTracer
 from quarkparsec.calls.tracers.flat_calls import FlatCalls, ParityCalls
-from quarkparsec.calls.tracers.otterscan import CallList, Operations, RevertData
+from quarkparsec.calls.tracers.otterscan import CallList, HasCall, Operations, RevertData
 from quarkparsec.calls.tracers.prestate import Prestate
 from quarkparsec.calls.tracers.selectors import Selectors
 from quarkparsec.calls.tracers.steps import Steps
@@ -24,6 +24,7 @@ TRACERS: Final[Mapping[str, type[Tracer]]] = {
     "noopTracer": Tracer,
     "parityCalls": ParityCalls,
     "otsCalls": CallList,
+    "otsHasCall": HasCall,
     "otsOperations": Operations,
     "otsRevertData": RevertData,
 }

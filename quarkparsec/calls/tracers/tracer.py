@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-import orjson
 from eth.exceptions import VMError
 
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import TRACE_BYTES_MAX
 from quarkparsec.runners.evm.frame import Frame
@@ -57,7 +57,7 @@ class Tracer:
 
     def json(self, traced: Traced, before: Journal) -> bytes:
         """The result, encoded. Raises Rejected if it is too large."""
-        encoded = orjson.dumps(self.result(traced, before))
+        encoded = to_json(self.result(traced, before))
         if len(encoded) > TRACE_BYTES_MAX:
             raise Rejected(TOO_LARGE)
         return encoded

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height, resolve_epoch
@@ -10,6 +10,7 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_recipient
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.types import Epoch
+from quarkparsec.wire.traces import CallFilter
 
 _UNION: Final = "union"
 _MODES: Final = (None, "intersection", _UNION)
@@ -20,11 +21,7 @@ class TraceFilter(NamedTuple):
 
     first: Height
     last: Height
-    senders: frozenset[str]
-    """As they are shown. An empty set matches any."""
-    recipients: frozenset[str]
-    is_union: bool
-    """Whether one of the two is enough."""
+    calls: CallFilter
     after: int
     """How many matching calls are left out."""
     count_max: int | None
@@ -37,19 +34,6 @@ class TraceFilter(NamedTuple):
             raise InvalidInput(f"the range has more than {LOG_RANGE_BLOCKS_MAX} blocks")
         return first, last
 
-    def matches(self, call: dict[str, Any]) -> bool:
-        """Whether a call is wanted."""
-        action = call["action"]
-        created = (call.get("result") or {}).get("address")
-        sender = action.get("from", action.get("address"))
-        recipient = action.get("to", action.get("refundAddress", created))
-        checks = [
-            who in wanted
-            for who, wanted in ((sender, self.senders), (recipient, self.recipients))
-            if wanted
-        ]
-        return not checks or (any if self.is_union else all)(checks)
-
 
 def parse_trace_filter(value: object) -> TraceFilter:
     """Read a filter object. Raises InvalidInput."""
@@ -61,16 +45,18 @@ def parse_trace_filter(value: object) -> TraceFilter:
     return TraceFilter(
         parse_height(value.get("fromBlock") or "earliest"),
         parse_height(value.get("toBlock") or Tag.LATEST.value),
-        _parse_accounts(value.get("fromAddress")),
-        _parse_accounts(value.get("toAddress")),
-        mode == _UNION,
+        CallFilter(
+            _parse_accounts(value.get("fromAddress")),
+            _parse_accounts(value.get("toAddress")),
+            mode == _UNION,
+        ),
         parse_count(value.get("after") or 0),
         None if count is None else parse_count(count),
     )
 
 
-def _parse_accounts(value: object) -> frozenset[str]:
+def _parse_accounts(value: object) -> frozenset[bytes]:
     members = value if type(value) is list else [] if value is None else [value]
     if len(members) > LOG_FILTER_ITEMS_MAX:
         raise InvalidInput("exceed max addresses")
-    return frozenset(["0x" + parse_recipient(member).hex() for member in members])
+    return frozenset([parse_recipient(member) for member in members])

@@ -31,6 +31,7 @@ from quarkparsec.jsonrpc.arguments.trace_options import (
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.call import check_call
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.types import Hash32
 from quarkparsec.wire.traces import Trace, TraceOptions
@@ -79,7 +80,9 @@ async def traces_of_block(
     node: Node, client: Client, block: RootBlock, options: TraceOptions
 ) -> Sequence[Trace]:
     """The traces of all transactions in a block, in order."""
-    return await node.traces(block, None, options, client.network_address)
+    return await node.traces(
+        block, None, options, TraceResults(client.network_address, client.add_bytes)
+    )
 
 
 async def find_trace(
@@ -92,7 +95,9 @@ async def find_trace(
     block = await find_block(node, found.block.epoch)
     if block is None:
         return None
-    (trace,) = await node.traces(block, found, options, client.network_address)
+    (trace,) = await node.traces(
+        block, found, options, TraceResults(client.network_address, client.add_bytes)
+    )
     return trace
 
 

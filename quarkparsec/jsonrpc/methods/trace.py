@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 import orjson
+from msgspec.structs import replace
 
 from quarkparsec.errors import TooManyResults
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -15,12 +16,16 @@ from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 from quarkparsec.jsonrpc.views.offsets import transaction_count
 from quarkparsec.types import Epoch, Hash32
-from quarkparsec.wire.traces import TraceOptions
+from quarkparsec.wire.traces import Trace, TraceOptions
 
 _CALLS: Final = TraceOptions(tracer="parityCalls")
+
+_OPENING: Final = b'{"action":'
+"""Each call begins like this, and nothing else does. So calls can be counted without parsing them."""
 
 
 async def trace_transaction(node: Node, client: Client, wanted: Hash32) -> orjson.Fragment | None:
@@ -35,14 +40,16 @@ async def trace_block(node: Node, client: Client, which: BlockReference) -> orjs
     if block is None:
         return None
     traces = await traces_of_block(node, client, block, _CALLS)
-    calls = b",".join([trace.json[1:-1] for trace in traces if trace.json != b"[]"])
-    return orjson.Fragment(b"[" + calls + b"]")
+    return _listed([trace.json[1:-1] for trace in traces if trace.json != b"[]"])
 
 
-async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> list[dict[str, Any]]:
+async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> orjson.Fragment:
     """The calls in a range of blocks from or to some accounts, without the first `after`, and at most `count`."""
     first, last = await wanted.range(node)
-    found: list[dict[str, Any]] = []
+    options = replace(_CALLS, calls=wanted.calls)
+    results = TraceResults(client.network_address, client.add_bytes)
+    stop = None if wanted.count_max is None else wanted.after + wanted.count_max
+    found: list[bytes] = []
     traced = 0
     for number in range(first, last + 1):
         (block,) = await node.root_blocks([Epoch(number)])
@@ -54,12 +61,20 @@ async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> list[
             raise TooManyResults(words)
         if not client.spend(Cost.TRACE):
             raise RpcError(LIMIT_EXCEEDED, "too many requests")
-        for trace in await traces_of_block(node, client, block, _CALLS):
-            found += [call for call in orjson.loads(trace.json) if wanted.matches(call)]
-        if wanted.count_max is not None and len(found) >= wanted.after + wanted.count_max:
+        for trace in await node.traces(block, None, options, results):
+            found += _calls(trace)
+        if stop is not None and len(found) >= stop:
             break
-    stop = None if wanted.count_max is None else wanted.after + wanted.count_max
-    return found[wanted.after : stop]
+    return _listed(found[wanted.after : stop])
+
+
+def _calls(trace: Trace) -> list[bytes]:
+    """The calls of a trace, each without the comma or bracket after it."""
+    return [_OPENING + rest[:-1] for rest in trace.json.split(_OPENING)[1:]]
+
+
+def _listed(calls: list[bytes]) -> orjson.Fragment:
+    return orjson.Fragment(b"[%b]" % b",".join(calls))
 
 
 METHODS: Final = (

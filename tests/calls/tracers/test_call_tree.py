@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from quarkparsec.wire.traces import TraceOptions
+from quarkparsec.wire.traces import CallFilter, TraceOptions
 from tests.calls.tracers.recorder import ONE, THREE, TWO
 from tests.calls.tracers.scenes import SENDER, Stage, recorded
 
@@ -81,3 +81,37 @@ def test_a_refusal_is_explained() -> None:
     assert (call["to"], call["revertReason"]) == (THREE, "poor")
     assert call["from"] == ONE
     assert trace("a reason to revert", "callTracer")["from"] == SENT_BY
+
+
+def only(account: str) -> frozenset[bytes]:
+    return frozenset({bytes.fromhex(account[2:])})
+
+
+def test_a_search_finds_calls_creations_and_deletions_by_both_sides() -> None:
+    for scene in ("calls of all kinds", "contracts create others", "money for another account"):
+        for call in trace(scene, "parityCalls"):
+            action, created = call["action"], (call.get("result") or {}).get("address")
+            sender = only(action.get("from", action.get("address")))
+            recipient = only(action.get("to", action.get("refundAddress", created)))
+            nobody = frozenset({bytes(20)})
+            assert call in trace(scene, "parityCalls", calls=CallFilter(sender, recipient))
+            assert call in trace(scene, "parityCalls", calls=CallFilter(sender, nobody, True))
+            assert trace(scene, "parityCalls", calls=CallFilter(sender, nobody)) == []
+            assert next(iter(call)) == "action", "trace_filter counts calls by this"
+
+
+def test_a_creation_that_failed_has_no_recipient() -> None:
+    scene = SCENES["a payment"]
+    asked = scene["transaction"] | {"to": None, "data": "0xfe", "gas": 100_000}
+    stage = Stage(scene | {"transaction": asked})
+    (call,) = stage.trace(TraceOptions("otsCalls"))
+    assert (
+        stage.trace(TraceOptions("parityCalls", calls=CallFilter(recipients=only(call["to"]))))
+        == []
+    )
+
+
+def test_a_search_for_transactions_only_learns_whether_an_account_was_called() -> None:
+    for account, is_called in ((TWO, True), (SENT_BY, False)):
+        wanted = CallFilter(recipients=only(account))
+        assert trace("a payment that is covered", "otsHasCall", calls=wanted) is is_called

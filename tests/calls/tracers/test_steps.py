@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tracemalloc
 from typing import Any
 
 import pytest
@@ -52,3 +53,14 @@ def test_a_trace_that_grows_too_large_ends() -> None:
     endless = scene | {"transaction": scene["transaction"] | {"gas": TRACE_BYTES_MAX // 3}}
     with pytest.raises(Rejected, match=TOO_LARGE):
         Stage(endless).trace(TraceOptions())
+
+
+def test_a_step_takes_memory_in_proportion_to_its_text() -> None:
+    stage = Stage(SCENES["all gas used"])
+    tracemalloc.start()
+    try:
+        found = stage.trace(TraceOptions(limit=2_000))["structLogs"]
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < 3_000 * len(found), "that includes parsing it here"

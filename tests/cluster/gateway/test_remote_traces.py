@@ -13,8 +13,9 @@ import pytest
 from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import PrunedHistory, Rejected
+from quarkparsec.errors import PrunedHistory, Rejected, Unavailable
 from quarkparsec.jsonrpc.node import Acknowledged, CallRequest
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.questions.blocks import MinedTransaction
 from quarkparsec.runners.lua import deployable
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardKey, Wei
@@ -62,7 +63,9 @@ class Chain:
 
     async def trace(self, mined: MinedTransaction, options: TraceOptions = CALLS) -> Any:
         (block,) = await self.node.root_blocks([mined.block.epoch])
-        (trace,) = await self.node.traces(block, mined, options, "client")
+        (trace,) = await self.node.traces(
+            block, mined, options, TraceResults("client", lambda _: True)
+        )
         return orjson.loads(trace.json)
 
 
@@ -117,10 +120,14 @@ async def _check_blocks(chain: Chain, mined: Sequence[MinedTransaction]) -> None
     for block in await chain.node.root_blocks(epochs):
         own = [each for each in mined if each.block.epoch == block.number]
         own.sort(key=lambda each: (each.block.shard_id, each.transaction_index))
-        traces = await chain.node.traces(block, None, CALLS, "client")
+        traces = await chain.node.traces(
+            block, None, CALLS, TraceResults("client", lambda _: True)
+        )
         assert [orjson.loads(each.json) for each in traces] == [
             await chain.trace(each) for each in own
         ]
+        with pytest.raises(Unavailable, match="too many large traces"):
+            await chain.node.traces(block, None, CALLS, TraceResults("client", lambda _: False))
 
 
 def test_the_recipient_of_a_transfer_is_known_although_it_lives_elsewhere(tmp_path: Path) -> None:

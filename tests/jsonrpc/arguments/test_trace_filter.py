@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
+from quarkparsec.wire.traces import CallFilter
 from tests.jsonrpc.cluster import Door
 
 ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20
@@ -18,26 +17,7 @@ ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20
 def test_by_default_the_whole_chain_is_searched() -> None:
     wanted = parse_trace_filter({})
     assert (wanted.first, wanted.last, wanted.after, wanted.count_max) == (0, Tag.LATEST, 0, None)
-    assert wanted.matches({"action": {"from": ANN, "to": BEN}})
-
-
-@pytest.mark.parametrize(
-    "call",
-    [
-        {"action": {"from": ANN, "to": BEN}},
-        {"action": {"from": ANN}, "result": {"address": BEN}},
-        {"action": {"address": ANN, "refundAddress": BEN}},
-    ],
-    ids=["a call", "a creation", "a deletion"],
-)
-def test_every_call_has_two_sides(call: dict[str, Any]) -> None:
-    assert parse_trace_filter({"fromAddress": [ANN], "toAddress": BEN}).matches(call)
-    assert not parse_trace_filter({"fromAddress": [BEN]}).matches(call)
-
-
-def test_a_creation_that_failed_has_no_recipient() -> None:
-    failed = {"action": {"from": ANN}, "error": "Reverted"}
-    assert not parse_trace_filter({"toAddress": [BEN]}).matches(failed)
+    assert wanted.calls == CallFilter()
 
 
 @pytest.mark.parametrize(
@@ -52,6 +32,11 @@ def test_a_creation_that_failed_has_no_recipient() -> None:
 def test_a_malformed_filter_is_refused(given: object) -> None:
     with pytest.raises(InvalidInput):
         parse_trace_filter(given)
+
+
+def test_accounts_are_named_alone_or_in_lists() -> None:
+    wanted = parse_trace_filter({"fromAddress": [ANN], "toAddress": BEN, "mode": "union"})
+    assert wanted.calls == CallFilter(frozenset({b"\xa1" * 20}), frozenset({b"\xb2" * 20}), True)
 
 
 def test_a_block_that_does_not_exist_is_refused(door: Door) -> None:

@@ -59,7 +59,7 @@ def test_a_page_is_shorter_at_a_limit(
     door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
     monkeypatch.setattr(account_search, limit, 1)
-    cluster.trace = [{"to": STRANGER}]
+    cluster.trace = True
     assert outline(door.ask(BEFORE, STRANGER, 0, 25)) == ([5, 4, 3], True, False)
 
 

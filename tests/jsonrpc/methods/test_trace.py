@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc import quotas
 from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
 
@@ -30,12 +32,29 @@ def test_the_calls_of_a_block_are_one_list(door: Door, cluster: MemoryCluster) -
     assert door.ask("trace_block", "0x1") == []
 
 
-def test_a_search_finds_calls_from_and_to_accounts(door: Door) -> None:
+def test_the_shards_choose_the_calls_and_the_gateway_counts_them(
+    door: Door, cluster: MemoryCluster
+) -> None:
     assert door.ask("trace_filter", {"fromBlock": "0x1", "toBlock": "0x2"}) == 6 * CALLS
-    to_ben = {"fromBlock": "0x1", "toBlock": "0x1", "toAddress": [BEN], "fromAddress": [ANN]}
-    assert door.ask("trace_filter", to_ben) == 3 * CALLS[:1]
-    assert door.ask("trace_filter", to_ben | {"mode": "union"}) == 3 * CALLS
-    assert door.ask("trace_filter", to_ben | {"after": 1, "count": 1}) == CALLS[:1]
+    assert door.ask("trace_filter", {"toAddress": [BEN], "after": 1, "count": 2}) == CALLS[::-1]
+    assert cluster.traced[-1].calls.recipients == {bytes.fromhex(BEN[2:])}
+
+
+def test_a_search_ends_as_soon_as_its_client_has_no_room(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    door.room_bytes = 100
+    with pytest.raises(Unavailable):
+        door.ask("trace_filter", {})
+    assert len(cluster.traced) == 1
+
+
+def test_the_traces_of_all_blocks_count_together(
+    door: Door, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(quotas, "TRACE_ANSWER_BYTES_MAX", 1_000)
+    assert door.ask("trace_block", "0x1") == door.ask("trace_block", "0x2")
+    assert door.refusal("trace_filter", {})["message"].startswith("the traces are larger than")
 
 
 def test_a_search_ends_when_enough_is_found(door: Door, cluster: MemoryCluster) -> None:
