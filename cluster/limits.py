@@ -130,6 +130,9 @@ LARGE_PIECE_BYTES: Final = 2**17
 LARGE_PIECES_MAX: Final = 16
 """Answers that may wait for that thread, with a few megabytes each."""
 
+HEAVY_QUESTIONS_MAX: Final = 16
+"""Questions that may wait for a thread in one shard: as many as a batch asks at once. Each takes up to 0.5 s."""
+
 LARGE_VIEW_ITEMS: Final = 500
 """A gateway formats answers with more transactions and logs than this in a thread. Smaller ones take 15 ms at
 most."""
@@ -189,6 +192,16 @@ NEWS_BYTES_AT_ONCE: Final = 2**20
 
 UNREAD_NEWS_BYTES_MAX: Final = 16 * 2**20
 """News that waits for one WebSocket: 20,000 logs. geth's limit is 20,000 notifications."""
+
+UNREAD_LOGS_MS_MAX: Final = 30_000
+"""How long the next page of logs waits for a client that doesn't read: as long as between two pings."""
+
+LOG_BACKLOG_BYTES_MAX: Final = 32 * 2**20
+"""How far a subscriber may fall behind, in the pages of later blocks: 50,000 logs. All subscribers share these pages,
+so this also limits their memory."""
+
+REPEATED_LOGS_MAX: Final = 100_000
+"""Notifications for one WebSocket beyond the number of logs in their block, because its filters overlap: 60 MB."""
 
 UNREAD_POLL_MS: Final = 10
 """How often the gateway looks whether a client has read a long answer."""

@@ -14,28 +14,26 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Final, Protocol, TypeVar
 
-import orjson
-
-from cluster.gateway.outbox import Outbox
+from cluster.gateway.log_feeds import LogFeeds, OwedLogs
+from cluster.gateway.outbox import Outbox, Pace
 from cluster.limits import (
     ARRIVALS_POLL_MS,
-    NEWS_BYTES_AT_ONCE,
     NEWS_RETRY_MS,
     WATCH_MS_MAX,
     WATCH_MS_MIN,
 )
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.jsonrpc.limits import LOG_RESULTS_MAX
 from quarkparsec.jsonrpc.news.bookmarks import Bookmark
 from quarkparsec.jsonrpc.news.frames import notifications
+from quarkparsec.jsonrpc.news.log_pages import find_pages
 from quarkparsec.jsonrpc.news.reports import (
     Report,
     cluster_report,
     course_report,
     head_report,
     incoming_views,
-    log_reports,
 )
 from quarkparsec.jsonrpc.news.subjects import (
     Cluster,
@@ -48,6 +46,7 @@ from quarkparsec.jsonrpc.news.subjects import (
 )
 from quarkparsec.jsonrpc.news.subscriptions import Subscription, Subscriptions
 from quarkparsec.jsonrpc.node import NewArrivals, Node
+from quarkparsec.jsonrpc.views.offsets import log_count
 from quarkparsec.types import Epoch
 
 log = logging.getLogger("news")
@@ -70,12 +69,14 @@ class News:
     def __init__(self, node: LiveNode) -> None:
         self._node: Final = node
         self._subscriptions: Final = Subscriptions[Outbox]()
+        self._feeds: Final = LogFeeds(self._subscriptions)
         self._reporters: Final[dict[Subject | type[Subject], asyncio.Task[None]]] = {}
 
     def close(self) -> None:
         """Stop all reporters."""
         for reporter in self._reporters.values():
             reporter.cancel()
+        self._feeds.close()
 
     async def subscribe(self, outbox: Outbox, subscription_id: str, subject: Subject) -> None:
         """Begin a subscription. From then on, nothing is missed. Raises Unavailable if there are too many."""
@@ -165,10 +166,12 @@ class News:
 
     async def _tell_logs(self, block: RootBlock) -> None:
         filters = [subject.wanted for subject in self._subscriptions.subjects(Logs)]
-        for wanted, reports in (await log_reports(self._node, block, filters)).items():
-            if len(reports) > LOG_RESULTS_MAX:
-                self._disconnect(Logs(wanted))
-            await self._tell(Logs(wanted), reports, block.number)
+        owed = [
+            OwedLogs(subscription, wanted, found)
+            for wanted, found in (await find_pages(self._node, block, filters)).items()
+            for subscription in self._audience(Logs(wanted), block.number)
+        ]
+        self._feeds.add(owed, log_count(block))
 
     async def _tell_incoming(self, place: Mapping[str, int]) -> None:
         """Tell about every transaction that the pools accept after this place."""
@@ -181,7 +184,7 @@ class News:
 
     async def _incoming_reports(self, new: NewArrivals, *, full: bool) -> list[bytes]:
         def reports() -> list[bytes]:
-            return list(map(orjson.dumps, incoming_views(new, full=full)))
+            return list(map(to_json, incoming_views(new, full=full)))
 
         return await self._node.make(len(new.entries), reports)
 
@@ -205,23 +208,18 @@ class News:
     async def _tell(
         self, subject: Subject, reports: Sequence[bytes], epoch: Epoch | None = None
     ) -> None:
-        """Tell all subscribers, except those that subscribed after this block.
+        """Tell all subscribers. Hundreds of them may want to hear of thousands of transactions a second."""
+        pace = Pace()
+        for subscription in self._audience(subject, epoch) if reports else ():
+            await pace.tell(subject.namespace, subscription, reports)
 
-        Hundreds of clients may want to hear of thousands of transactions a second. At most half of the time is spent
-        on that, because this process may be the master, too.
-        """
-        loop = asyncio.get_running_loop()
-        written_bytes, began_s = 0, loop.time()
-        for subscription in self._subscriptions.of(subject):
-            if reports and (
-                epoch is None or epoch > self._node.bookmarks.find(subscription.since)
-            ):
-                frames = notifications(subject.namespace, subscription.id, reports)
-                subscription.listener.tell(frames)
-                written_bytes += len(frames)
-            if written_bytes > NEWS_BYTES_AT_ONCE:
-                await asyncio.sleep(loop.time() - began_s)
-                written_bytes, began_s = 0, loop.time()
+    def _audience(self, subject: Subject, epoch: Epoch | None) -> list[Subscription[Outbox]]:
+        """The subscriptions to a subject, except those that began after this block."""
+        return [
+            each
+            for each in self._subscriptions.of(subject)
+            if epoch is None or epoch > self._node.bookmarks.find(each.since)
+        ]
 
 
 async def _patiently(attempt: Callable[[], Awaitable[Result]]) -> Result:

@@ -13,19 +13,24 @@ frames that must follow each other. Until such an answer is complete, news is he
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+import time
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
 from cluster.limits import (
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
+    NEWS_BYTES_AT_ONCE,
+    UNREAD_LOGS_MS_MAX,
     UNREAD_NEWS_BYTES_MAX,
     UNREAD_POLL_MS,
     UNREAD_REVIEW_MS,
 )
 from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
-from quarkparsec.jsonrpc.news.frames import message
+from quarkparsec.jsonrpc.news.frames import message, notifications
+from quarkparsec.jsonrpc.news.subjects import Namespace
+from quarkparsec.jsonrpc.news.subscriptions import Subscription
 from quarkparsec.jsonrpc.quotas import AnswerRoom
 
 
@@ -70,6 +75,17 @@ class Outbox:
                         self._transport.abort()
                         return
 
+    async def is_ready(self) -> bool:
+        """Wait until the client has read most of its news. Returns False if it is gone, or takes too long."""
+        waited_ms = 0
+        while not self._transport.is_closing() and waited_ms < UNREAD_LOGS_MS_MAX:
+            if self._unread_bytes() <= SMALL_ANSWER_BYTES_MAX:
+                return True
+            pause_ms = UNREAD_POLL_MS + waited_ms // 4  # thousands may never read
+            waited_ms += pause_ms
+            await asyncio.sleep(pause_ms / 1000)
+        return False
+
     @contextmanager
     def holding_news(self) -> Iterator[None]:
         """Hold back news while the context lasts."""
@@ -103,9 +119,12 @@ class Outbox:
             await asyncio.sleep(UNREAD_POLL_MS / 1000)
         return True
 
+    def _unread_bytes(self) -> int:
+        return self._late_bytes + self._transport.get_write_buffer_size()
+
     def _has_room(self) -> bool:
         """Take as much room as the unread news need. Returns False if there isn't enough."""
-        unread_bytes = self._late_bytes + self._transport.get_write_buffer_size()
+        unread_bytes = self._unread_bytes()
         needed_bytes = unread_bytes if unread_bytes > SMALL_ANSWER_BYTES_MAX else 0
         if needed_bytes <= self._held_bytes:
             self._room.give_back(self.network, self._held_bytes - needed_bytes)
@@ -122,3 +141,24 @@ class Outbox:
     def _review_room(self) -> None:
         self._review = None
         self._has_room()
+
+
+class Pace:
+    """Writes notifications, and rests for as long as that has taken: this process may be the master, too."""
+
+    def __init__(self) -> None:
+        self._written_bytes = 0
+        self._worked_s = 0.0
+
+    async def tell(
+        self, namespace: Namespace, subscription: Subscription[Outbox], reports: Iterable[bytes]
+    ) -> None:
+        """Tell one subscriber. If the reports are made on demand, that counts as work."""
+        began_s = time.monotonic()
+        frames = notifications(namespace, subscription.id, reports)
+        subscription.listener.tell(frames)
+        self._written_bytes += len(frames)
+        self._worked_s += time.monotonic() - began_s
+        if self._written_bytes > NEWS_BYTES_AT_ONCE:
+            rest_s, self._written_bytes, self._worked_s = self._worked_s, 0, 0.0
+            await asyncio.sleep(rest_s)

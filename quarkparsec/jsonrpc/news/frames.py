@@ -6,7 +6,7 @@ of transactions a second. So the frames of one client are made together, from re
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Final
 
@@ -21,7 +21,7 @@ _LENGTH_16: Final = 126
 _LENGTH_64: Final = 127
 
 
-def notifications(namespace: str, subscription_id: str, results: Sequence[bytes]) -> bytes:
+def notifications(namespace: str, subscription_id: str, results: Iterable[bytes]) -> bytes:
     """The frames that tell one subscription about encoded results, in order."""
     opening = (
         b'{"jsonrpc":"2.0","method":"%b_subscription","params":{"subscription":"%b","result":'

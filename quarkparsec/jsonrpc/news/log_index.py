@@ -1,55 +1,46 @@
-"""Finds the filters that a log matches, among thousands, without comparing it with each of them.
+"""Finds the logs that match a filter, among hundreds, without comparing it with each of them.
 
-A filter names alternatives at some places: the contract, and up to four topics. The index has an entry for each
-combination of them, sorted by the places that it covers. So a log is looked up once for every set of places that
-occurs, of which there are at most 32.
-
-A filter with so many alternatives that it would have more than `COMBINATIONS_MAX` entries is indexed by some of its
-places only, and compared with what is found there.
+A filter names alternatives at some places: the contract, and up to four topics. For each value at each place, the
+index has the set of logs with it, as the bits of a number. So a filter costs a few operations on numbers, however
+many logs it matches. Nothing is kept about filters, so it costs nothing when they come and go.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Collection, Iterator
-from itertools import product
+from collections.abc import Sequence
 from typing import Final
 
-from quarkparsec.chain.log import Log, LogFilter
-
-COMBINATIONS_MAX: Final = 1_000
-"""Entries of one filter: as many as it may name contracts."""
-
-Places = tuple[int, ...]
-"""0 is the contract, and 1 … 4 are the topics."""
+from quarkparsec.chain.log import TOPICS_MAX, Log, LogFilter
 
 
 class LogIndex:
-    """Some filters, sorted by what they look for."""
+    """Some logs, sorted by their contracts and topics."""
 
-    def __init__(self, filters: Collection[LogFilter]) -> None:
-        self._entries: Final = defaultdict[Places, dict[tuple[bytes, ...], list[LogFilter]]](dict)
-        for each in filters:
-            alternatives = indexed_alternatives(each)
-            entries = self._entries[tuple(alternatives)]
-            for combination in product(*alternatives.values()):
-                entries.setdefault(combination, []).append(each)
+    def __init__(self, logs: Sequence[Log]) -> None:
+        self._by_value: Final[list[dict[bytes, int]]] = [{} for _ in range(1 + TOPICS_MAX)]
+        """By place: 0 is the contract, and 1 … 4 are the topics."""
+        self._with_place: Final = [0] * (1 + TOPICS_MAX)
+        """The logs that have any value there."""
+        for position, log in enumerate(logs):
+            bit = 1 << position
+            for place, value in enumerate((log.recipient, *log.topics)):
+                self._by_value[place][value] = self._by_value[place].get(value, 0) | bit
+                self._with_place[place] |= bit
 
-    def matching(self, log: Log) -> Iterator[LogFilter]:
-        """The filters that a log matches."""
-        values = (log.recipient, *log.topics)
-        for places, entries in self._entries.items():
-            if not places or places[-1] < len(values):
-                found = entries.get(tuple([values[place] for place in places]), ())
-                yield from (each for each in found if each.matches(log))
+    def count(self, wanted: LogFilter) -> int:
+        """How many logs match."""
+        return self._bits(wanted).bit_count()
 
+    def matching(self, wanted: LogFilter) -> list[int]:
+        """The positions of the logs that match, in order."""
+        digits = reversed(f"{self._bits(wanted):b}")
+        return [position for position, digit in enumerate(digits) if digit == "1"]
 
-def indexed_alternatives(wanted: LogFilter) -> dict[int, frozenset[bytes]]:
-    """The alternatives of a filter by place, as far as their combinations aren't too many."""
-    chosen: dict[int, frozenset[bytes]] = {}
-    combinations = 1
-    for place, alternatives in enumerate((wanted.recipients, *wanted.topics)):
-        if alternatives and combinations * len(alternatives) <= COMBINATIONS_MAX:
-            combinations *= len(alternatives)
-            chosen[place] = frozenset[bytes](alternatives)
-    return chosen
+    def _bits(self, wanted: LogFilter) -> int:
+        found = self._with_place[len(wanted.topics)]
+        for place, alternatives in enumerate((wanted.recipients or None, *wanted.topics)):
+            if found and alternatives is not None:
+                logs = self._by_value[place]
+                # A log has one value at a place, so the sum of these sets is their union.
+                found &= sum([logs[value] for value in logs.keys() & alternatives])
+        return found

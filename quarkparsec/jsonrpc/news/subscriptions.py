@@ -64,6 +64,10 @@ class Subscriptions(Generic[Listener]):
             self.end(listener, subscription_id, network)
         self._by_listener.pop(listener, None)
 
+    def has(self, subscription: Subscription[Listener]) -> bool:
+        """Whether a subscription hasn't ended yet."""
+        return subscription.id in self._by_listener.get(subscription.listener, ())
+
     def subjects(self, kind: type[Wanted]) -> list[Wanted]:
         """The subjects of this kind that somebody has subscribed to."""
         return [subject for subject in self._by_subject if isinstance(subject, kind)]

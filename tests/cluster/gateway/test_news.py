@@ -8,9 +8,8 @@ from typing import Any
 
 import pytest
 
-from cluster.gateway import news
+from cluster.gateway import log_feeds, outbox
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.news import reports
 from quarkparsec.questions.question import Question
 from tests.cluster.gateway.live_cluster import LiveCluster, calling, serving
 from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
@@ -152,16 +151,34 @@ def test_a_subscription_is_answered_before_its_news() -> None:
     run(scene)
 
 
-def test_a_subscriber_of_too_many_logs_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (news, reports):
-        monkeypatch.setattr(module, "LOG_RESULTS_MAX", 1)
+def test_a_block_may_have_more_logs_than_a_search_or_an_outbox(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(outbox, "UNREAD_NEWS_BYTES_MAX", 2**19)
+
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            await caller.ask("eth_subscribe", "logs")
+            cluster.seal({1: [Did(sign(), logs=(transfer_log(1),) * 10_500)]})
+            seal_log(cluster, 2)
+            heard = await caller.hear_news(10_501)
+            assert [int(log["logIndex"], 16) for _, log in heard] == [*range(10_500), 0]
+
+    run(scene)
+
+
+def test_a_client_that_wants_the_same_logs_too_often_is_disconnected(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(log_feeds, "REPEATED_LOGS_MAX", 1)
 
     async def scene(cluster: LiveCluster, url: str) -> None:
         async with calling(url) as greedy, calling(url) as modest:
-            await greedy.ask("eth_subscribe", "logs")
+            for _ in range(2):
+                await greedy.ask("eth_subscribe", "logs")
             await modest.ask("eth_subscribe", "logs", {"address": "0x" + "99" * 20})
             seal_log(cluster, 1)
-            await greedy.hear_news(1)
+            await greedy.hear_news(2)
             cluster.seal({1: [Did(sign(nonce=2), logs=(transfer_log(2), transfer_log(3)))]})
             while (await greedy.socket.receive(timeout=20)).data is not None:
                 pass

@@ -1,0 +1,56 @@
+"""Each client gets its logs at its own speed."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from cluster.gateway import log_feeds, outbox
+from cluster.gateway.news import News
+from quarkparsec.chain.log import LogFilter
+from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
+from quarkparsec.jsonrpc.news.subjects import Logs
+from tests.cluster.gateway.live_cluster import LiveCluster
+from tests.cluster.gateway.test_outbox import Client, outbox_to
+from tests.jsonrpc.cluster import Did, sign, transfer_log
+from tests.patience import PATIENCE_S
+
+EVERYTHING = Logs(LogFilter(frozenset(), ()))
+LOGS = 1_000
+
+
+async def read(client: Client, count: int) -> None:
+    async with asyncio.timeout(PATIENCE_S):
+        while count:
+            await asyncio.sleep(0.001)
+            count -= client.unread.count(b"eth_subscription")
+            client.unread = b""
+
+
+@pytest.mark.parametrize("limit", ["size", "time"])
+def test_a_client_that_does_not_read_costs_one_page_and_holds_up_nobody(
+    monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    if limit == "size":
+        monkeypatch.setattr(log_feeds, "LOG_BACKLOG_BYTES_MAX", LOG_PAGE_BYTES)
+    else:
+        monkeypatch.setattr(outbox, "UNREAD_LOGS_MS_MAX", 50)
+
+    async def scene() -> None:
+        cluster, sleeper, reader = LiveCluster(), Client(), Client()
+        news = News(cluster)
+        await news.subscribe(outbox_to(sleeper), "0x1", EVERYTHING)
+        await news.subscribe(outbox_to(reader), "0x2", EVERYTHING)
+        for nonce in range(3):
+            cluster.seal({1: [Did(sign(nonce=nonce), logs=(transfer_log(1),) * LOGS)]})
+            await read(reader, LOGS)
+        if limit == "time":
+            async with asyncio.timeout(PATIENCE_S):
+                while not sleeper.is_gone:
+                    await asyncio.sleep(0.01)
+        assert (sleeper.is_gone, reader.is_gone) == (True, False)
+        assert len(sleeper.unread) < 2 * LOG_PAGE_BYTES
+        news.close()
+
+    asyncio.run(scene())
