@@ -124,6 +124,13 @@ CODE_CACHE_MAX: Final = 1_000
 PROOF_CACHE_NODES_MAX: Final = 10_000
 """Trie nodes that one proof request caches: enough for all slots that it may ask for."""
 
+PROOF_CHANGES_BYTES_MAX: Final = 2**17
+"""The keys that later blocks have changed, for a proof of an earlier state: 6,000 accounts, or 2,400 slots. Undoing
+them takes up to half a second."""
+
+PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
+"""So few of them take some milliseconds, and need no thread."""
+
 PRUNED_EPOCHS_MAX: Final = 16
 """Old epochs whose history is deleted with each new one. So a shortened history shrinks without a pause."""
 

@@ -8,15 +8,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Final, TypeVar
 
 from cluster.disk.division import divide_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.driver import Driver
+from cluster.limits import HEAVY_QUESTIONS_MAX
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Elsewhere, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
@@ -48,6 +51,11 @@ class OpenShard(ABC):
         """The number of requests that are using the database."""
         self._user_left: Final = asyncio.Event()
         self._waiting: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
+        self._heavy_turn: Final = asyncio.Lock()
+        self._heavy_count = 0
+        """The heavy questions that have the turn, or wait for it."""
+        self._rested_s = 0.0
+        """When the next one may begin."""
 
     @property
     @abstractmethod
@@ -67,7 +75,10 @@ class OpenShard(ABC):
         """Answer a question. Raises the question's errors, and Unavailable."""
         question = decode_question(asked.question)
         await self.reached(question.since)
-        return Answer(encode_answer(question, self.shard(asked.shard_count)))
+        shard = self.shard(asked.shard_count)
+        if question.is_heavy(shard):
+            return Answer(await self._in_heavy_turn(partial(encode_answer, question, shard)))
+        return Answer(encode_answer(question, shard))
 
     async def reached(self, epoch: int) -> None:
         """Wait until the shard has applied root block `epoch`. Raises Unavailable."""
@@ -129,6 +140,22 @@ class OpenShard(ABC):
     def blocks(self) -> BlockStore:
         """A snapshot of the committed blocks."""
         return BlockStore(self.store.snapshot())
+
+    async def _in_heavy_turn(self, work: Callable[[], Result]) -> Result:
+        """Work in a thread, for at most half of the time: blocks need the same interpreter. Raises Unavailable."""
+        if self._heavy_count >= HEAVY_QUESTIONS_MAX:
+            raise Unavailable(f"shard {self.shard_id} is busy, try again in a moment")
+        self._heavy_count += 1
+        try:
+            async with self._heavy_turn:
+                await asyncio.sleep(self._rested_s - time.monotonic())
+                began_s = time.monotonic()
+                try:
+                    return await self.in_thread(work)
+                finally:
+                    self._rested_s = 2 * time.monotonic() - began_s
+        finally:
+            self._heavy_count -= 1
 
     def _make_half(self, effect: Divide, created: Callable[[ShardId], None]) -> None:
         """Make the database of a new half in the machine's thread. Then call `created`, and tell the machine."""

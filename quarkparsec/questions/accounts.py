@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
+from quarkparsec.limits import PROOF_LIGHT_CHANGES_BYTES_MAX
 from quarkparsec.questions.question import AccountQuestion, KeyQuestion, Result, Sent
 from quarkparsec.questions.shard import Shard
 from quarkparsec.runners.block_context import STUB
@@ -125,12 +126,23 @@ class ReadPendingNonce(KeyQuestion[int, Nonce], frozen=True):
 
 
 class Prove(KeyQuestion[SentProof, Proof], frozen=True):
-    """Prove an account and some of its slots against the state root of its shard's last block."""
+    """Prove an account and some of its slots against the state root of its shard after an epoch."""
 
     slots: tuple[Slot, ...]
+    epoch: Epoch | None = None
+    """None for the shard's last block."""
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch or Epoch(0)
+
+    def is_heavy(self, shard: Shard) -> bool:
+        return self.epoch is not None and shard.changes_exceed(
+            self.epoch, PROOF_LIGHT_CHANGES_BYTES_MAX
+        )
 
     def answer(self, shard: Shard) -> SentProof:
-        proof = shard.prove(self.recipient, self.slots)
+        proof = shard.prove(self.recipient, self.slots, self.epoch)
         account = proof.account
         if account is not None and seen_under(self.key, account, shard.view().code) != account:
             raise Rejected(

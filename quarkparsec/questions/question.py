@@ -44,6 +44,10 @@ class Question(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=
         """The same question under a shard key, unless it already has one or doesn't depend on it."""
         return self
 
+    def is_heavy(self, shard: Shard) -> bool:
+        """Whether the answer takes so long that it needs a thread. Then it may only read snapshots."""
+        return False
+
     @abstractmethod
     def answer(self, shard: Shard) -> Sent:
         """Answer the question from the shard's data."""

@@ -9,6 +9,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.pool.pool import Pool
+from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import read_oldest
 from quarkparsec.state.view import StateView
@@ -59,9 +60,15 @@ class Shard:
             raise Elsewhere(f"another replica leads shard {self._shard_id}")
         return self._pool
 
-    def prove(self, recipient: Recipient, slots: Iterable[Slot]) -> Proof:
-        """An account and some of its slots, with the trie nodes that prove them."""
-        return prove(self._store.snapshot(), recipient, slots)
+    def prove(self, recipient: Recipient, slots: Iterable[Slot], epoch: Epoch | None) -> Proof:
+        """An account and some of its slots, with the trie nodes that prove them after an epoch, or now."""
+        snapshot = self._store.snapshot()
+        then = None if epoch is None else BlockStore(snapshot).state_after(epoch)
+        return prove(snapshot, recipient, slots, then)
+
+    def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:
+        """Whether the keys that have changed after an epoch take more than this."""
+        return changes_exceed(self._store, epoch, size_bytes)
 
     def oldest_state(self) -> Epoch:
         """The oldest epoch whose state is still kept."""

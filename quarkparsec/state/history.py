@@ -13,7 +13,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping
 from heapq import merge
-from itertools import islice
+from itertools import accumulate, islice
 
 from quarkparsec.codec import rlp
 from quarkparsec.limits import PRUNED_EPOCHS_MAX
@@ -61,6 +61,13 @@ def table_as_of(reader: Reader, table: bytes, epoch: Epoch) -> Iterator[tuple[by
     gone = sorted((key, value) for key, value in then.items() if value is not None)
     same = (row for row in reader.scan(table, prefix_stop(table)) if row[0] not in then)
     return merge(same, gone)
+
+
+def changes_exceed(reader: Reader, epoch: Epoch, size_bytes: int) -> bool:
+    """Whether the lists of the keys that later epochs have changed are larger than this. It reads no further."""
+    lists = reader.scan(changed_key(Epoch(epoch + 1)), prefix_stop(CHANGED))
+    sizes = accumulate(len(row) + len(encoded) for row, encoded in lists)
+    return any(size > size_bytes for size in sizes)
 
 
 def _changed_after(reader: Reader, table: bytes, epoch: Epoch) -> set[bytes]:

@@ -1,6 +1,8 @@
 """An account and its storage, with Merkle proofs (EIP-1186).
 
 The values are read from the tries, not from the flat tables, so they can't differ from what the proofs show.
+
+Only the latest tries are stored. For an earlier state, the nodes that differ are computed again in memory.
 """
 
 from __future__ import annotations
@@ -10,19 +12,21 @@ from typing import NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.limits import PROOF_CACHE_NODES_MAX
+from quarkparsec.errors import PrunedHistory
+from quarkparsec.limits import PROOF_CACHE_NODES_MAX, PROOF_CHANGES_BYTES_MAX
 from quarkparsec.state.account import Account
-from quarkparsec.state.sealing import node_reader
-from quarkparsec.state.stored import decode_account, read_head
+from quarkparsec.state.history import changes_exceed
+from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
+from quarkparsec.state.stored import StateHead, decode_account, read_head
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
-from quarkparsec.store import Reader
+from quarkparsec.store import Batch, Reader
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
-from quarkparsec.types import Recipient, Slot
+from quarkparsec.types import Hash32, Recipient, Slot
 
 
 class Proof(NamedTuple):
-    """An account and some of its slots, provable against the state root of the shard's head."""
+    """An account and some of its slots, provable against the state root of a shard block."""
 
     account: Account | None
     nodes: list[bytes]
@@ -30,17 +34,42 @@ class Proof(NamedTuple):
     """The word and the proof of each requested slot."""
 
 
-def prove(snapshot: Reader, recipient: Recipient, slots: Iterable[Slot]) -> Proof:
-    """Prove that an account exists, or that it doesn't, and what its slots hold. Raises Corrupt."""
+def prove(
+    snapshot: Reader, recipient: Recipient, slots: Iterable[Slot], then: StateHead | None = None
+) -> Proof:
+    """Prove that an account exists, or that it doesn't, and what its slots hold; by default at the head.
+
+    Raises Corrupt, PrunedHistory.
+    """
     cache = NodeCache(PROOF_CACHE_NODES_MAX)
-    root = read_head(snapshot).root
-    accounts = Trie(node_reader(snapshot, ACCOUNT_NODE), root, cache)
+    head = read_head(snapshot)
+    then = then or head
+    earlier = {} if then.root == head.root else _undo(snapshot, cache, head.root, then, recipient)
+
+    def trie(prefix: bytes, root: Hash32) -> Trie:
+        return Trie(
+            lambda path: earlier.get(prefix + path) or snapshot.get(prefix + path), root, cache
+        )
+
+    accounts = trie(ACCOUNT_NODE, then.root)
     leaf = accounts.get(keccak(recipient))
     account = decode_account(leaf) if leaf else None
     storage_root = account.storage_root if account else EMPTY_TRIE_ROOT
-    storage = Trie(node_reader(snapshot, storage_node_prefix(recipient)), storage_root, cache)
+    storage = trie(storage_node_prefix(recipient), storage_root)
     proven = [(_word(storage, slot), storage.prove(keccak(slot))) for slot in slots]
     return Proof(account, accounts.prove(keccak(recipient)), proven)
+
+
+def _undo(
+    snapshot: Reader, cache: NodeCache, now: Hash32, then: StateHead, recipient: Recipient
+) -> Batch:
+    refusal = f"proofs for block {then.epoch} are no longer available"
+    if changes_exceed(snapshot, then.epoch, PROOF_CHANGES_BYTES_MAX):
+        raise PrunedHistory(f"{refusal}: too much has changed since")
+    try:
+        return earlier_nodes(snapshot, cache, now, then, recipient)
+    except NoWayBack as error:  # that is normal after a sweep, and must not stop the shard
+        raise PrunedHistory(f"{refusal}: {error}") from error
 
 
 def _word(storage: Trie, slot: Slot) -> int:

@@ -1,8 +1,11 @@
-"""Brings a shard's state back to the end of an earlier epoch. Only development chains do this.
+"""Brings a shard's state back to the end of an earlier epoch. Only development chains write the result.
+Proofs of earlier states use its trie nodes in memory.
 
 Nothing was copied for it: the history has the old value of every row that has changed since. These values are written
 again, and the tries are updated with them in one pass. They must then have the roots of that epoch, so a row that is
 missing or wrong is always noticed.
+
+The history doesn't record the sweep after a split, so it doesn't lead back beyond a block that has swept anything.
 
 Codes stay. They are stored under their hashes, so no state sees one that it shouldn't have.
 """
@@ -38,16 +41,35 @@ Values = Mapping[bytes, bytes | None]
 """Flat keys with their values; None if there is no row."""
 
 
+class NoWayBack(Corrupt):
+    """The history leads to another root than that of the earlier epoch."""
+
+
 def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead) -> Batch:
     """The rows that bring the state back to `then`. `now` is the present state root.
 
     Raises PrunedHistory, or Corrupt if the result would have another state root.
     """
-    if then.epoch < read_oldest(reader):
-        raise PrunedHistory(f"the state of block {then.epoch} is no longer kept")
     batch, values = _forget_changes(reader, then.epoch)
     for recipient, leaves in _storage_leaves(values).items():
         batch |= _rewind_storage(reader, nodes, recipient, leaves, values)
+    batch |= _rewind_accounts(reader, nodes, now, then, values)
+    return batch | values | {HEAD_KEY: then.encode()}
+
+
+def earlier_nodes(
+    reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, recipient: Recipient
+) -> Batch:
+    """Only those of the rows that belong to the account trie, or to the storage trie of one account."""
+    _, values = _forget_changes(reader, then.epoch)
+    leaves = _storage_leaves(values).get(recipient, {})
+    storage = _rewind_storage(reader, nodes, recipient, leaves, values)
+    return storage | _rewind_accounts(reader, nodes, now, then, values)
+
+
+def _rewind_accounts(
+    reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, values: Values
+) -> Batch:
     accounts: dict[bytes, bytes | None] = {
         keccak(key[len(ACCOUNT) :]): value
         for key, value in values.items()
@@ -55,13 +77,14 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
     }
     root, changed = Trie(node_reader(reader, ACCOUNT_NODE), now, nodes).update(accounts)
     if root != then.root:
-        raise Corrupt(f"the history doesn't lead back to the state of block {then.epoch}")
-    batch |= {ACCOUNT_NODE + path: node for path, node in changed.items()}
-    return batch | values | {HEAD_KEY: then.encode()}
+        raise NoWayBack(f"the history doesn't lead back to the state of block {then.epoch}")
+    return {ACCOUNT_NODE + path: node for path, node in changed.items()}
 
 
 def _forget_changes(reader: Reader, epoch: Epoch) -> tuple[Batch, dict[bytes, bytes | None]]:
     """Delete what the history says of all later epochs. Returns the values that have changed since, as they were."""
+    if epoch < read_oldest(reader):
+        raise PrunedHistory(f"the state of block {epoch} is no longer kept")
     batch: Batch = {}
     values: dict[bytes, bytes | None] = {}
     for row, encoded in reader.scan(changed_key(Epoch(epoch + 1)), prefix_stop(CHANGED)):
@@ -99,7 +122,7 @@ def _rewind_storage(
     before, after = _storage_root(present), _storage_root(values.get(key, present))
     root, changed = Trie(node_reader(reader, prefix), before, nodes).update(leaves)
     if root != after:
-        raise Corrupt(f"the history doesn't lead back to the storage of {recipient.hex()}")
+        raise NoWayBack(f"the history doesn't lead back to the storage of {recipient.hex()}")
     return {prefix + path: node for path, node in changed.items()}
 
 

@@ -6,14 +6,15 @@ import pytest
 import rlp
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import Corrupt
+from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.state.account import Account
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import ACCOUNT_NODE
 from quarkparsec.store import MemoryStore
-from quarkparsec.types import Recipient, home_key
+from quarkparsec.types import Epoch, Recipient, home_key
 from tests.state.model import Model, ModelEntry, fresh_store
+from tests.state.opening import open_state
 from tests.state.words import CODES, OTHER_KEY, at_home, slot
 from tests.trie.stored_trie import proves
 
@@ -82,3 +83,44 @@ def test_a_damaged_trie_gives_no_proof(store: MemoryStore) -> None:
     store.write({ACCOUNT_NODE: store.get(ACCOUNT_NODE + b"\x01")}, sync=True)
     with pytest.raises(Corrupt):
         prove(store, CONTRACT, [])
+
+
+def change(store: MemoryStore, number: int) -> None:
+    """Commit an epoch that adds, changes and deletes."""
+    state = open_state(store)
+    journal = state.journal()
+    journal.begin_transaction(OTHER_KEY)
+    journal.add_balance(ABSENT, 1)
+    journal.add_balance(at_home(2), 1)
+    journal.set_storage(CONTRACT, slot(number), 0)
+    journal.set_storage(CONTRACT, slot(1_000), number)
+    journal.end_transaction()
+    store.write(state.seal(journal, Epoch(number)).batch, sync=True)
+
+
+@pytest.mark.parametrize("recipient", [CONTRACT, ROWS, ABSENT, at_home(2)])
+def test_an_earlier_state_has_the_proofs_that_it_had_then(
+    store: MemoryStore, recipient: Recipient
+) -> None:
+    slots, proofs = [slot(1), slot(2), slot(1_000)], {}
+    for number in (1, 2, 3):
+        proofs[read_head(store)] = prove(store, recipient, slots)
+        change(store, number)
+    assert {then: prove(store, recipient, slots, then) for then in proofs} == proofs
+
+
+def test_a_state_is_not_proven_if_too_much_has_changed_since(
+    store: MemoryStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 100)
+    then = read_head(store)
+    change(store, 1)
+    with pytest.raises(PrunedHistory, match="too much has changed"):
+        prove(store, CONTRACT, [], then)
+
+
+def test_a_root_that_the_history_does_not_lead_to_is_no_damage(store: MemoryStore) -> None:
+    before_a_sweep = read_head(store)._replace(root=keccak(b"other"))
+    change(store, 1)
+    with pytest.raises(PrunedHistory, match="doesn't lead back"):
+        prove(store, CONTRACT, [], before_a_sweep)

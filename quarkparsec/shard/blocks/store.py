@@ -6,18 +6,19 @@ don't decode raise Corrupt, because we wrote them ourselves.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from typing import Final
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.errors import Corrupt
+from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredHeader, StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.state.stored import StateHead
+from quarkparsec.state.stored import StateHead, read_head
 from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import Epoch, Fingerprint, Hash32
 
@@ -44,6 +45,23 @@ class BlockStore:
         if header is None or header.state_root != head.root:
             raise Corrupt("the last block is missing, or has another state root")
         return header
+
+    def state_after(self, epoch: Epoch) -> StateHead:
+        """The state root after an epoch, in which the shard may have made no block. Raises PrunedHistory."""
+        head = read_head(self._reader)
+        if head.epoch <= epoch:
+            return head
+        stop = rows.epoch_key(rows.HEADER, epoch + 1)
+
+        def has_none_from(first: int) -> bool:
+            return not any(self._reader.scan(rows.epoch_key(rows.HEADER, first), stop))
+
+        # A store only scans forwards, so bisection finds the last block.
+        last = bisect_left(range(1, epoch + 1), True, key=has_none_from)
+        row = self._reader.get(rows.epoch_key(rows.HEADER, last))
+        if row is None:
+            raise PrunedHistory(f"the shard has been split off since block {epoch}")
+        return StateHead(epoch, rows.decode_header_row(row).header.state_root)
 
     def header(self, epoch: Epoch) -> Header | None:
         """The header of a block; None if the shard has none for this epoch."""

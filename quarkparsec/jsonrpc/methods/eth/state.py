@@ -76,10 +76,15 @@ async def get_storage_values(
 async def get_proof(
     node: Node, recipient: Recipient, keys: tuple[ProofKey, ...], block: BlockReference
 ) -> dict[str, Any]:
-    """Merkle proofs against the state root of the account's shard, for the latest state only."""
-    if await resolve_epoch(node, block) != node.head().header.number:
-        raise PrunedHistory("proofs are only available for the latest state")
-    proof = await node.ask(Prove(recipient, tuple(key.slot for key in keys)))
+    """Merkle proofs against the state root of the account's shard, for recent blocks."""
+    slots = tuple(key.slot for key in keys)
+    try:
+        proof = await node.ask(Prove(recipient, slots, await resolve_epoch(node, block)))
+    except PrunedHistory:
+        if not isinstance(block, Tag):
+            raise
+        # The shard already has a later block that it can't undo, so that one is the latest.
+        proof = await node.ask(Prove(recipient, slots))
     return proof_view(recipient, keys, proof)
 
 

@@ -47,9 +47,18 @@ def test_a_proof_names_the_slots_that_were_asked(door: Door) -> None:
     assert proof["accountProof"] == ["0xc180"]
 
 
-def test_proofs_exist_for_the_latest_state_only(door: Door, cluster: MemoryCluster) -> None:
+def test_proofs_exist_as_far_back_as_the_shard_can_go(door: Door, cluster: MemoryCluster) -> None:
+    assert door.ask("eth_getProof", CONTRACT, [], "0x1")["address"] == CONTRACT
+    cluster.oldest_state = 2
     assert door.ask("eth_getProof", CONTRACT, [], "0x2")["address"] == CONTRACT
     assert door.refusal("eth_getProof", CONTRACT, [], "0x1")["code"] == 4444
+
+
+def test_the_latest_state_is_proven_even_if_the_shard_is_ahead_for_good(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    cluster.oldest_state = 3
+    assert door.ask("eth_getProof", CONTRACT, [], "latest")["address"] == CONTRACT
 
 
 def test_words_of_several_accounts_come_together(door: Door) -> None:
