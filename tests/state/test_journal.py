@@ -380,3 +380,14 @@ def test_this_files_recipients_have_the_intended_homes() -> None:
     assert all(home_key(at_home(number)) % SHARD_COUNT == SHARD_ID for number in range(9))
     assert home_key(away(1)) % SHARD_COUNT != SHARD_ID
     assert ShardKey(FRAME_KEY % SHARD_COUNT) == OTHER_KEY % SHARD_COUNT == SHARD_ID
+
+
+def test_slots_that_collide_as_numbers_do_not_collide_in_the_journal() -> None:
+    journal = Journal(Source(), PLACE)
+    journal.begin_transaction(OTHER_KEY)
+    for number in range(100):
+        colliding = slot(number * (2**61 - 1))  # Python's hash of each is 0
+        journal.set_storage(CONTRACT, colliding, 1)
+        journal.set_transient_storage(CONTRACT, colliding, 1)
+    for table in (journal.transient, journal.originals, journal.changes()[CONTRACT].storage):
+        assert len(set(map(hash, table))) == 100

@@ -37,6 +37,7 @@ def test_the_options_have_the_names_that_people_know() -> None:
     )
     pages = parsed("--http.corsdomain", "https://a.example/, http://b.example:1")
     assert pages == ClientRules(origins=("https://a.example", "http://b.example:1"))
+    assert parsed("--ws.origins", "https://a.example,http://b.example:1") == pages
     assert parsed("--http.vhosts", "node") == ClientRules(hosts=("localhost", "node"))
     assert parsed("--http.api", "eth,net", "--client-budget", "0") == ClientRules(
         apis=("eth", "net"), budget=0
