@@ -67,11 +67,12 @@ class Prestate(Tracer):
             self._accesses.asked.update({call.sender: None, call.to: None})
 
     def see_after(self, journal: Journal) -> None:
+        # A transaction that was given up has made no call, but its sender has paid.
+        self._accesses.asked.update(dict.fromkeys(sorted(journal.touched)))
         journal.warm = set(self._accesses)
         self._after = self._seen(journal)
 
     def result(self, traced: Traced, before: Journal) -> Any:
-        self._accesses.asked[traced.transaction.sender] = None  # if it was given up without a call
         pre = self._seen(before)
         if self.options.diff_mode:
             return self._difference(pre)
@@ -87,12 +88,14 @@ class Prestate(Tracer):
             recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
             words = slots.setdefault(recipient, {})
             if slot and not self.options.disable_storage:
+                _tolerate_missing(journal)
                 words[slot] = journal.storage(recipient, slot)
         return {
             recipient: self._account(journal, recipient, slots[recipient]) for recipient in slots
         }
 
     def _account(self, journal: Journal, recipient: Recipient, words: dict[bytes, int]) -> Seen:
+        _tolerate_missing(journal)
         entry = journal.entry(recipient)
         code = b"" if self.options.disable_code else journal.code(recipient)
         self.room.take(_ACCOUNT_BYTES + 2 * len(code) + _SLOT_BYTES * len(words))
@@ -126,6 +129,11 @@ class Prestate(Tracer):
                 if name == "storage" or getattr(new, name) != getattr(old, name)
             }
         return {"post": after, "pre": before}
+
+
+def _tolerate_missing(journal: Journal) -> None:
+    """Rows that were only credited aren't here. They read as empty, however many there are (`state.missing`)."""
+    journal.missing.begin(is_scouting=True)
 
 
 def _nonzero(seen: Seen, slots: list[bytes]) -> dict[bytes, int]:

@@ -20,7 +20,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.outcome import Done
-from quarkparsec.runners.trial import FIRST_TRIAL
+from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import check
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, Wei
 from quarkparsec.wire.traces import TraceOptions
@@ -80,13 +80,13 @@ class Stage:
             max_fee_per_gas=FEE_CAP,
         )
 
-    def trace(self, options: TraceOptions) -> Any:
+    def trace(self, options: TraceOptions, trial: Trial = FIRST_TRIAL) -> Any:
         """The transaction's trace. It changes nothing."""
         journal = self.scene.journal
         journal.begin_transaction(KEY, (), ())
         terms = check(journal, self.transaction, self.block, self.block.gas_limit)
         tracer = tracer_for(options)
-        done = run_again(journal, self.transaction, self.block, terms, FIRST_TRIAL, tracer)
+        done = run_again(journal, self.transaction, self.block, terms, trial, tracer)
         assert isinstance(done, Done)
         tracer.see_after(journal)
         journal.rollback(0)

@@ -20,6 +20,18 @@ EVERYTHING = Logs(LogFilter(frozenset(), ()))
 LOGS = 1_000
 
 
+class Sleeper(Client):
+    """A client whose end the test can wait for."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.gone = asyncio.Event()
+
+    def abort(self) -> None:
+        super().abort()
+        self.gone.set()
+
+
 async def read(client: Client, count: int) -> None:
     async with asyncio.timeout(PATIENCE_S):
         while count:
@@ -34,22 +46,21 @@ def test_a_client_that_does_not_read_costs_one_page_and_holds_up_nobody(
 ) -> None:
     if limit == "size":
         monkeypatch.setattr(log_feeds, "LOG_BACKLOG_BYTES_MAX", LOG_PAGE_BYTES)
+        monkeypatch.setattr(outbox, "UNREAD_LOGS_MS_MAX", 10**9)
     else:
         monkeypatch.setattr(outbox, "UNREAD_LOGS_MS_MAX", 50)
 
     async def scene() -> None:
-        cluster, sleeper, reader = LiveCluster(), Client(), Client()
+        cluster, sleeper, reader = LiveCluster(), Sleeper(), Client()
         news = News(cluster)
         await news.subscribe(outbox_to(sleeper), "0x1", EVERYTHING)
         await news.subscribe(outbox_to(reader), "0x2", EVERYTHING)
         for nonce in range(3):
             cluster.seal({1: [Did(sign(nonce=nonce), logs=(transfer_log(1),) * LOGS)]})
             await read(reader, LOGS)
-        if limit == "time":
-            async with asyncio.timeout(PATIENCE_S):
-                while not sleeper.is_gone:
-                    await asyncio.sleep(0.01)
-        assert (sleeper.is_gone, reader.is_gone) == (True, False)
+        async with asyncio.timeout(PATIENCE_S):
+            await sleeper.gone.wait()
+        assert not reader.is_gone
         assert len(sleeper.unread) < 2 * LOG_PAGE_BYTES
         news.close()
 

@@ -138,8 +138,27 @@ def test_the_recipient_of_a_transfer_is_known_although_it_lives_elsewhere(tmp_pa
         carol = "0x" + recipient_of(CAROL).hex()
         before, after = (int(changes[side][carol]["balance"], 16) for side in ("pre", "post"))
         assert after == before + 1
+        await _check_many_credits(chain, options)
 
     play(tmp_path, scene)
+
+
+async def _check_many_credits(chain: Chain, options: TraceOptions) -> None:
+    """A transaction may credit more rows of other shards than a run may miss."""
+    source = (
+        b'contract { "function f()" } function f() for i = 1000, 1650 do credit(i, "b", 1) end end'
+    )
+    await chain.send(
+        typed(key=BOB, to=b"", nonce=0, gas=2_000_000, value=0, data=deployable(source))
+    )
+    program, selector = create_address(recipient_of(BOB), 0), bytes.fromhex("26121ff0")
+    (mined,) = await chain.send(
+        typed(key=BOB, to=program, nonce=1, gas=2**24, value=0, data=selector)
+    )
+    assert mined.receipt.status == 1
+    assert (await chain.trace(mined, options))["post"]["0x" + recipient_of(BOB).hex()][
+        "nonce"
+    ] == 2
 
 
 def test_a_call_is_traced_in_all_shards(tmp_path: Path) -> None:
@@ -171,7 +190,7 @@ def test_a_transaction_is_traced_as_long_as_the_state_before_it_is_kept(tmp_path
         with pytest.raises(PrunedHistory):
             await chain.trace(first)
 
-    play(tmp_path, scene, history=1)
+    play(tmp_path, scene, history_ms=1)
 
 
 def test_hashes_of_earlier_blocks_are_as_they_were(tmp_path: Path) -> None:
