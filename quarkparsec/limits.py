@@ -494,6 +494,16 @@ IMPERSONATED_MAX: Final = 1_000
 MINED_BLOCKS_MAX: Final = 100_000
 """Blocks of a single order. Votes in governance tests last 50,000 blocks."""
 
+CHOSEN_TIME_S_MAX: Final = 1 << 42
+"""No order moves the clock further. That is after the year 100,000, and still fits 64 bits in milliseconds."""
+
+SUPPLY_MAX: Final = (1 << 256) - 1
+"""All balances together. If their sum fits a word of the EVM, no payment can overflow."""
+
+DEVELOPMENT_PATIENCE: Final = 10
+"""A block has so many times the usual time. Tests expect all that waits in one block, also on a busy machine. Lane 2
+still ends before a waiting shard counts as silent."""
+
 EMPTY_BLOCKS_MIN: Final = 3
 """From this number on, empty blocks are made without the shards. That costs as much as two ordinary blocks."""
 

@@ -6,6 +6,8 @@ from typing import Any, Final
 
 import pytest
 
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.methods.development.arguments import parse_wei
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.types import Recipient, Slot, home_key
 from quarkparsec.wire.development import (
@@ -44,7 +46,7 @@ ORDERS: Final[list[tuple[str, list[Any], list[Order], Any]]] = [
     ("hardhat_mine", ["0x0"], [], True),
     ("anvil_mine", [5, 12], [Mine(5, 12)], True),
     ("evm_setAutomine", [False], [SetMining(at_once=False)], True),
-    ("anvil_setAutoMine", [True], [SetMining(at_once=True)], True),
+    ("anvil_setAutomine", [True], [SetMining(at_once=True)], True),
     ("evm_setIntervalMining", [5_000], [SetMining(interval_ms=5_000)], True),
     ("anvil_setIntervalMining", [5], [SetMining(interval_ms=5_000)], True),
     ("evm_increaseTime", [3_600], [ShiftTime(3_600)], "4"),
@@ -99,3 +101,8 @@ def test_malformed_arguments_give_no_order(method: str, arguments: list[Any]) ->
     error = Door(cluster, methods=DEVELOPMENT_METHODS).refusal(method, *arguments)
     assert error["code"] == -32602
     assert cluster.orders == []
+
+
+def test_a_balance_in_a_json_number_fits_a_word_too() -> None:
+    with pytest.raises(InvalidInput):
+        parse_wei(2**256)
