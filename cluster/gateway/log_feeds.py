@@ -15,7 +15,7 @@ from functools import partial
 from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from cluster.gateway.outbox import Outbox, Pace
+from cluster.gateway.outbox import NewsPace, Outbox
 from cluster.limits import LOG_BACKLOG_BYTES_MAX, REPEATED_LOGS_MAX
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.news.log_pages import MatchingPages
@@ -50,7 +50,7 @@ class LogFeeds:
         self._feeds: Final[dict[Outbox, _Feed]] = {}
         self._added_bytes = 0
         """The size of all blocks until now."""
-        self._pace: Final = Pace()
+        self._pace: Final = NewsPace()
         self._turn: Final = asyncio.Lock()
         self._turns_in_network: Final = WeakValueDictionary[str, asyncio.Lock]()
 

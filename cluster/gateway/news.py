@@ -15,7 +15,7 @@ from functools import partial
 from typing import Final, Protocol, TypeVar
 
 from cluster.gateway.log_feeds import LogFeeds, OwedLogs
-from cluster.gateway.outbox import Outbox, Pace
+from cluster.gateway.outbox import NewsPace, Outbox
 from cluster.limits import (
     ARRIVALS_POLL_MS,
     NEWS_RETRY_MS,
@@ -209,7 +209,7 @@ class News:
         self, subject: Subject, reports: Sequence[bytes], epoch: Epoch | None = None
     ) -> None:
         """Tell all subscribers. Hundreds of them may want to hear of thousands of transactions a second."""
-        pace = Pace()
+        pace = NewsPace()
         for subscription in self._audience(subject, epoch) if reports else ():
             await pace.tell(subject.namespace, subscription, reports)
 

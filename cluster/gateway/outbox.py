@@ -143,7 +143,7 @@ class Outbox:
         self._has_room()
 
 
-class Pace:
+class NewsPace:
     """Writes notifications, and rests for as long as that has taken: this process may be the master, too."""
 
     def __init__(self) -> None:

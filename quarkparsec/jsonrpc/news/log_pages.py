@@ -27,7 +27,7 @@ _LOG_BYTES: Final = 650
 """What a notification of a log with a few topics and no data takes."""
 
 
-class LogPage:
+class SharedPage:
     """Consecutive logs of a block."""
 
     def __init__(self, block: BlockMark, logs: Sequence[_PlacedLog], size_bytes: int) -> None:
@@ -52,7 +52,7 @@ class LogPage:
 class MatchingPages(NamedTuple):
     """The pages with logs that match a filter, and the number of these logs."""
 
-    pages: Sequence[LogPage]
+    pages: Sequence[SharedPage]
     log_count: int
 
 
@@ -99,13 +99,13 @@ def _logs(start: Offsets, block: ShardBlock, receipts: Sequence[Receipt]) -> Ite
                 log_index += 1
 
 
-def _pages(block: BlockMark, logs: Iterable[_PlacedLog]) -> Iterator[LogPage]:
+def _pages(block: BlockMark, logs: Iterable[_PlacedLog]) -> Iterator[SharedPage]:
     some, size_bytes = [], 0
     for each in logs:
         some.append(each)
         size_bytes += _LOG_BYTES + 2 * len(each.log.data)
         if size_bytes >= LOG_PAGE_BYTES:
-            yield LogPage(block, some, size_bytes)
+            yield SharedPage(block, some, size_bytes)
             some, size_bytes = [], 0
     if some:
-        yield LogPage(block, some, size_bytes)
+        yield SharedPage(block, some, size_bytes)

@@ -190,7 +190,7 @@ def test_a_transaction_is_traced_as_long_as_the_state_before_it_is_kept(tmp_path
         with pytest.raises(PrunedHistory):
             await chain.trace(first)
 
-    play(tmp_path, scene, history_ms=1)
+    play(tmp_path, scene, history_ms=1, archive=False)
 
 
 def test_hashes_of_earlier_blocks_are_as_they_were(tmp_path: Path) -> None:
