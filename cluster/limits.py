@@ -118,6 +118,10 @@ ADMISSION_QUEUE_MAX: Final = 20_000
 ADMISSION_BATCH_MAX: Final = 256
 """Transactions given to a thread at once: 12 ms of sender recovery."""
 
+ADMISSION_INLINE_BYTES_MAX: Final = 6_000
+"""Fewer bytes of transactions are decoded on the event loop, in 3 ms at most. A thread would cost more than it
+saves."""
+
 ADMISSION_THREADS: Final = 2
 """Sender recovery runs outside the interpreter lock. More threads than cores gain nothing."""
 
@@ -136,6 +140,18 @@ HEAVY_QUESTIONS_MAX: Final = 16
 LARGE_VIEW_ITEMS: Final = 500
 """A gateway formats answers with more transactions and logs than this in a thread. Smaller ones take 15 ms at
 most."""
+
+PLAIN_HEAD_BYTES_MAX: Final = 2_048
+"""Longer heads of requests are left to aiohttp. Those of browsers have 700 bytes."""
+
+PLAIN_HEADS_MAX: Final = 1_024
+"""Heads that a port remembers. Those of one library differ only in the length of the body."""
+
+KNOWN_ANSWERS_MAX: Final = 8_192
+"""Accounts, and as many results of calls, that a gateway remembers of the latest block: 45 MB at most, usually 8."""
+
+BUNDLE_MAX: Final = 128
+"""Quick reads in one message. A slave reads so many accounts in a millisecond."""
 
 HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
 """From the connection to the first complete request head."""

@@ -1,7 +1,8 @@
 """JSON-RPC over HTTP: the socket, the limit on bodies, and the deadlines.
 
 There is a deadline for the first request of a connection, for a request's body, for its answer, and for the client to
-read each piece of the answer. If a client disconnects, the work on its request is cancelled. Other modules decide
+read each piece of the answer. If a client disconnects, the work on its request is cancelled. Each connection serves
+plain requests without aiohttp (cluster/gateway/http_connection.py), under the same rules. Other modules decide
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
 - which connection is closed when there are too many (quarkparsec.wire.seats),
@@ -16,13 +17,13 @@ import ctypes
 import logging
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
-from typing import Final
+from typing import Final, cast
 
 from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
-from aiohttp.web_protocol import RequestHandler
 
 from cluster.driver import now_ms
+from cluster.gateway.http_connection import TIMED_OUT, HttpConnection
 from cluster.gateway.news import News
 from cluster.gateway.outbox import Outbox
 from cluster.gateway.websocket import Conversation, new_socket
@@ -35,7 +36,7 @@ from cluster.limits import (
     HTTP_LINGER_MS,
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
-    HTTP_SILENCE_TIMEOUT_MS,
+    PLAIN_HEADS_MAX,
 )
 from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -47,6 +48,7 @@ from quarkparsec.jsonrpc.limits import (
 )
 from quarkparsec.jsonrpc.method import Client, Subscriber
 from quarkparsec.jsonrpc.pages import Page
+from quarkparsec.jsonrpc.plain_http import PlainHead, read_plain_head
 from quarkparsec.jsonrpc.policy import (
     Door,
     RequestHead,
@@ -57,7 +59,7 @@ from quarkparsec.jsonrpc.policy import (
 )
 from quarkparsec.jsonrpc.quotas import Allowance, AnswerBytes, AnswerRoom
 from quarkparsec.types import ShardKey
-from quarkparsec.wire.seats import Seats, network_of
+from quarkparsec.wire.seats import Seats
 
 log = logging.getLogger("http")
 
@@ -79,7 +81,7 @@ Other C libraries don't have this function, and keep less."""
 
 
 class HttpServer:
-    """The server of one port. It must be created on a running event loop."""
+    """The server of one port; a `Port`. It must be created on a running event loop."""
 
     def __init__(
         self,
@@ -105,25 +107,66 @@ class HttpServer:
         self._news: Final = news
         self._room: Final = AnswerRoom()
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
-        self._connections: Final = _Connections(self._handle, connections_max)
-        self._runner: Final = web.ServerRunner(self._connections)
+        self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
+        self._seats: Final[Seats[HttpConnection]] = Seats(connections_max)
+        self._listener: asyncio.Server | None = None
+        self._general: Final = web.Server(
+            self._handle,
+            handler_cancellation=True,
+            access_log=None,
+            logger=log,
+            auto_decompress=False,
+            keepalive_timeout=HTTP_KEEPALIVE_MS / 1000,
+            lingering_time=HTTP_LINGER_MS / 1000,
+        )
 
     async def start(self, host: str, port: int) -> None:
         """Listen. Raises Unavailable if the port isn't available."""
         log.addFilter(_is_our_fault)
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
-        await self._runner.setup()
+        loop = asyncio.get_running_loop()
         try:
-            await web.TCPSite(self._runner, host, port).start()
+            self._listener = await loop.create_server(partial(HttpConnection, self), host, port)
         except OSError as error:
             raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
 
     async def stop(self) -> None:
         """Close the port and all connections."""
-        await self._runner.cleanup()
+        if self._listener is not None:
+            self._listener.close()
+        for connection in list(self._seats):
+            connection.transport.abort()
+        await asyncio.sleep(0)  # they hear of it, and end their work
+
+    # --- what connections call
+
+    def welcome(self, connection: HttpConnection) -> None:
+        leaving = self._seats.sit(connection, connection.network, now_ms())
+        if leaving is not None:
+            leaving.transport.abort()
+
+    def forget(self, connection: HttpConnection) -> None:
+        self._seats.leave(connection)
+
+    def recognise(self, head: bytes) -> PlainHead | None:
+        known = self._heads.get(head)
+        if known is None and self._guard is None and (known := read_plain_head(head, self._door)):
+            self._heads.put(head, known)
+        return known
+
+    async def serve(self, connection: HttpConnection, head: PlainHead, body: bytes) -> None:
+        with self._holding(connection) as held:
+            held.add(len(body))
+            await connection.send(head, await self._work(connection, self._answer, body, held))
+
+    def general_protocol(self) -> asyncio.Protocol:
+        return self._general()
+
+    # --- what aiohttp calls
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
-        self._connections.stop_silence_timer(request.protocol)
+        connection = _connection_of(request)
+        connection.lift_deadline()
         if self._news is not None and request.headers.get("Upgrade", "").lower() == "websocket":
             return await self._converse(request, self._news)
         refusal = refuse(_head(request), self._door)
@@ -140,7 +183,7 @@ class HttpServer:
             answer_at = self._find(request.path)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
-        with self._holding(self._network(request)) as held:
+        with self._holding(connection) as held:
             return await self._respond(request, answer_at, held)
 
     async def _respond(
@@ -150,9 +193,9 @@ class HttpServer:
         try:
             async with asyncio.timeout(HTTP_BODY_TIMEOUT_MS / 1000):
                 body = await _read(request, held)
-            answer = await self._work(request, answer_at, body, held)
+            answer = await self._work_in_time(_connection_of(request), answer_at, body, held)
         except TimeoutError:
-            return web.Response(status=503, text="request timed out")
+            return web.Response(status=503, text=TIMED_OUT)
         except Unavailable as error:
             return web.Response(status=503, text=str(error))
         except (web.HTTPBadRequest, web.HTTPRequestEntityTooLarge) as error:
@@ -177,42 +220,58 @@ class HttpServer:
             answer_at = self._find(request.path)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
-        socket, network = new_socket(), self._network(request)
+        socket, connection = new_socket(), _connection_of(request)
         try:
             await socket.prepare(request)
         except ValueError:  # aiohttp expects ASCII in these headers
             return web.Response(status=400, text="malformed WebSocket handshake")
-        if request.transport is not None:
-            outbox = Outbox(request.transport, self._room, network.name)
-            ask, hold = partial(self._work, request, answer_at), partial(self._holding, network)
-            await Conversation(outbox, news, ask, hold).hold_with(socket)
+        outbox = Outbox(connection.transport, self._room, connection.network)
+        ask = partial(self._work_in_time, connection, answer_at)
+        await Conversation(outbox, news, ask, partial(self._holding, connection)).hold_with(socket)
         return socket
 
-    async def _work(
+    # --- within
+
+    async def _work_in_time(
         self,
-        request: web.BaseRequest,
+        connection: HttpConnection,
         answer_at: Answer,
         body: bytes,
         held: AnswerBytes,
         subscriber: Subscriber | None = None,
     ) -> bytes:
-        """Answer a body. Raises TimeoutError, Unavailable."""
-        network = self._network(request)
+        """Answer a body for which the connection has no deadline. Raises TimeoutError, Unavailable."""
+        async with asyncio.timeout(HTTP_ANSWER_TIMEOUT_MS / 1000):
+            return await self._work(connection, answer_at, body, held, subscriber)
+
+    async def _work(
+        self,
+        connection: HttpConnection,
+        answer_at: Answer,
+        body: bytes,
+        held: AnswerBytes,
+        subscriber: Subscriber | None = None,
+    ) -> bytes:
+        """Answer a body. Raises Unavailable."""
+        network = self._network(connection.network)
         client = Client(
-            request.remote or "",
+            connection.address,
             network.pay,
             held.add,
             network.batch_turns,
             subscriber=subscriber,
         )
-        with self._connections.working(request.protocol):
-            async with asyncio.timeout(HTTP_ANSWER_TIMEOUT_MS / 1000):
-                await network.until_paid()
-                return await answer_at(body, client)
+        self._seats.begin_work(connection, now_ms())
+        try:
+            await network.until_paid()
+            return await answer_at(body, client)
+        finally:
+            self._seats.end_work(connection, now_ms())
 
     @contextlib.contextmanager
-    def _holding(self, network: _Network) -> Iterator[AnswerBytes]:
+    def _holding(self, connection: HttpConnection) -> Iterator[AnswerBytes]:
         """Count the bytes of a request and its answer while the context lasts."""
+        network = self._network(connection.network)
         try:
             with AnswerBytes(self._room, network.name, network.pay_bytes) as held:
                 yield held
@@ -229,8 +288,7 @@ class HttpServer:
             raise InvalidInput("not found: this port only has the path /")
         return self._at_key(key)
 
-    def _network(self, request: web.BaseRequest) -> _Network:
-        name = network_of(request.remote or "")
+    def _network(self, name: str) -> _Network:
         network = self._networks.get(name)
         if network is None:
             network = _Network(name, self._budget)
@@ -258,54 +316,11 @@ class _Network:
         return self._allowance.spend_bytes(size_bytes, now_ms())
 
 
-class _Connections(web.Server):
-    """The connections of one port. Their number is limited because the databases need file descriptors, too."""
-
-    def __init__(
-        self,
-        handle: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]],
-        connections_max: int,
-    ) -> None:
-        super().__init__(
-            handle,
-            handler_cancellation=True,
-            access_log=None,
-            logger=log,
-            auto_decompress=False,
-            keepalive_timeout=HTTP_KEEPALIVE_MS / 1000,
-            lingering_time=HTTP_LINGER_MS / 1000,
-        )
-        self._seats: Final[Seats[RequestHandler]] = Seats(connections_max)
-        self._silent: Final[dict[RequestHandler, asyncio.TimerHandle]] = {}
-        """Connections without a request so far, with the timers that close them."""
-
-    def connection_made(self, handler: RequestHandler, transport: asyncio.Transport) -> None:
-        super().connection_made(handler, transport)
-        loop = asyncio.get_running_loop()
-        self._silent[handler] = loop.call_later(HTTP_SILENCE_TIMEOUT_MS / 1000, transport.abort)
-        address, *_ = transport.get_extra_info("peername") or ("",)
-        leaving = self._seats.sit(handler, network_of(address), now_ms())
-        if leaving is not None and leaving.transport is not None:
-            leaving.transport.abort()
-
-    def connection_lost(self, handler: RequestHandler, exc: BaseException | None = None) -> None:
-        super().connection_lost(handler, exc)
-        self._seats.leave(handler)
-        self.stop_silence_timer(handler)
-
-    def stop_silence_timer(self, handler: RequestHandler) -> None:
-        """Stop the timer for the first request of a connection."""
-        if (deadline := self._silent.pop(handler, None)) is not None:
-            deadline.cancel()
-
-    @contextlib.contextmanager
-    def working(self, handler: RequestHandler) -> Iterator[None]:
-        """Mark the connection as busy while the context lasts."""
-        self._seats.begin_work(handler, now_ms())
-        try:
-            yield
-        finally:
-            self._seats.end_work(handler, now_ms())
+def _connection_of(request: web.BaseRequest) -> HttpConnection:
+    """The connection on which aiohttp has read a request. Raises ConnectionError if the client has left."""
+    if request.transport is None or request.transport.is_closing():
+        raise ConnectionResetError
+    return cast("HttpConnection", request.transport.get_protocol())
 
 
 async def _send(

@@ -13,7 +13,7 @@ others of that network have requests in progress.
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator
 from ipaddress import IPv6Address, IPv6Network, ip_address
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -33,6 +33,9 @@ class Seats(Generic[Connection]):
 
     def __len__(self) -> int:
         return len(self._networks)
+
+    def __iter__(self) -> Iterator[Connection]:
+        return iter(self._networks)
 
     def sit(self, newcomer: Connection, network: str, now_ms: int) -> Connection | None:
         """Give a new connection a seat. Returns the connection that has to leave, which has lost its seat."""

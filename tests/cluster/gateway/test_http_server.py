@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
@@ -12,7 +13,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from cluster.gateway import http_server
+from cluster.gateway import http_connection, http_server
 from cluster.gateway.http_server import Guard, HttpServer, ShowPage
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import (
@@ -30,6 +31,34 @@ JSON = {"Content-Type": "application/json"}
 PAGE = "https://wallet.example"
 
 Answer = Callable[[bytes, Client], Awaitable[bytes]]
+
+
+@pytest.fixture(autouse=True, params=["with plain requests", "with aiohttp alone"])
+def _both_ways(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Every rule holds, whichever of the two reads a request."""
+    if request.param == "with aiohttp alone":
+        monkeypatch.setattr(HttpServer, "recognise", lambda *_: None)
+
+
+def shorten(monkeypatch: pytest.MonkeyPatch, limit: str, time_ms: int) -> None:
+    monkeypatch.setattr(http_connection, limit, time_ms)
+    monkeypatch.setattr(http_server, limit, time_ms, raising=False)
+
+
+def plain(body: bytes) -> bytes:
+    head = b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+    return head + b"Content-Length: %d\r\n\r\n" % len(body) + body
+
+
+async def talk(url: str, *pieces: bytes) -> bytes:
+    """Send some bytes, and read until the server closes the connection."""
+    reader, writer = await asyncio.open_connection("127.0.0.1", int(url.rpartition(":")[2]))
+    for piece in pieces:
+        writer.write(piece)
+        await asyncio.sleep(0.001)
+    heard = await reader.read()
+    writer.close()
+    return heard
 
 
 async def echo(body: bytes, client: Client) -> bytes:
@@ -123,7 +152,7 @@ def test_a_client_has_a_network_address() -> None:
 
 
 def test_an_answer_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http_server, "HTTP_ANSWER_TIMEOUT_MS", 30)
+    shorten(monkeypatch, "HTTP_ANSWER_TIMEOUT_MS", 30)
 
     async def never(body: bytes, client: Client) -> bytes:
         await asyncio.Event().wait()
@@ -137,7 +166,7 @@ def test_an_answer_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch
 
 
 def test_a_body_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http_server, "HTTP_BODY_TIMEOUT_MS", 30)
+    shorten(monkeypatch, "HTTP_BODY_TIMEOUT_MS", 30)
 
     async def slow_body() -> AsyncIterator[bytes]:
         yield b"{"
@@ -266,7 +295,7 @@ def test_a_new_connection_is_only_refused_while_all_others_of_its_network_are_bu
 
 
 def test_a_connection_without_a_request_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http_server, "HTTP_SILENCE_TIMEOUT_MS", 50)
+    shorten(monkeypatch, "HTTP_SILENCE_TIMEOUT_MS", 50)
 
     async def scene() -> None:
         async with serving() as url, aiohttp.ClientSession(headers=JSON) as talker:
@@ -286,7 +315,7 @@ def test_a_connection_without_a_request_is_closed(monkeypatch: pytest.MonkeyPatc
 def test_a_client_that_does_not_read_is_disconnected_and_its_answer_dropped(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(http_server, "HTTP_PIECE_TIMEOUT_MS", 500)
+    shorten(monkeypatch, "HTTP_PIECE_TIMEOUT_MS", 500)
     large = RPC_ANSWER_BYTES_MAX
 
     async def answer(body: bytes, client: Client) -> bytes:
@@ -355,5 +384,39 @@ def test_a_stopped_server_releases_its_port() -> None:
         server = HttpServer(echo, Door())
         await server.start("127.0.0.1", int(url.rpartition(":")[2]))
         await server.stop()
+
+    run(scene)
+
+
+@pytest.mark.parametrize("size", [90, 1_000, 10**6])
+def test_requests_are_answered_in_order_however_they_are_cut(size: int) -> None:
+    bodies = [b"<%d>" % number + b" " * min(size, 60_000) for number in range(9)]
+    last = plain(b"<9>").replace(b"Host", b"Connection: close\r\nHost")
+    sent = b"".join(map(plain, bodies)) + last
+
+    async def scene() -> None:
+        async with serving() as url:
+            heard = await talk(url, *(sent[at : at + size] for at in range(0, len(sent), size)))
+            assert re.findall(rb"<\d> *", heard) == [*bodies, b"<9>"]
+
+    run(scene)
+
+
+def test_a_body_that_stays_shorter_than_stated_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    shorten(monkeypatch, "HTTP_BODY_TIMEOUT_MS", 30)
+
+    async def scene() -> None:
+        async with serving() as url:
+            assert (await talk(url, plain(b"{}")[:-1])).startswith(b"HTTP/1.1 503 ")
+
+    run(scene)
+
+
+def test_an_idle_connection_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
+    shorten(monkeypatch, "HTTP_KEEPALIVE_MS", 300)
+
+    async def scene() -> None:
+        async with serving() as url:
+            assert (await talk(url, plain(b"{}"))).endswith(b"{}")
 
     run(scene)

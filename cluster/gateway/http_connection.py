@@ -1,0 +1,188 @@
+"""One client's connection to an HTTP port.
+
+It serves plain requests itself (quarkparsec.jsonrpc.plain_http), one after the other. At the first request that isn't
+plain, or whose head comes in pieces, aiohttp takes over for good.
+
+The connection always has a deadline: for the first request, for a body, for the answer, for the client to read a
+piece of it, or for the next request. That changes several times in a request, so its timer is only moved if it would
+be late.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from typing import Final, Protocol, cast
+
+from cluster.limits import (
+    HTTP_ANSWER_TIMEOUT_MS,
+    HTTP_BODY_TIMEOUT_MS,
+    HTTP_KEEPALIVE_MS,
+    HTTP_PIECE_BYTES,
+    HTTP_PIECE_TIMEOUT_MS,
+    HTTP_SILENCE_TIMEOUT_MS,
+    PLAIN_HEAD_BYTES_MAX,
+)
+from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
+from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, unavailable
+from quarkparsec.wire.seats import network_of
+
+TIMED_OUT: Final = "request timed out"
+
+
+class Port(Protocol):
+    """What a connection needs from its server."""
+
+    def welcome(self, connection: HttpConnection) -> None:
+        """A client has connected."""
+
+    def forget(self, connection: HttpConnection) -> None:
+        """A connection is closed."""
+
+    def recognise(self, head: bytes) -> PlainHead | None:
+        """Read the head of a request, if it is plain."""
+
+    async def serve(self, connection: HttpConnection, head: PlainHead, body: bytes) -> None:
+        """Answer a plain request with `connection.send`. Raises Unavailable."""
+
+    def general_protocol(self) -> asyncio.Protocol:
+        """A new protocol that understands all of HTTP."""
+
+
+class HttpConnection(asyncio.Protocol):
+    """The server's end of one connection."""
+
+    transport: asyncio.Transport
+    address: str
+    network: str
+
+    def __init__(self, port: Port) -> None:
+        self._port: Final = port
+        self._loop: Final = asyncio.get_running_loop()
+        self._general: asyncio.Protocol | None = None
+        self._received: Final = bytearray()
+        self._head: PlainHead | None = None
+        """That of the request whose body or answer is awaited."""
+        self._work: asyncio.Task[None] | None = None
+        self._has_read: Final = asyncio.Event()
+        """Set while the client has read nearly everything."""
+        self._has_read.set()
+        self._deadline_s = self._timer_s = math.inf
+        self._timer: asyncio.TimerHandle | None = None
+
+    async def send(self, head: PlainHead, answer: bytes) -> None:
+        """Send an answer piece by piece, as the client reads it."""
+        await self._write(head.of_answer(len(answer)) + answer[:HTTP_PIECE_BYTES])
+        for start in range(HTTP_PIECE_BYTES, len(answer), HTTP_PIECE_BYTES):
+            await self._write(answer[start : start + HTTP_PIECE_BYTES])
+
+    def lift_deadline(self) -> None:
+        """aiohttp has read a head. From now on, its deadlines count."""
+        if self._timer is not None:
+            self._timer.cancel()
+
+    # --- what asyncio calls
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast("asyncio.Transport", transport)
+        self.address, *_ = transport.get_extra_info("peername") or ("",)
+        self.network = network_of(self.address)
+        self._allow(HTTP_SILENCE_TIMEOUT_MS)
+        self._port.welcome(self)
+
+    def data_received(self, data: bytes) -> None:
+        if self._general is not None:
+            self._general.data_received(data)
+            return
+        self._received.extend(data)
+        if self._work is None:
+            self._read_request()
+        if self._work is not None and len(self._received) > SMALL_ANSWER_BYTES_MAX:
+            self.transport.pause_reading()
+
+    def pause_writing(self) -> None:
+        self._has_read.clear()
+        if self._general is not None:
+            self._general.pause_writing()
+
+    def resume_writing(self) -> None:
+        self._has_read.set()
+        if self._general is not None:
+            self._general.resume_writing()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.lift_deadline()
+        self._port.forget(self)
+        if self._work is not None:
+            self._work.cancel()
+        if self._general is not None:
+            self._general.connection_lost(exc)
+
+    # --- within
+
+    def _read_request(self) -> None:
+        """Begin the work on the next request, if all of it is there."""
+        received, head = self._received, self._head
+        if head is None:
+            end = received.find(END_OF_HEAD, 0, PLAIN_HEAD_BYTES_MAX)
+            head = self._head = self._port.recognise(bytes(received[:end])) if end > 0 else None
+            if head is None:
+                self._hand_over()
+                return
+            del received[: end + len(END_OF_HEAD)]
+            self._allow(HTTP_BODY_TIMEOUT_MS)
+        if len(received) >= head.body_bytes:
+            body = bytes(received[: head.body_bytes])
+            del received[: head.body_bytes]
+            self._allow(HTTP_ANSWER_TIMEOUT_MS)
+            self._work = self._loop.create_task(self._answer(head, body))
+
+    def _hand_over(self) -> None:
+        self.transport.resume_reading()
+        self._general = self._port.general_protocol()
+        self._general.connection_made(self.transport)
+        self._general.data_received(bytes(self._received))
+        self._received.clear()
+
+    async def _answer(self, head: PlainHead, body: bytes) -> None:
+        try:
+            await self._port.serve(self, head, body)
+        except Unavailable as error:
+            await self._write(unavailable(str(error)))
+        self._work = None
+        self._allow(HTTP_KEEPALIVE_MS)
+        if self._received and not self.transport.is_closing():
+            if len(self._received) <= SMALL_ANSWER_BYTES_MAX + PLAIN_HEAD_BYTES_MAX:
+                self.transport.resume_reading()
+            self._read_request()
+
+    async def _write(self, piece: bytes) -> None:
+        self._head = None
+        if not self.transport.is_closing():
+            self.transport.write(piece)
+        if not self._has_read.is_set():
+            self._allow(HTTP_PIECE_TIMEOUT_MS)
+            await self._has_read.wait()
+
+    def _allow(self, time_ms: int) -> None:
+        """Set the deadline."""
+        self._deadline_s = self._loop.time() + time_ms / 1000
+        if self._deadline_s < self._timer_s:
+            self._set_timer()
+
+    def _set_timer(self) -> None:
+        self.lift_deadline()
+        self._timer_s = self._deadline_s
+        self._timer = self._loop.call_at(self._timer_s, self._check_deadline)
+
+    def _check_deadline(self) -> None:
+        if self._deadline_s > self._timer_s:
+            self._set_timer()
+        elif self._head is None or self.transport.is_closing():
+            self.transport.abort()  # closing it would wait for the client
+        else:
+            self.transport.write(unavailable(TIMED_OUT))
+            self.transport.close()
+            self._timer_s = math.inf
+            self._allow(HTTP_PIECE_TIMEOUT_MS)

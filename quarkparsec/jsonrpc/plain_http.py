@@ -1,0 +1,67 @@
+"""Recognises *plain* HTTP requests, which is what wallets and libraries send nearly all the time.
+
+A general server takes longer for a request than most methods do. A plain request needs none: it is a POST to / in
+HTTP/1.1, with a small body of a stated length, on a connection that stays open. Its head has only printable ASCII, no
+header twice, and none that changes how the request is read. Nothing is refused here. Whatever isn't plain is left to
+the general server, so the two can't disagree about where a request ends (RFC 9112, section 11.2).
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final, NamedTuple
+
+from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
+from quarkparsec.jsonrpc.policy import Door, RequestHead, cors_headers, refuse
+
+END_OF_HEAD: Final = b"\r\n\r\n"
+
+_HEAD: Final = re.compile(rb"POST / HTTP/1\.1((?:\r\n[a-zA-Z0-9-]+:[ -~]*){1,32})", re.ASCII)
+_LENGTH: Final = re.compile(r"[1-9][0-9]{0,5}", re.ASCII)
+_UNUSUAL: Final = frozenset({"transfer-encoding", "content-encoding", "expect", "upgrade"})
+
+
+class PlainHead(NamedTuple):
+    """What matters in the head of a plain request."""
+
+    body_bytes: int
+    granted: bytes
+    """The headers that let a web page read the answer."""
+
+    def of_answer(self, size_bytes: int) -> bytes:
+        """The head of the answer."""
+        start = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+        return b"%b%bContent-Length: %d\r\n\r\n" % (start, self.granted, size_bytes)
+
+
+def read_plain_head(head: bytes, door: Door) -> PlainHead | None:
+    """Read a head without its empty line. None unless it is plain, and the policy accepts it."""
+    found = _HEAD.fullmatch(head)
+    if found is None:
+        return None
+    lines = [line.partition(":") for line in found[1].decode().split("\r\n")[1:]]
+    headers = {name.lower(): value.strip() for name, _, value in lines}
+    length = headers.get("content-length", "")
+    is_plain = (
+        len(headers) == len(lines)
+        and "host" in headers
+        and _UNUSUAL.isdisjoint(headers)
+        and headers.get("connection", "keep-alive").lower() == "keep-alive"
+        and _LENGTH.fullmatch(length)
+        and int(length) <= SMALL_ANSWER_BYTES_MAX
+    )
+    if not is_plain:
+        return None
+    judged = RequestHead("POST", headers["host"], headers.get("content-type"), None, int(length))
+    if refuse(judged, door) is not None:
+        return None
+    granted = cors_headers(headers.get("origin"), door).items()
+    text = "".join(f"{name}: {value}\r\n" for name, value in granted)
+    return PlainHead(int(length), text.encode())
+
+
+def unavailable(words: str) -> bytes:
+    """A whole answer with the status 503."""
+    text = words.encode()
+    start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n"
+    return b"%bContent-Length: %d\r\n\r\n%b" % (start, len(text), text)
