@@ -436,6 +436,15 @@ SIMULATED_BYTES_MAX: Final = 4 * 2**20
 CALL_TIME_MS_MAX: Final = 2_000
 """CPU time of one eth_call or eth_estimateGas, because gas doesn't measure time."""
 
+QUICK_CALLS_MS: Final = 20
+"""CPU time for all calls of one bundle. Those that are left run on their own."""
+
+QUICK_INPUT_BYTES_MAX: Final = 1_024
+"""Calls with more data are hardly quick, and aren't tried in a bundle."""
+
+QUICK_OUTPUT_BYTES_MAX: Final = 4_096
+"""What a call in a bundle may return. Larger answers need room in the gateway, one by one."""
+
 CALL_WAIT_MS_MAX: Final = 5_000
 """How long one may take in all, with waiting for a core and for the state of other shards."""
 

@@ -2,7 +2,7 @@
 
 Transactions that arrive at the same time are handled together: one call to the thread pool for many, and one message
 for each slave. libsecp256k1 runs outside the interpreter lock, so two threads can recover senders while the event
-loop serves other requests.
+loop serves other requests. A few senders are recovered on the loop itself.
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
@@ -18,7 +18,12 @@ from typing import Final, NamedTuple
 
 from cluster.driver import now_ms
 from cluster.gateway.router import Router
-from cluster.limits import ADMISSION_BATCH_MAX, ADMISSION_QUEUE_MAX, ADMISSION_THREADS
+from cluster.limits import (
+    ADMISSION_BATCH_MAX,
+    ADMISSION_INLINE_BYTES_MAX,
+    ADMISSION_QUEUE_MAX,
+    ADMISSION_THREADS,
+)
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
@@ -27,7 +32,7 @@ from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.types import Hash32, ShardId, ShardKey
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
-Verdict = asyncio.Future[Acknowledged]
+Verdict = asyncio.Future[Acknowledged | QuarkparsecError]
 
 
 class _Waiting(NamedTuple):
@@ -36,7 +41,7 @@ class _Waiting(NamedTuple):
 
 
 class Admission:
-    """Takes raw transactions, and acknowledges them or raises the reason for their refusal."""
+    """Takes raw transactions, and acknowledges them or gives the reason for their refusal."""
 
     def __init__(self, router: Router, *, impersonates: bool = False) -> None:
         """`impersonates`: whether transactions may name a sender instead of a signature."""
@@ -51,14 +56,19 @@ class Admission:
         router.on_new_pools = self._offer_again
         router.on_way_back = self._offers.clear
 
-    async def submit(self, raw: bytes) -> Acknowledged:
-        """Add a transaction to its shard's pool. Raises InvalidInput, Rejected, Unavailable."""
-        if len(self._queue) >= ADMISSION_QUEUE_MAX:
-            raise Unavailable("too many transactions are being admitted, try again in a moment")
-        verdict: Verdict = asyncio.get_running_loop().create_future()
-        self._queue.append((raw, verdict))
+    async def submit(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
+        """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
+        loop = asyncio.get_running_loop()
+        verdicts: list[Verdict] = [loop.create_future() for _ in raws]
+        room = ADMISSION_QUEUE_MAX - len(self._queue)
+        self._queue.extend(zip(raws[:room], verdicts, strict=False))
+        if len(raws) > room:
+            _fail(
+                verdicts[room:],
+                Unavailable("too many transactions are being admitted, try again in a moment"),
+            )
         self._start_batch()
-        return await verdict
+        return [await verdict for verdict in verdicts]
 
     def withdraw(self, transaction_hash: Hash32) -> None:
         """Don't offer a transaction to its shard again."""
@@ -77,8 +87,7 @@ class Admission:
     async def _repeat(self, raws: Sequence[bytes]) -> None:
         """Submit transactions again, a few at a time. Most are refused, because they are in a block by now."""
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
-            some = raws[start : start + ADMISSION_BATCH_MAX]
-            await asyncio.gather(*map(self.submit, some), return_exceptions=True)
+            await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
 
     def _start_batch(self) -> None:
         if self._queue and len(self._batches) < ADMISSION_THREADS:
@@ -109,7 +118,10 @@ class Admission:
     async def _decode(self, batch: Sequence[tuple[bytes, Verdict]]) -> list[_Waiting]:
         loop = asyncio.get_running_loop()
         raws = [raw for raw, _ in batch]
-        decoded = await loop.run_in_executor(self._threads, self._decode_all, raws)
+        if sum(map(len, raws)) <= ADMISSION_INLINE_BYTES_MAX:
+            decoded = self._decode_all(raws)
+        else:
+            decoded = await loop.run_in_executor(self._threads, self._decode_all, raws)
         valid = []
         for (_, verdict), transaction in zip(batch, decoded, strict=True):
             if isinstance(transaction, QuarkparsecError):
@@ -183,7 +195,7 @@ class Admission:
         if verdict.done():
             return
         if refusal or ack is None:
-            verdict.set_exception(Rejected(refusal))
+            verdict.set_result(Rejected(refusal))
         else:
             self._router.placement.remember(transaction, ShardKey(submission.frame_key))
             shard_id = ShardId(submission.shard_id)
@@ -197,7 +209,7 @@ def _acknowledged(transaction_hash: Hash32, ack: TransactionAck) -> Acknowledged
 
 
 def _fail(verdicts: Sequence[Verdict], error: QuarkparsecError) -> None:
-    """Raise `error` for those clients that have no answer yet."""
+    """Give `error` to those clients that have no answer yet."""
     for verdict in verdicts:
         if not verdict.done():
-            verdict.set_exception(error)
+            verdict.set_result(error)

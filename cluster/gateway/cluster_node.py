@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
+from cluster.gateway.quick_reads import QuickReads
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.remote_traces import RemoteTraces
 from cluster.gateway.router import Router
@@ -85,6 +86,7 @@ class ClusterNode:
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search)
         self._calls: Final = RemoteCalls(router)
+        self.quick_reads: Final = QuickReads(router)
         self._notes: Final = SharedNotes(router.slaves)
         self._traces: Final = RemoteTraces(router, self._calls)
         self._workbench: Final = Workbench()
@@ -184,7 +186,7 @@ class ClusterNode:
     # --- transactions and logs
 
     async def submit(self, raws: Sequence[bytes]) -> Sequence[Acknowledged | QuarkparsecError]:
-        return await asyncio.gather(*(self._submit(raw) for raw in raws))
+        return await self._admission.submit(raws)
 
     async def find_transaction(
         self, transaction_hash: Hash32
@@ -390,12 +392,6 @@ class ClusterNode:
         return await self._workbench.do(
             lambda: MinedTransaction.of(found), is_large=len(found.receipt) > LARGE_PIECE_BYTES
         )
-
-    async def _submit(self, raw: bytes) -> Acknowledged | QuarkparsecError:
-        try:
-            return await self._admission.submit(raw)
-        except QuarkparsecError as error:
-            return error
 
     async def _shard_logs(
         self, shard_id: ShardId, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults

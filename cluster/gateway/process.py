@@ -34,6 +34,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.jsonrpc.policy import Door, is_loopback
 from quarkparsec.jsonrpc.service import Service
+from quarkparsec.jsonrpc.shortcuts import shortcuts_of
 from quarkparsec.types import ShardKey
 from quarkparsec.wire.session import Role
 
@@ -120,7 +121,10 @@ def _admin_server(identity: Identity, node: ClusterNode) -> HttpServer:
 
 
 def _answer(node: Node, methods: Mapping[str, Method], cluster: ClusterNode) -> Answer:
-    service = Service(node, methods, together=_together, report_fault=_report_fault)
+    shortcuts = shortcuts_of(cluster.quick_reads) if node is cluster else {}  # not under a key
+    service = Service(
+        node, methods, together=_together, report_fault=_report_fault, shortcuts=shortcuts
+    )
 
     async def answer(body: bytes, client: Client) -> bytes:
         await cluster.until_led()

@@ -138,16 +138,20 @@ class RemoteCalls:
         return await self._router.settled(attempt)
 
     async def _surroundings(self, epoch: Epoch) -> Surroundings:
-        header = (await self._root_block(epoch)).header
-        return Surroundings(
-            epoch, header.timestamp, to_amount(header.base_fee), header.prevrandao, header.hash
-        )
+        return surroundings_of(await self._root_block(epoch))
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)
         if block is None:
             raise Unavailable(f"root block {epoch} isn't available")
         return block
+
+
+def surroundings_of(block: RootBlock) -> Surroundings:
+    """What a call can read of a block."""
+    header = block.header
+    base_fee = to_amount(header.base_fee)
+    return Surroundings(block.number, header.timestamp, base_fee, header.prevrandao, block.hash)
 
 
 def _planned(

@@ -210,6 +210,8 @@ class Holdings:
 
     async def host(self, shard_id: ShardId) -> ShardHost:
         """An open shard that this slave leads. Waits for one that is about to open. Raises Elsewhere, Unavailable."""
+        if shard_id in self.hosts:
+            return self.hosts[shard_id]
         try:
             async with asyncio.timeout(CATCH_UP_TIMEOUT_MS / 1000):
                 while shard_id not in self.hosts:

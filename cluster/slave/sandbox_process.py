@@ -27,7 +27,7 @@ import msgspec
 
 from cluster.lifeline import end_with
 from cluster.limits import SANDBOX_MEMORY_BYTES_MAX
-from quarkparsec.calls.execution import WAITED_TOO_LONG, execute, find
+from quarkparsec.calls.execution import WAITED_TOO_LONG, execute, execute_quickly, find
 from quarkparsec.calls.messages import (
     ChainParameters,
     SandboxAnswer,
@@ -47,12 +47,13 @@ from quarkparsec.limits import (
     CALL_TIME_MS_MAX,
     CALL_WAIT_MS_MAX,
     FRAME_BYTES_MAX,
+    QUICK_CALLS_MS,
     TRACE_WAIT_MS_MAX,
 )
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import ReadLogs, RehearseTransaction
+from quarkparsec.wire.queries import QuickCalls, ReadLogs, RehearseTransaction
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall, TraceTransactions
 
@@ -93,6 +94,8 @@ class SandboxProcess:
                 return find(reader, task.query)
             shard_count, block_hash = task.query.shard_count, task.query.upon.block_hash
             lend = RemoteShards(shard_count, block_hash, self._known, self._ask).lend
+            if isinstance(task.query, QuickCalls):
+                return execute_quickly(chain, reader, lend, task.query, out_of_time)
             if isinstance(task.query, TraceTransactions):
                 return trace_again(chain, reader, lend, task.query, out_of_time)
             if isinstance(task.query, TraceCall):
@@ -128,6 +131,8 @@ def _deadline(query: SandboxQuery) -> OutOfTime:
     time_ms, wait_ms = CALL_TIME_MS_MAX, CALL_WAIT_MS_MAX
     if isinstance(query, TraceQuery):
         time_ms, wait_ms = query.options.time_ms, TRACE_WAIT_MS_MAX
+    elif isinstance(query, QuickCalls):
+        time_ms = QUICK_CALLS_MS
     worked_s = time.process_time() + time_ms / 1000
     waited_s = time.monotonic() + wait_ms / 1000
 

@@ -30,6 +30,8 @@ from quarkparsec.wire.queries import (
     ListAccesses,
     LogsAnswer,
     NeedsAnswer,
+    Outputs,
+    QuickCalls,
     ReadLogs,
     ReadOnlyCall,
     RehearseTransaction,
@@ -40,6 +42,7 @@ from quarkparsec.wire.traces import TraceCall, Traces, TraceTransactions
 TraceQuery = TraceCall | TraceTransactions
 SandboxQuery = (
     ReadOnlyCall
+    | QuickCalls
     | EstimateGas
     | ListAccesses
     | Simulate
@@ -117,6 +120,6 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
 SandboxQuestion = Get | Scan | Ask
 ToSandbox = ChainParameters | SandboxTask | Value | Scanned | Answer | Failure
 SandboxAnswer = (
-    CallAnswer | AccessesAnswer | Simulated | NeedsAnswer | LogsAnswer | Traces | Failure
+    CallAnswer | Outputs | AccessesAnswer | Simulated | NeedsAnswer | LogsAnswer | Traces | Failure
 )
 FromSandbox = SandboxReady | SandboxQuestion | SandboxAnswer

@@ -32,6 +32,9 @@ RPC_BATCH_PARALLEL_MAX: Final = 16
 """Requests that run at once, of one batch and of all batches from one network: enough to hide the latency to the
 slaves, few enough that other clients don't wait."""
 
+SHORTCUT_REQUESTS_MAX: Final = 128
+"""Requests of a batch that take a shortcut together. Their answers have 1 MB at most, like that of one call."""
+
 RECEIPT_WAIT_MS: Final = 500
 """The answer about the receipt of a waiting transaction may wait this long for its block: ten epochs. Otherwise,
 libraries would ask again after four seconds."""

@@ -8,6 +8,9 @@ A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a m
 order, and in a single message. Once the answers exceed `RPC_BATCH_ANSWER_BYTES_MAX`, the remaining requests are
 refused without running.
 
+A request tries the shortcut of its method first, if there is one (`shortcuts`). If all requests of a batch have the
+same method, they try it together.
+
 The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
 The size of each answer is counted as soon as it is made. If the server has no room for it, the whole body gets no
@@ -17,6 +20,7 @@ answer, which leaves the room to requests that are nearly done.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from types import MappingProxyType
 from typing import Any, Final, NamedTuple, Union
 
 from quarkparsec.errors import QuarkparsecError, Unavailable
@@ -26,6 +30,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_BATCH_ANSWER_BYTES_MAX,
     RPC_BATCH_MAX,
     RPC_BATCH_PARALLEL_MAX,
+    SHORTCUT_REQUESTS_MAX,
 )
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.node import Node
@@ -47,6 +52,7 @@ from quarkparsec.jsonrpc.rpc_error import (
     as_rpc_error,
     method_not_found,
 )
+from quarkparsec.jsonrpc.shortcuts import Shortcut
 
 Together = Callable[[Sequence[Coroutine[Any, Any, list[bytes]]]], Awaitable[Sequence[list[bytes]]]]
 """Runs coroutines concurrently and returns their results in order, like asyncio.gather."""
@@ -65,6 +71,8 @@ class _Call(NamedTuple):
     is_notification: bool
     method: Method
     arguments: list[Any]
+    shortcut: Shortcut | None
+    """None if there is none, or if it has been tried."""
 
 
 class _Refusal(NamedTuple):
@@ -87,7 +95,9 @@ class Service:
         *,
         together: Together,
         report_fault: ReportFault,
+        shortcuts: Mapping[str, Shortcut] = MappingProxyType({}),
     ) -> None:
+        self._shortcuts = shortcuts
         self._node = node
         self._methods = methods
         self._together = together
@@ -114,10 +124,41 @@ class Service:
             return encode_error(None, invalid_request("batch too large"))
         hurried = client._replace(may_wait=False)
         first, others = messages[:RPC_BATCH_PARALLEL_MAX], messages[RPC_BATCH_PARALLEL_MAX:]
-        units = _units(
-            [self._prepare(message, client) for message in first]
-            + [self._prepare(message, hurried) for message in others]
-        )
+        prepared = [self._prepare(message, client) for message in first]
+        prepared += [self._prepare(message, hurried) for message in others]
+        calls = [each for each in prepared if isinstance(each, _Call) and each.shortcut]
+        if len(calls) == len(prepared) and all(_same(calls[0], each) for each in calls):
+            answers = await self._answer_alike(calls, client)
+        else:
+            answers = await self._answer_in_waves(_units(prepared), client)
+        heard = [answer for answer in answers if answer]
+        return encode_batch(heard) if heard else _SILENCE
+
+    async def _answer_alike(self, calls: list[_Call], client: Client) -> list[bytes]:
+        """Answer requests that have the same shortcut. Those that it leaves out run as usual."""
+        quick: list[bytes | None] = []
+        for start in range(0, len(calls), SHORTCUT_REQUESTS_MAX):
+            some = calls[start : start + SHORTCUT_REQUESTS_MAX]
+            async with client.batch_turn:
+                results = zip(some, await self._take_shortcut(some), strict=True)
+            quick += [_encode(call, result) if result else None for call, result in results]
+            client.add_bytes(sum(map(len, filter(None, quick[start:]))))
+            _check_room(client)
+        left = (call for call, answer in zip(calls, quick, strict=True) if answer is None)
+        units: list[_Unit] = [[call._replace(shortcut=None)] for call in left]
+        slow = iter(await self._answer_in_waves(units, client))
+        return [next(slow) if answer is None else answer for answer in quick]
+
+    async def _take_shortcut(self, calls: list[_Call]) -> Sequence[str | None]:
+        """The results of the shortcut that some requests have; None for those whose method has to run."""
+        if (shortcut := calls[0].shortcut) is not None:
+            try:
+                return await shortcut([call.arguments for call in calls])
+            except Exception as error:  # noqa: BLE001 the method says what is wrong
+                self._expected(calls, error)
+        return [None] * len(calls)
+
+    async def _answer_in_waves(self, units: list[_Unit], client: Client) -> list[bytes]:
         answers: list[bytes] = []
         for start in range(0, len(units), RPC_BATCH_PARALLEL_MAX):
             wave = units[start : start + RPC_BATCH_PARALLEL_MAX]
@@ -126,8 +167,7 @@ class Service:
             for some in await self._together([self._in_turn(unit, client) for unit in wave]):
                 answers += some
             _check_room(client)
-        heard = [answer for answer in answers if answer]
-        return encode_batch(heard) if heard else _SILENCE
+        return answers
 
     def _prepare(self, message: object, client: Client) -> _Call | _Refusal:
         request = read_request(message)
@@ -144,7 +184,13 @@ class Service:
             return _Refusal(request.id, request.is_notification, error)
         if method.sees_client:
             arguments.insert(0, client)
-        return _Call(request.id, request.is_notification, method, arguments)
+        return _Call(
+            request.id,
+            request.is_notification,
+            method,
+            arguments,
+            self._shortcuts.get(method.name),
+        )
 
     async def _in_turn(self, unit: _Unit, client: Client) -> list[bytes]:
         async with client.batch_turn:
@@ -167,7 +213,8 @@ class Service:
     async def _run(self, calls: list[_Call]) -> Sequence[object]:
         method, arguments = calls[0].method, calls[0].arguments
         if method.run_many is None or len(calls) == 1:
-            return [await method.run(self._node, *arguments)]
+            (quick,) = await self._take_shortcut(calls)
+            return [quick or await method.run(self._node, *arguments)]
         return await method.run_many(self._node, [call.arguments for call in calls])
 
     def _expected(self, calls: list[_Call], outcome: object) -> object:

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import PROOF_LIGHT_CHANGES_BYTES_MAX
-from quarkparsec.questions.question import AccountQuestion, KeyQuestion, Result, Sent
+from quarkparsec.questions.question import (
+    AccountQuestion,
+    KeyQuestion,
+    Result,
+    Sent,
+    ShardQuestion,
+)
 from quarkparsec.questions.shard import Shard
 from quarkparsec.runners.block_context import STUB
 from quarkparsec.state.account import Account
@@ -16,11 +23,18 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visibility import seen_under
-from quarkparsec.types import Address, Epoch, Nonce, ShardKey, Slot
+from quarkparsec.types import Address, Epoch, Nonce, Recipient, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 
 SentProof = tuple[bytes, list[bytes], list[tuple[bytes, list[bytes]]]]
 """The encoded account (b"" if there is none), its proof, and the word and the proof of each slot."""
+
+
+class Purse(NamedTuple):
+    """What wallets want to know of an account."""
+
+    balance: int
+    nonce: int
 
 
 class StateQuestion(KeyQuestion[Sent, Result], frozen=True):
@@ -47,6 +61,27 @@ class ReadAccount(StateQuestion[bytes | None, Account | None], frozen=True):
 
     def read(self, sent: bytes | None) -> Account | None:
         return None if sent is None else Account.decode(sent)
+
+
+class ReadPurses(ShardQuestion[list[tuple[bytes, int]], list[Purse]], frozen=True):
+    """Read the balances and nonces of accounts that live in one shard."""
+
+    epoch: Epoch
+    recipients: Sequence[Recipient]
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    def answer(self, shard: Shard) -> list[tuple[bytes, int]]:
+        view = shard.view(self.epoch)
+        accounts = (ReadAccount(each, self.epoch).seen(view) for each in self.recipients)
+        return [
+            (scalar_bytes(each.balance), each.nonce) if each else (b"", 0) for each in accounts
+        ]
+
+    def read(self, sent: list[tuple[bytes, int]]) -> list[Purse]:
+        return [Purse(int.from_bytes(balance, "big"), nonce) for balance, nonce in sent]
 
 
 class ReadCode(StateQuestion[bytes, bytes], frozen=True):

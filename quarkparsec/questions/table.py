@@ -14,6 +14,7 @@ from quarkparsec.questions.accounts import (
     ReadAccount,
     ReadCode,
     ReadPendingNonce,
+    ReadPurses,
     ReadStorage,
 )
 from quarkparsec.questions.blocks import (
@@ -30,6 +31,7 @@ from quarkparsec.questions.shard import Shard
 
 QUESTIONS: Final = (
     ReadAccount,
+    ReadPurses,
     ReadCode,
     ReadStorage,
     ReadPendingNonce,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
-from quarkparsec.types import Epoch, Fingerprint, Gas, Hash32, Recipient, Slot, Stage
+from quarkparsec.types import Epoch, Fingerprint, Gas, Hash32, Recipient, ShardKey, Slot, Stage
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 
@@ -295,6 +295,31 @@ class CallAnswer(Query, frozen=True):
     """If the call failed: the first contract that it couldn't use because of its shard key, and that key."""
 
 
+class SimpleCall(msgspec.Struct, frozen=True, array_like=True):
+    """A call of a contract without value, fees or assumptions."""
+
+    sender: Recipient
+    to: Recipient
+    gas_limit: Gas
+    data: bytes
+
+
+class QuickCalls(AtKey, frozen=True):
+    """Run simple calls as long as there is time, each on the state after an epoch: Outputs."""
+
+    calls: list[tuple[SimpleCall, ShardKey]]
+    """Each with the key of its frames."""
+    upon: Surroundings
+    client: str
+    """The client that asks. Clients take turns."""
+
+
+class Outputs(Query, frozen=True):
+    """What each call has returned; None if it failed, returned much, or wasn't done in time."""
+
+    outputs: list[bytes | None]
+
+
 class ListAccesses(AtKey, frozen=True):
     """Find the access list with which a call finds everything warm: AccessesAnswer."""
 
@@ -387,6 +412,8 @@ QueryMessage = (
     | ReadOnlyCall
     | EstimateGas
     | CallAnswer
+    | QuickCalls
+    | Outputs
     | ListAccesses
     | AccessesAnswer
     | RehearseTransaction

@@ -19,6 +19,7 @@ from cluster.master.process import run_master
 from cluster.slave.process import run_slave
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.types import Recipient, ShardKey
 from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
@@ -121,6 +122,14 @@ def _is_connected(router: Router, slaves: Sequence[str]) -> bool:
     except Unavailable:
         return False
     return all(map(router.slaves.is_connected, slaves))
+
+
+async def admit(admission: Admission, raw: bytes) -> Acknowledged:
+    """Submit a transaction, and raise the error if it is refused."""
+    (verdict,) = await admission.submit([raw])
+    if isinstance(verdict, Exception):
+        raise verdict
+    return verdict
 
 
 def transfer(sender: bytes, to: bytes, nonce: int = 0) -> bytes:

@@ -16,7 +16,7 @@ from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import Stage
 from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
-from tests.cluster.one_loop import ALICE, BOB, CAROL, make_identity, running, transfer
+from tests.cluster.one_loop import ALICE, BOB, CAROL, admit, make_identity, running, transfer
 
 
 def test_each_transaction_of_a_batch_gets_its_own_result(tmp_path: Path) -> None:
@@ -32,7 +32,7 @@ def test_each_transaction_of_a_batch_gets_its_own_result(tmp_path: Path) -> None
 
     async def scene() -> list[Any]:
         async with running(make_identity(tmp_path)) as (_, admission):
-            return list(await asyncio.gather(*map(admission.submit, raws), return_exceptions=True))
+            return await admission.submit(raws)
 
     verdicts = asyncio.run(scene())
     taken = [keccak(raw) for raw in good]
@@ -54,7 +54,7 @@ def test_transactions_over_the_limit_are_unavailable_at_once(
 
     async def scene() -> list[Any]:
         async with running(make_identity(tmp_path)) as (_, admission):
-            return list(await asyncio.gather(*map(admission.submit, raws), return_exceptions=True))
+            return await admission.submit(raws)
 
     verdicts = asyncio.run(scene())
     assert [each.transaction_hash for each in verdicts[:3]] == [keccak(raw) for raw in raws[:3]]
@@ -66,7 +66,7 @@ def test_without_a_connection_to_the_cluster_a_transaction_is_unavailable(tmp_pa
         identity = make_identity(tmp_path)
         admission = Admission(Router(identity, identity.credentials(Role.GATEWAY, "gateway")))
         with pytest.raises(Unavailable, match="has not reached the master"):
-            await admission.submit(transfer(ALICE, BOB))
+            await admit(admission, transfer(ALICE, BOB))
         admission.close()
 
     asyncio.run(scene())

@@ -32,6 +32,7 @@ from tests.cluster.one_loop import (
     CAROL,
     PLACED,
     PLACED_KEY,
+    admit,
     contract,
     creation,
     make_identity,
@@ -225,8 +226,8 @@ def test_a_misdirected_question_is_repeated_with_the_new_topology(
                     asyncio.get_running_loop().call_soon(
                         router.slaves.follow, router.slaves.topology.divided()
                     )
-                    await admission.submit(
-                        transfer(ALICE, BOB)
+                    await admit(
+                        admission, transfer(ALICE, BOB)
                     )  # a new block, and with it new information
                     raise Elsewhere
                 return "found"

@@ -28,7 +28,7 @@ from quarkparsec.wire.session import Role
 from tests.cluster import one_loop
 from tests.cluster.bus.test_connection import Recorder
 from tests.cluster.moving_cluster import running, until
-from tests.cluster.one_loop import ALICE, CAROL, make_identity, transfer
+from tests.cluster.one_loop import ALICE, CAROL, admit, make_identity, transfer
 from tests.patience import PATIENCE_S
 
 UNKNOWN_SLAVE = "slave-7"
@@ -149,7 +149,7 @@ def test_a_master_with_a_full_disk_reports_it_and_continues_when_there_is_room(
         async with one_loop.running(make_identity(tmp_path)) as (router, admission):
             await until(lambda: not router.root.trouble.shards)
             monkeypatch.setattr(LevelDBStore, "write", fail)
-            await admission.submit(transfer(ALICE, CAROL))
+            await admit(admission, transfer(ALICE, CAROL))
             monkeypatch.setattr(disk_room, "shortage", lambda _: "full" if is_full else "")
             await until(lambda: "the disk of master is full" in router.root.trouble.chain)
             before = router.root.head().number

@@ -19,7 +19,7 @@ from quarkparsec.questions.table import read_answer
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from tests.cluster.moving_cluster import MovingCluster, running, until
-from tests.cluster.one_loop import ALICE, BOB, make_identity, transfer
+from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, transfer
 from tests.patience import PATIENCE_S
 
 BOB_ADDRESS = recipient_of(BOB)
@@ -32,7 +32,7 @@ def identity(folder: Path) -> Identity:
 
 async def pay(cluster: MovingCluster, nonce: int) -> None:
     """Pay Bob from Alice's account. Both are on shard 2."""
-    await cluster.admission.submit(transfer(ALICE, BOB, nonce))
+    await admit(cluster.admission, transfer(ALICE, BOB, nonce))
 
 
 async def balance(cluster: MovingCluster) -> int:

@@ -1,0 +1,145 @@
+"""Reads the latest state for the shortcuts of JSON-RPC (quarkparsec/jsonrpc/shortcuts.py).
+
+What the gateway hasn't heard since the latest block travels in bundles: first to the master's directory, if it is
+unknown where an account lives, and then to the shards. Calls of different clients never share a bundle, because
+clients take turns in the sandboxes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Final, TypeVar
+
+from cluster.gateway.bundles import Bundles
+from cluster.gateway.remote_calls import surroundings_of
+from cluster.gateway.router import Router
+from cluster.limits import KNOWN_ANSWERS_MAX
+from quarkparsec.cache import Cache
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.questions.accounts import Purse, ReadPurses
+from quarkparsec.questions.table import encode_question, read_answer
+from quarkparsec.types import Recipient, ShardId, ShardKey, shard_of
+from quarkparsec.wire.queries import Answer, Ask, Outputs, QuickCalls, SimpleCall
+from quarkparsec.wire.root_queries import Location
+
+Asked = TypeVar("Asked")
+Known = TypeVar("Known")
+
+CallRoute = tuple[ShardId, str]
+"""A shard and a client."""
+KeyedCall = tuple[SimpleCall, ShardKey]
+"""A call and the key of its frames."""
+
+
+class QuickReads:
+    """A `QuickReader` for one gateway."""
+
+    def __init__(self, router: Router) -> None:
+        self._router: Final = router
+        self._state: _StateAfter | None = None
+
+    async def purses(self, recipients: Sequence[Recipient]) -> Mapping[Recipient, Purse]:
+        return await self._latest().purses(recipients)
+
+    async def outputs(
+        self, client: str, calls: Sequence[SimpleCall]
+    ) -> Mapping[SimpleCall, bytes]:
+        return await self._latest().outputs(client, calls)
+
+    def _latest(self) -> _StateAfter:
+        """The state after the latest block. Raises Unavailable if nobody can be sure which one that is."""
+        self._router.root.check_led()
+        head = self._router.root.head()
+        if self._state is None or self._state.block is not head:
+            self._state = _StateAfter(self._router, head)
+        return self._state
+
+
+class _StateAfter:
+    """What is known, and what is being asked, of the state after one block."""
+
+    def __init__(self, router: Router, block: RootBlock) -> None:
+        self.block: Final = block
+        self._router: Final = router
+        self._purses: Final[Cache[Recipient, Purse]] = Cache(KNOWN_ANSWERS_MAX)
+        self._outputs: Final[Cache[SimpleCall, bytes]] = Cache(KNOWN_ANSWERS_MAX)
+        self._locating: Final[Bundles[None, Recipient, Location]] = Bundles(
+            partial(_ask_directory, router)
+        )
+        self._reading: Final[Bundles[ShardId, Recipient, Purse]] = Bundles(
+            partial(_ask_shard, router, block)
+        )
+        self._calling: Final[Bundles[CallRoute, KeyedCall, bytes]] = Bundles(
+            partial(_ask_sandbox, router, block)
+        )
+
+    async def purses(self, recipients: Sequence[Recipient]) -> Mapping[Recipient, Purse]:
+        found, missing = _look_up(self._purses, recipients)
+        if missing:
+            located = (await self._locate(missing)).items()
+            routed = [(self._shard_of(location.shard_key), each) for each, location in located]
+            for recipient, purse in (await self._reading.ask(routed)).items():
+                self._purses.put(recipient, purse)
+                found[recipient] = purse
+        return found
+
+    async def outputs(
+        self, client: str, calls: Sequence[SimpleCall]
+    ) -> Mapping[SimpleCall, bytes]:
+        found, missing = _look_up(self._outputs, calls)
+        if missing:
+            located, placement = (
+                await self._locate([each.to for each in missing]),
+                self._router.placement,
+            )
+            keys = {
+                call: placement.key_of_call(call.to, None, call.sender, (), located)
+                for call in missing
+                if call.to in located
+            }
+            routed = [((self._shard_of(key), client), (call, key)) for call, key in keys.items()]
+            for (call, _), output in (await self._calling.ask(routed)).items():
+                self._outputs.put(call, output)
+                found[call] = output
+        return found
+
+    async def _locate(self, recipients: Sequence[Recipient]) -> dict[Recipient, Location]:
+        known = self._router.placement.known(recipients)
+        unknown = [(None, each) for each in recipients if each not in known]
+        return known | await self._locating.ask(unknown) if unknown else known
+
+    def _shard_of(self, key: ShardKey) -> ShardId:
+        return shard_of(key, self.block.shard_count)
+
+
+def _look_up(
+    cache: Cache[Asked, Known], questions: Sequence[Asked]
+) -> tuple[dict[Asked, Known], list[Asked]]:
+    """The known answers, and the other questions."""
+    found = {each: known for each in questions if (known := cache.get(each)) is not None}
+    return found, [each for each in questions if each not in found]
+
+
+async def _ask_directory(router: Router, _: None, recipients: list[Recipient]) -> list[Location]:
+    located = await router.locate(recipients)
+    return [located[each] for each in recipients]
+
+
+async def _ask_shard(
+    router: Router, block: RootBlock, shard_id: ShardId, recipients: list[Recipient]
+) -> list[Purse]:
+    question = ReadPurses(shard_id, block.number, recipients)
+    asked = Ask(shard_id, block.shard_count, encode_question(question))
+    return read_answer(question, (await router.slaves.ask_replica(shard_id, asked, Answer)).value)
+
+
+async def _ask_sandbox(
+    router: Router,
+    block: RootBlock,
+    route: CallRoute,
+    calls: list[KeyedCall],
+) -> list[bytes | None]:
+    shard_id, client = route
+    query = QuickCalls(shard_id, block.shard_count, calls, surroundings_of(block), client)
+    return (await router.slaves.ask_replica(shard_id, query, Outputs)).outputs
