@@ -1,6 +1,7 @@
 """Measures the public port: how fast it answers, and how soon many subscribers hear of a block.
 
-It uses a development chain, because that can make 10,000 blocks in seconds, and a block at a known moment.
+It uses a development chain, because that can make 10,000 blocks in seconds, and a block at a known moment. Each
+balance and each call is about another account, so no answer comes from a cache.
 """
 
 from __future__ import annotations
@@ -80,7 +81,7 @@ async def _ask(local: LocalCluster, questions: int, blocks: int) -> dict[str, Se
     source = random.Random(0)  # noqa: S311 - any accounts will do
     loads: list[tuple[Callable[[], Call], int]] = [
         (lambda: ("eth_blockNumber", []), questions),
-        *((partial(holders.ask, each, source), questions) for each in Inquiry),
+        *((partial(holders.ask, each, source, is_new=True), questions) for each in Inquiry),
         (lambda: search, questions // QUESTIONS_PER_SEARCH),
     ]
     return {

@@ -1,6 +1,7 @@
 """Measures how fast a node answers questions about its latest state: balances of ether, and of a token.
 
-Each question is about another of a thousand accounts, as when wallets and explorers ask, and all of them have both.
+Questions are about a thousand accounts that have both, as when wallets poll. Or each is about a new account, so that
+no cache can help.
 """
 
 from __future__ import annotations
@@ -62,9 +63,9 @@ class Holders(NamedTuple):
     token: Recipient
     recipients: Sequence[Recipient]
 
-    def ask(self, question: Inquiry, source: random.Random) -> Call:
-        """A question about one of them."""
-        holder = source.choice(self.recipients)
+    def ask(self, question: Inquiry, source: random.Random, *, is_new: bool) -> Call:
+        """A question about one of them, or about an account that is new to the node."""
+        holder = Recipient(source.randbytes(20)) if is_new else source.choice(self.recipients)
         if question is Inquiry.BALANCE:
             return question, [data(holder), "latest"]
         call = {"to": data(self.token), "data": data(token.balance_call(holder))}
@@ -114,9 +115,9 @@ async def ask_many(
 
 
 def _is_found(answer: object) -> bool:
-    """Whether an answer is a number other than 0, or a list with something in it."""
+    """Whether an answer is a number, or a list with something in it."""
     if isinstance(answer, str):
-        return int(answer, 16) > 0
+        return answer != "0x"
     return isinstance(answer, list) and bool(answer)
 
 

@@ -6,6 +6,7 @@ import asyncio
 import random
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
+from itertools import product
 from statistics import median
 from typing import Final, NamedTuple
 
@@ -111,13 +112,12 @@ def _write(
 
 
 def _reads(questions: int, holders: Mapping[str, Holders]) -> Iterator[Contest]:
-    for question in Inquiry:
-        for batch in BATCHES:
-            yield Contest(question, batch, partial(_read, question, batch, questions, holders))
+    source = random.Random(0)  # noqa: S311 - any accounts will do
 
+    def read(question: Inquiry, batch: int, node: Contender, *, is_new: bool) -> Served:
+        draw = partial(holders[node.name].ask, question, source, is_new=is_new)
+        return asyncio.run(ask_many(node.url, node.processes, draw, questions, batch))
 
-def _read(
-    question: Inquiry, batch: int, questions: int, holders: Mapping[str, Holders], node: Contender
-) -> Served:
-    draw = partial(holders[node.name].ask, question, random.Random(batch))  # noqa: S311
-    return asyncio.run(ask_many(node.url, node.processes, draw, questions, batch))
+    for is_new, question, batch in product((False, True), Inquiry, BATCHES):
+        name = f"{question}, never the same" if is_new else question
+        yield Contest(name, batch, partial(read, question, batch, is_new=is_new))
