@@ -18,6 +18,9 @@ CONNECTION_REQUESTS_MAX: Final = 65_536
 CONNECTION_BUFFER_BYTES_MAX: Final = 64 * 2**20
 """Unsent bytes on one connection. A peer that doesn't read is disconnected."""
 
+GATHERED_BYTES_MAX: Final = 2**16
+"""Frames that wait for others to leave with them. More are written at once, so that a slow peer is noticed."""
+
 UNREAD_BYTES_MAX: Final = 2**20
 """With this many unsent bytes on a connection, answers wait until the peer reads: a few milliseconds."""
 

@@ -32,6 +32,7 @@ from cluster.limits import (
     BEAT_MS,
     CONNECTION_BUFFER_BYTES_MAX,
     CONNECTION_REQUESTS_MAX,
+    GATHERED_BYTES_MAX,
     HANDSHAKE_TIMEOUT_MS,
     HANDSHAKES_MAX,
     RECONNECT_DELAY_MS,
@@ -107,6 +108,9 @@ class Connection(asyncio.Protocol):
         self._answers: Final[dict[int, asyncio.Task[None]]] = {}
         """Tasks that answer the peer's requests, by request id. NOTICE is the id of the task that calls `opened`."""
         self._next_id = 1
+        self._outgoing: Final[list[bytes]] = []
+        """Frames that leave at the end of this turn of the event loop."""
+        self._outgoing_bytes = 0
         self._timer: asyncio.TimerHandle | None = None
         """Ends the handshake, and later sends the beats."""
         self._heard_s = 0.0
@@ -155,6 +159,7 @@ class Connection(asyncio.Protocol):
     def close(self) -> None:
         """Close the connection at once. Unsent messages are dropped."""
         if self._transport is not None:
+            self._flush()
             self._transport.abort()
 
     # --- what asyncio calls
@@ -274,7 +279,19 @@ class Connection(asyncio.Protocol):
             )
 
     def _send(self, envelope: Envelope) -> None:
-        self._write(self._session.send(encode_envelope(envelope)))
+        """Small frames leave together. So a slave is woken once for the orders to all its shards."""
+        if not self._outgoing:
+            asyncio.get_running_loop().call_soon(self._flush)
+        self._outgoing.append(self._session.send(encode_envelope(envelope)))
+        self._outgoing_bytes += len(self._outgoing[-1])
+        if self._outgoing_bytes > GATHERED_BYTES_MAX:
+            self._flush()
+
+    def _flush(self) -> None:
+        frames = b"".join(self._outgoing)
+        self._outgoing.clear()
+        self._outgoing_bytes = 0
+        self._write(frames)
 
     def _write(self, outgoing: bytes) -> None:
         transport = self._transport
