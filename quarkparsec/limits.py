@@ -281,6 +281,15 @@ is no hurry."""
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by epochs without heavy transactions."""
 
+CALM_TRANSACTIONS_MAX: Final = 12
+"""A block with more transactions is busy."""
+
+BUSY_MS_PER_TRANSACTION: Final = 2
+"""For each further one, the next block collects this much longer. So from about a thousand a second, blocks grow."""
+
+BUSY_EPOCH_MS: Final = 150
+"""The longest time for that. Then the fixed costs of four shards take less than a tenth of a core."""
+
 SLOW_EPOCH_MS: Final = 1_000
 """The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
 shard is back."""

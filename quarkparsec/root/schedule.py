@@ -7,6 +7,10 @@ nearly full. After a block with transactions, the next few come sooner, because 
 requested split opens an epoch, too. None opens while a joined shard hasn't applied the head. On a development chain,
 the owner can change all this (`development.desk`).
 
+The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
+block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
+unless there are dozens of them.
+
 All shards wait for the slowest one, and only heavy transactions are slow (`shard/candidate.py`). So a long epoch is
 followed by light ones for as long as it took: payments have half of the time for themselves, however many heavy
 transactions arrive. And for a minute, the shards of one slave take turns with heavy transactions, one shard in each
@@ -27,6 +31,9 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects
 from quarkparsec.limits import (
+    BUSY_EPOCH_MS,
+    BUSY_MS_PER_TRANSACTION,
+    CALM_TRANSACTIONS_MAX,
     CAUTION_MS,
     CONFIRMATION_MS,
     CONFIRMATIONS,
@@ -51,6 +58,7 @@ class Pace:
     def __init__(self, genesis: Genesis) -> None:
         self._genesis: Final = genesis
         self._opened_ms = 0
+        self._interval_ms = genesis.min_epoch_ms
         self._light_until_ms = 0
         self._cautious_until_ms = 0
         self._turns = 0
@@ -75,9 +83,13 @@ class Pace:
         """An attempt has begun."""
         self._opened_ms = now_ms
 
-    def committed(self, now_ms: int, *, is_empty: bool) -> None:
-        """An epoch has ended. `is_empty`: its block has no transactions."""
-        self._confirmations = max(0, self._confirmations - 1) if is_empty else CONFIRMATIONS
+    def committed(self, now_ms: int, transactions: int) -> None:
+        """An epoch with so many transactions has ended."""
+        self._confirmations = CONFIRMATIONS if transactions else max(0, self._confirmations - 1)
+        busy_ms = min(
+            BUSY_EPOCH_MS, BUSY_MS_PER_TRANSACTION * (transactions - CALM_TRANSACTIONS_MAX)
+        )
+        self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms)
         took_ms = now_ms - self._opened_ms
         if took_ms >= LONG_EPOCH_MS and not self._genesis.development:
             self._light_until_ms = now_ms + took_ms
@@ -102,7 +114,7 @@ class Pace:
         if not all(member.is_caught_up(head) for member in present):
             return None
         work = max((member.work for member in present if sees_work), default=Work.NONE)
-        soon_ms = self._opened_ms + self._genesis.min_epoch_ms
+        soon_ms = self._opened_ms + self._interval_ms
         times_ms = []
         if is_awaited or work == Work.READY:
             times_ms.append(soon_ms)
@@ -229,4 +241,4 @@ class Schedule:
         """The attempt has produced a block."""
         self._attempt = 0
         counts = (block.summaries[shard].transaction_count for shard in block.participants)
-        self._pace.committed(now_ms, is_empty=not any(counts))
+        self._pace.committed(now_ms, sum(counts))

@@ -35,7 +35,7 @@ def test_a_cluster_can_change_the_block_interval_of_its_chain(tmp_path: Path) ->
         directory = DataDirectory(tmp_path / str(pace_ms))
         directory.prepare(ORDINARY._replace(min_epoch_ms=pace_ms))
         genesis = load_identity(directory.config).genesis
-        assert genesis.min_epoch_ms == (50 if pace_ms is None else pace_ms)
+        assert genesis.min_epoch_ms == (20 if pace_ms is None else pace_ms)
         hashes.add(genesis.hash)
     assert len(hashes) == 1
 

@@ -47,6 +47,13 @@ def test_epochs_with_work_keep_the_interval_of_the_genesis_file() -> None:
     assert pace(50).due_ms([member(0, Work.READY)], HEAD) == START_MS + 50
 
 
+def test_the_pace_follows_the_load_in_both_directions() -> None:
+    following = pace(10)
+    for transactions, interval_ms in ((1, 10), (16, 10), (40, 56), (5_000, 150), (1, 10)):
+        following.committed(START_MS, transactions)
+        assert following.due_ms([member(0, Work.READY)], HEAD) == START_MS + interval_ms
+
+
 def test_underpriced_transactions_cause_an_occasional_empty_block() -> None:
     assert pace(50).due_ms([member(0, Work.PATIENT)], HEAD) == START_MS + SLOW_EPOCH_MS
 
@@ -59,17 +66,17 @@ def test_an_idle_cluster_only_makes_heartbeat_blocks() -> None:
 def test_a_few_blocks_quickly_confirm_the_last_transaction() -> None:
     idle = [member(0)]
     quick = pace(heartbeat_ms=700)
-    quick.committed(START_MS, is_empty=False)
+    quick.committed(START_MS, 1)
     for _ in range(CONFIRMATIONS):
         assert quick.due_ms(idle, HEAD) == START_MS + CONFIRMATION_MS
-        quick.committed(START_MS, is_empty=True)
+        quick.committed(START_MS, 0)
     assert quick.due_ms(idle, HEAD) == START_MS + 700
 
 
 def test_confirmations_never_come_more_slowly_than_heartbeats_nor_without_them() -> None:
     for heartbeat_ms, due_ms in ((100, START_MS + 100), (0, None)):
         quick = pace(heartbeat_ms=heartbeat_ms)
-        quick.committed(START_MS, is_empty=False)
+        quick.committed(START_MS, 1)
         assert quick.due_ms([member(0)], HEAD) == due_ms
 
 
@@ -90,14 +97,14 @@ def test_transactions_that_need_an_absent_shard_are_retried_occasionally() -> No
 
 def test_a_development_chain_takes_heavy_transactions_in_every_epoch() -> None:
     busy = Pace(replace(GENESIS, development=True))
-    busy.committed(LONG_EPOCH_MS, is_empty=False)
+    busy.committed(LONG_EPOCH_MS, 1)
     assert takes_heavy(busy, LONG_EPOCH_MS)
 
 
 def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:
     busy = pace(50)
     end_ms = START_MS + LONG_EPOCH_MS
-    busy.committed(end_ms, is_empty=False)
+    busy.committed(end_ms, 1)
     assert not takes_heavy(busy, end_ms)
     assert not takes_heavy(busy, end_ms + LONG_EPOCH_MS - 1)
     assert takes_heavy(busy, end_ms + LONG_EPOCH_MS)
@@ -108,7 +115,7 @@ def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:
 def test_after_the_pause_a_slaves_shards_take_turns_with_heavy_transactions() -> None:
     busy = pace(50)
     end_ms = START_MS + LONG_EPOCH_MS
-    busy.committed(end_ms, is_empty=False)
+    busy.committed(end_ms, 1)
     chosen = [takes_heavy(busy, end_ms + LONG_EPOCH_MS) for _ in range(4)]
     assert {len(shards & {0, 2}) for shards in chosen} == {1}
     assert {len(shards & {1, 3}) for shards in chosen} == {1}
@@ -118,7 +125,7 @@ def test_after_the_pause_a_slaves_shards_take_turns_with_heavy_transactions() ->
 
 def test_after_a_short_epoch_heavy_transactions_continue_at_once() -> None:
     quick = pace(50)
-    quick.committed(START_MS + LONG_EPOCH_MS - 1, is_empty=False)
+    quick.committed(START_MS + LONG_EPOCH_MS - 1, 1)
     assert takes_heavy(quick, START_MS + LONG_EPOCH_MS - 1) == {0, 1, 2, 3}
     assert quick.due_ms([member(0, Work.HEAVY)], HEAD) == START_MS + 50
 
