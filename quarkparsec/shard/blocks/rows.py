@@ -199,9 +199,10 @@ def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> Batch:
     """Store the hashes of the root blocks up to `head`, and delete those that are too old for BLOCKHASH."""
     first = head - len(hashes) + 1
     oldest = max(0, head - BLOCK_HASH_WINDOW)
-    batch: Batch = {
-        key: None for key, _ in reader.scan(epoch_key(ROOT, 0), epoch_key(ROOT, oldest))
-    }
+    # LevelDB is slow to skip deleted rows. With the block before, all but one of them were deleted.
+    start = oldest - 1 if oldest and reader.get(epoch_key(ROOT, head - 1)) else 0
+    old = reader.scan(epoch_key(ROOT, start), epoch_key(ROOT, oldest))
+    batch: Batch = {key: None for key, _ in old}
     for index, root_hash in enumerate(hashes):
         batch[epoch_key(ROOT, first + index)] = root_hash
     return batch
