@@ -16,7 +16,9 @@ pytestmark = [pytest.mark.processes, node_needed]
 
 
 @pytest.mark.parametrize(
-    ("library", "key"), [("ethers", KEYS[0]), ("viem", KEYS[1]), ("web3", KEYS[2])]
+    ("library", "key"),
+    [("ethers", KEYS[0]), ("viem", KEYS[1]), ("web3", KEYS[2])],
+    ids=["ethers", "viem", "web3.js"],
 )
 def test_a_library_works_with_its_default_settings(
     cluster: RunningCluster, toolbox: Toolbox, library: str, key: bytes

@@ -36,6 +36,14 @@ def until_replaced(cluster: RunningCluster, old: str) -> tuple[str, float]:
     return found, time.monotonic() - began_s
 
 
+def replace_leader(cluster: RunningCluster) -> None:
+    """Kill the leading master. It is only restarted when another one leads, because it might win again."""
+    old = leader(cluster)
+    with cluster.launcher_paused():
+        os.kill(cluster.pid(old), signal.SIGKILL)
+        until_replaced(cluster, old)
+
+
 @contextmanager
 def paused(cluster: RunningCluster, name: str) -> Iterator[None]:
     """Pause a process."""

@@ -18,7 +18,7 @@ from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.payers import pay
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.running_gateway import running_gateway
-from tests.processes.succession import gateways, leader, paused, until_replaced
+from tests.processes.succession import gateways, leader, paused, replace_leader, until_replaced
 from tests.processes.test_wallets import ALICE, BOB, FEES, send
 
 pytestmark = pytest.mark.processes
@@ -36,9 +36,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
 def test_receipts_stay_when_the_leading_master_is_killed(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     receipt = send(w3, ALICE, to=BOB.address, value=1, **FEES)
-    old = leader(cluster)
-    cluster.kill(old)
-    until_replaced(cluster, old)
+    replace_leader(cluster)
     for url in gateways(cluster):
         rpc = JsonRpc(url)
         pay(rpc, ALICE, BOB.address, 1)
@@ -93,9 +91,8 @@ def test_a_master_with_an_emptied_disk_is_complete_before_it_leads(
     emptied = next(name for name in ("master-0", "master-1") if name != leader(cluster))
     shutil.rmtree(cluster.data_dir / emptied)
     cluster.kill(emptied)
-    while (old := leader(cluster)) != emptied:
-        cluster.kill(old)
-        until_replaced(cluster, old)
+    while leader(cluster) != emptied:
+        replace_leader(cluster)
     pay(JsonRpc(cluster.url), ALICE, BOB.address, 1)
     assert JsonRpc(cluster.url).ask("eth_getBlockByNumber", "0x1", False) == before
 
