@@ -131,6 +131,9 @@ them takes up to half a second."""
 PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
 """So few of them take some milliseconds, and need no thread."""
 
+BLOOM_ITEMS_MAX: Final = 8_192
+"""Contracts and topics whose bits in a bloom filter are cached: 4 MB. The same ones occur in log after log."""
+
 PRUNED_EPOCHS_MAX: Final = 16
 """Old epochs whose history is deleted with each new one. So a shortened history shrinks without a pause."""
 

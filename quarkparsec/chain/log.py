@@ -14,11 +14,13 @@ hash. The filter's answer is either a certain "no" or "perhaps".
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import BLOOM_ITEMS_MAX
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient
 
 TOPICS_MAX: Final = 4
@@ -116,6 +118,7 @@ def _topic(item: rlp.Item) -> Hash32:
     return Hash32(item)
 
 
+@lru_cache(BLOOM_ITEMS_MAX)
 def _bits(item: bytes) -> int:
     digest = keccak(item)
     return (

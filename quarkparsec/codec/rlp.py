@@ -19,8 +19,20 @@ DEPTH_MAX: Final = 16
 """Levels of nested lists: four times as many as a transaction needs, and far from filling Python's stack."""
 
 _SHORT_MAX: Final = 55
-_SHORT_STRING: Final = [bytes((0x80 + size,)) for size in range(_SHORT_MAX + 1)]
-_SHORT_LIST: Final = [bytes((0xC0 + size,)) for size in range(_SHORT_MAX + 1)]
+_TABLED_MAX: Final = 1_023
+"""The prefixes up to this size are looked up: those of accounts, trie nodes, and nearly all transactions."""
+
+
+def _prefix(base: int, size: int) -> bytes:
+    if size <= _SHORT_MAX:
+        return bytes((base + size,))
+    width = (size.bit_length() + 7) >> 3
+    return bytes((base + _SHORT_MAX + width,)) + size.to_bytes(width, "big")
+
+
+_STRING_PREFIXES: Final = [_prefix(0x80, size) for size in range(_TABLED_MAX + 1)]
+_LIST_PREFIXES: Final = [_prefix(0xC0, size) for size in range(_TABLED_MAX + 1)]
+_SMALL_SCALARS: Final = [bytes((value or 0x80,)) for value in range(0x80)]
 
 
 def encode(item: Item) -> bytes:
@@ -35,17 +47,15 @@ def encode_bytes(value: bytes) -> bytes:
     size = len(value)
     if size == 1 and value[0] < 0x80:
         return value
-    if size <= _SHORT_MAX:
-        return _SHORT_STRING[size] + value
-    return _long_prefix(0xB7, size) + value
+    return (_STRING_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0x80, size)) + value
 
 
 def encode_scalar(value: int) -> bytes:
     """The encoding of a non-negative number."""
-    if value < 0x80:
-        return b"\x80" if value == 0 else bytes((value,))
+    if 0 <= value < 0x80:
+        return _SMALL_SCALARS[value]
     size = (value.bit_length() + 7) >> 3
-    return _SHORT_STRING[size] + value.to_bytes(size, "big")
+    return _STRING_PREFIXES[size] + value.to_bytes(size, "big")
 
 
 def encode_sequence(encoded_members: Sequence[bytes]) -> bytes:
@@ -56,9 +66,7 @@ def encode_sequence(encoded_members: Sequence[bytes]) -> bytes:
 def wrap_list(payload: bytes) -> bytes:
     """The encoding of a list with this payload."""
     size = len(payload)
-    if size <= _SHORT_MAX:
-        return _SHORT_LIST[size] + payload
-    return _long_prefix(0xF7, size) + payload
+    return (_LIST_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0xC0, size)) + payload
 
 
 def scalar_bytes(value: int) -> bytes:
@@ -183,10 +191,3 @@ def _long_header(encoded: bytes, offset: int, width: int, end: int) -> tuple[int
     if size <= _SHORT_MAX:
         raise InvalidInput("rlp: long form for a short item")
     return start, size
-
-
-def _long_prefix(base: int, size: int) -> bytes:
-    if size < 0x100:
-        return bytes((base + 1, size))  # accounts, nodes and transactions: nearly all items
-    length = scalar_bytes(size)
-    return bytes((base + len(length),)) + length

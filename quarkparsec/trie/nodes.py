@@ -22,8 +22,12 @@ that mixes two states is always noticed.
 
 from __future__ import annotations
 
+import re
+from binascii import hexlify, unhexlify
 from collections.abc import Callable
-from typing import Final, NamedTuple, Union
+from typing import Final, Union
+
+from msgspec import Struct
 
 from quarkparsec.cache import Cache
 from quarkparsec.codec import rlp
@@ -40,18 +44,19 @@ _DIGIT_OF_NIBBLE: Final = bytes(_DIGITS[code & 15] for code in range(256))
 
 _ODD: Final = 1
 _LEAF: Final = 2
+_FLAG_DIGITS: Final = (b"00", b"1", b"20", b"3")
+"""Each flag, with the padding that an even path needs."""
 
 
 def nibbles(key: bytes) -> bytes:
     """The path of a key: twice as many bytes, each 0..15."""
-    return key.hex().encode().translate(_NIBBLE_OF_DIGIT)
+    return hexlify(key).translate(_NIBBLE_OF_DIGIT)
 
 
 def pack(path: bytes, *, is_leaf: bool) -> bytes:
     """The hex-prefix encoding of a path."""
-    flag = _LEAF if is_leaf else 0
-    flagged = bytes((flag | _ODD,)) + path if len(path) & 1 else bytes((flag, 0)) + path
-    return bytes.fromhex(flagged.translate(_DIGIT_OF_NIBBLE).decode())
+    flag = (_LEAF if is_leaf else 0) | len(path) & _ODD
+    return unhexlify(_FLAG_DIGITS[flag] + path.translate(_DIGIT_OF_NIBBLE))
 
 
 def unpack(packed: bytes) -> tuple[bytes, bool]:
@@ -81,14 +86,14 @@ Reference = bytes
 Branch = list[Reference]
 
 
-class Leaf(NamedTuple):
+class Leaf(Struct, frozen=True):
     """The end of a key."""
 
     path: bytes
     value: bytes
 
 
-class Extension(NamedTuple):
+class Extension(Struct, frozen=True):
     """A stretch without forks that leads to a branch. Its path isn't empty."""
 
     path: bytes
@@ -109,6 +114,7 @@ INLINE_BYTES_MAX: Final = 31
 _HASH_PREFIX: Final = b"\xa0"
 _HASH_PREFIX_BYTE: Final = 0xA0
 _LIST_PREFIX_MIN: Final = 0xC0
+_HASH_OR_EMPTY: Final = re.compile(rb"\xa0.{32}|\x80", re.DOTALL)
 
 
 def hash_reference(node_hash: Hash32) -> Reference:
@@ -136,8 +142,15 @@ def encode(node: Node) -> bytes:
 
 def decode(encoded: bytes) -> Node:
     """Read the output of `encode`. Raises InvalidInput for anything else."""
+    if encoded.endswith(EMPTY):  # most nodes that are read are branches without inline children
+        guessed: Branch = _HASH_OR_EMPTY.findall(encoded, rlp.list_payload_offset(encoded))
+        if len(guessed) == BRANCH_WIDTH and encode(guessed) == encoded:
+            return _branch(guessed)
     members = rlp.split_list(encoded)
     if len(members) == BRANCH_WIDTH:
+        for member in members[:-1]:
+            if not is_hash_reference(member) and member != EMPTY:
+                _check_inline(member)
         return _branch(members)
     if len(members) != 2:
         raise InvalidInput("trie: a node has 2 or 17 members")
@@ -152,10 +165,6 @@ def _branch(members: list[bytes]) -> Branch:
         raise InvalidInput("trie: a branch has no value")
     if members.count(EMPTY) > BRANCH_WIDTH - 2:
         raise InvalidInput("trie: a branch has at least two children")
-    for member in members:
-        # Nearly all members are a hash or empty. Every branch that is read goes through this loop.
-        if member[0] != _HASH_PREFIX_BYTE and member != EMPTY:
-            _check_inline(member)
     return members
 
 
