@@ -70,7 +70,11 @@ def test_an_indexer_that_starts_late_finds_old_events_and_follows_new_ones(
             stderr=log,
         )
         try:
-            wait_for(lambda: _balance(port, SOMEBODY) == 7, "it didn't find the first payment")
+            wait_for(
+                lambda: indexer.poll() or _balance(port, SOMEBODY) == 7,
+                "it didn't find the first payment",
+            )
+            assert indexer.poll() is None, Path(log.name).read_text()
             scene.pay()
             wait_for(lambda: _balance(port, SOMEBODY) == 14, "it didn't find the second payment")
         finally:
