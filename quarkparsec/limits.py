@@ -155,6 +155,10 @@ STACK_WORDS_MAX: Final = 1024
 CODE_BYTES_MAX: Final = 24_576
 """EIP-170."""
 
+PYTHON_FRAMES_MAX: Final = 100_000
+"""Python's recursion limit where contracts run. Each of 1,024 nested calls takes several frames, and more if it is
+traced. py-evm's dependencies set the same number, so it doesn't matter whether they are loaded."""
+
 PROGRAMS_MAX: Final = 512
 """Contract codes whose analysis is cached. One takes at most 48 KiB and 150 KB more, so all take 100 MB."""
 

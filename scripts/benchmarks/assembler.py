@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from eth.vm import opcode_values
+from quarkparsec.runners.py_evm import opcode_values
 
 
 def assemble(program: str) -> bytes:

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from eth.exceptions import Revert
 from hypothesis import strategies as st
 
 from quarkparsec.runners.host import Host
+from quarkparsec.runners.py_evm import Revert
 from quarkparsec.types import Recipient
 from tests.reshard.scenery import CONTRACTS, POOR, RICH
 from tests.runners.python_machine import program, slot

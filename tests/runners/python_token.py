@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from eth.exceptions import Revert
-
 from quarkparsec.chain.rows import RowPlace, row_of
 from quarkparsec.runners.host import Host
+from quarkparsec.runners.py_evm import Revert
 from quarkparsec.types import Recipient
 from tests.runners.python_machine import account, arguments, program, slot, word
 

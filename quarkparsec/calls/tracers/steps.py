@@ -15,7 +15,6 @@ from collections import defaultdict
 from typing import Any, Final, NamedTuple
 
 import orjson
-from eth.exceptions import FullStack, InsufficientStack, OutOfGas, VMError
 
 from quarkparsec.calls.tracers.call_tree import REVERTED
 from quarkparsec.calls.tracers.opcode_names import NAMES
@@ -26,6 +25,7 @@ from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.watched import CREATIONS, SELFDESTRUCT, CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.py_evm import FullStack, InsufficientStack, OutOfGas, VMError
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Recipient
 from quarkparsec.wire.traces import TraceOptions

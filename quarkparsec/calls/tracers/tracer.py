@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from eth.exceptions import VMError
-
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import Rejected
@@ -14,6 +12,7 @@ from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.py_evm import VMError
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import TraceOptions

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from eth.exceptions import (
+from quarkparsec.runners.py_evm import (
     InvalidJumpDestination,
     OutOfBoundsRead,
     OutOfGas,

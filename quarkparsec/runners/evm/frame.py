@@ -9,13 +9,12 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from eth.exceptions import OutOfGas
-
 from quarkparsec.chain.log import Log
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.compiled.program import Program
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.py_evm import OutOfGas
 from quarkparsec.types import Hash32, Recipient
 
 WORD_BYTES: Final = 32

@@ -6,12 +6,18 @@ same, but its effects are undone. Or it *fails*: its effects are undone, and all
 
 from __future__ import annotations
 
-from eth.exceptions import FullStack, Halt, InsufficientStack, OutOfGas, Revert, VMError
-
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.rules import Precompile
+from quarkparsec.runners.py_evm import (
+    FullStack,
+    Halt,
+    InsufficientStack,
+    OutOfGas,
+    Revert,
+    VMError,
+)
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from eth.exceptions import VMError
-
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import AccessList, warm_keys
@@ -13,6 +11,7 @@ from quarkparsec.runners.evm import faults
 from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.py_evm import VMError
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Recipient
 

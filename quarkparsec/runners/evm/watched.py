@@ -13,8 +13,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 
-from eth.exceptions import Halt, VMError
-
 from quarkparsec.limits import CALL_DEPTH_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm.call_data import CallData, call_data
 from quarkparsec.runners.evm.compiled.operations import Instruction
@@ -25,6 +23,7 @@ from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS, recipie
 from quarkparsec.runners.evm.interpreter import check_stack
 from quarkparsec.runners.evm.rules import Precompile, Rules
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.py_evm import Halt, VMError
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 SELFDESTRUCT: Final = "SELFDESTRUCT"

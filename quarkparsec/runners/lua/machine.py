@@ -9,8 +9,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from eth.exceptions import Revert
-
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import CODE_BYTES_MAX
 from quarkparsec.runners.host import Host
@@ -22,6 +20,7 @@ from quarkparsec.runners.lua.prices import DATA_WORD, FRAME
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.runtime import RUNTIMES
 from quarkparsec.runners.lua.script import Script, script_from, script_of, translate
+from quarkparsec.runners.py_evm import Revert
 
 PREFIX: Final = b"\xefLua"
 """No EVM bytecode begins with 0xEF (EIP-3541)."""

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from eth.exceptions import OutOfGas
-
 from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SCRIPTS_MAX
@@ -18,6 +16,7 @@ from quarkparsec.runners.lua.failures import ProgramReverted, error_data
 from quarkparsec.runners.lua.interface import NAMELESS, Interface, interface_of
 from quarkparsec.runners.lua.prices import TOKEN
 from quarkparsec.runners.lua.translator import TRANSLATORS, Refusal, Translation
+from quarkparsec.runners.py_evm import OutOfGas
 
 
 class Script(NamedTuple):

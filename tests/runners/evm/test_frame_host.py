@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 
 import pytest
-from eth.exceptions import Revert
 
 from quarkparsec.chain.rows import row_of
 from quarkparsec.crypto.keccak import keccak
@@ -13,6 +12,7 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.call import CallMessage, call
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.host import Host
+from quarkparsec.runners.py_evm import Revert
 from quarkparsec.types import Gas, Hash32
 from tests.runners.assembler import assemble
 from tests.runners.python_machine import account, arguments, program, slot, word

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from eth.exceptions import VMError
 
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.evm.frame import Frame
@@ -11,6 +10,7 @@ from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import OutOfTime, World
 from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.py_evm import VMError
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import check
 from quarkparsec.types import Gas, Recipient

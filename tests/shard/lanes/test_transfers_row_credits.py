@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from random import Random
 
-from eth.exceptions import Revert
-
 from quarkparsec.chain.legs import CreditsFrom
 from quarkparsec.runners.host import Host
+from quarkparsec.runners.py_evm import Revert
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import Recipient, home_key
 from quarkparsec.wire.borrowing import RowCredit

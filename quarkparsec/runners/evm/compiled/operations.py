@@ -10,9 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from eth.exceptions import OutOfGas, Revert
-
 from quarkparsec.runners.evm.call_data import CallData
+from quarkparsec.runners.py_evm import OutOfGas, Revert
 
 Instruction = tuple[Callable[..., None], int, int, int]
 """An opcode for the interpreter: a function, its constant gas, and the fewest and most words that the stack may hold

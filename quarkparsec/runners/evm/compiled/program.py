@@ -18,12 +18,11 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from eth.exceptions import InvalidJumpDestination
-
 from quarkparsec.cache import Cache
 from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, BLOCKS_MAX, ENTRIES_MAX, PROGRAMS_MAX
 from quarkparsec.runners.evm.compiled.operations import SCOPE, Instruction
 from quarkparsec.runners.evm.compiled.source import JUMPDEST, BlockWriter, surely_run
+from quarkparsec.runners.py_evm import InvalidJumpDestination
 
 HOT_TURNS: Final = 64
 """An entry is used at least this often before its block is compiled."""

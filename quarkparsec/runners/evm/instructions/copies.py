@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from eth.exceptions import OutOfBoundsRead
-
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.instructions.calls import charge_access, recipient_of
+from quarkparsec.runners.py_evm import OutOfBoundsRead
 
 COPY_WORD_GAS: Final = 3
 

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from eth.exceptions import Halt, VMError, WriteProtection
-
 from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.limits import (
     ACCOUNT_NONCE_MAX,
@@ -26,6 +24,7 @@ from quarkparsec.runners.evm.instructions.calls import (
 from quarkparsec.runners.evm.interpreter import run_call
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.machines import machine_of
+from quarkparsec.runners.py_evm import Halt, VMError, WriteProtection
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.types import Recipient, home_key
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from eth.exceptions import Halt, Revert
 from gmpy2 import powmod
 
 from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
+from quarkparsec.runners.py_evm import Halt, Revert
 
 _MAX: Final = 2**256 - 1
 _HASH_WORD_GAS: Final = 6

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from eth.exceptions import OutOfGas, WriteProtection
-
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
+from quarkparsec.runners.py_evm import OutOfGas, WriteProtection
 from quarkparsec.types import Recipient, Slot
 
 COLD_SLOT_GAS: Final = 2100

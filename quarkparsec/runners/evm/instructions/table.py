@@ -10,16 +10,17 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from eth.exceptions import InvalidInstruction
-from eth.vm.forks.cancun.opcodes import CANCUN_OPCODES
-from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
-from eth.vm.opcode import _FastOpcode
-
 from quarkparsec.errors import invariant
 from quarkparsec.limits import STACK_WORDS_MAX
 from quarkparsec.runners.evm.compiled.operations import Instruction
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions import calls, codes, copies, creations, frequent, storage
+from quarkparsec.runners.py_evm import (
+    CANCUN_OPCODES,
+    PRAGUE_OPCODES,
+    InvalidInstruction,
+    PlainOpcode,
+)
 
 SELFDESTRUCT_GAS: Final = 5000
 """py-evm wraps this opcode in a deprecation warning, which hides its price."""
@@ -119,7 +120,7 @@ def _instruction(opcode: int, theirs: Any, effect: tuple[int, int]) -> Instructi
     pops, pushes = effect
     execute = _OURS.get(opcode)
     if execute is None:
-        invariant(isinstance(theirs, _FastOpcode), "a plain instruction of py-evm", opcode=opcode)
+        invariant(isinstance(theirs, PlainOpcode), "a plain instruction of py-evm", opcode=opcode)
         execute = theirs.logic_fn
     gas = getattr(theirs, "gas_cost", SELFDESTRUCT_GAS)
     return execute, gas, pops, STACK_WORDS_MAX + pops - pushes

@@ -5,13 +5,13 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from eth.exceptions import InvalidJumpDestination
 from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, BLOCKS_MAX, ENTRIES_MAX
 from quarkparsec.runners.evm.compiled.program import HOT_TURNS, Programs
 from quarkparsec.runners.evm.instructions.table import PRAGUE
+from quarkparsec.runners.py_evm import InvalidJumpDestination
 from tests.runners.assembler import assemble
 
 codes = st.lists(st.sampled_from([b"\x5b", b"\x60", b"\x61", b"\x7f", b"\x01"]), max_size=300)
