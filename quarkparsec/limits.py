@@ -39,6 +39,13 @@ BLOCK_GAS_MAX: Final = 100_000_000
 """The highest gas limit of a shard block that a genesis file can set. At 4 gas for the cheapest byte, such a block
 still fits in a frame."""
 
+OSAKA_BLOCK_GAS_MAX: Final = 2**26
+"""The same under Osaka, where a block has at most 8 MiB (EIP-7934). A transaction pays more than 8 gas for each of
+its bytes, even after refunds (EIP-7623), so the gas of a shard block can't pay for more."""
+
+OSAKA_TRANSACTION_GAS_MAX: Final = 2**24
+"""The highest gas limit of a transaction that a genesis file can set under Osaka (EIP-7825)."""
+
 PEER_NAME_BYTES_MAX: Final = 64
 """Names look like "slave-0"."""
 

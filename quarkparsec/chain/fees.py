@@ -45,14 +45,14 @@ def intrinsic_gas(transaction: Transaction, fork: Fork) -> Gas:
         gas += CREATION_GAS + INITCODE_WORD_GAS * (len(data) + 31 >> 5)
     for _, slots in transaction.access_list:
         gas += ACCESS_RECIPIENT_GAS + ACCESS_SLOT_GAS * len(slots)
-    if fork == "prague":
+    if fork != "cancun":
         gas += AUTHORIZATION_GAS * len(transaction.authorizations)
     return Gas(gas)
 
 
 def floor_gas(transaction: Transaction, fork: Fork) -> Gas:
     """The minimum gas that the transaction is charged for (EIP-7623); 0 before Prague."""
-    if fork != "prague":
+    if fork == "cancun":
         return Gas(0)
     data = transaction.data
     tokens = data.count(0) + _NONZERO_BYTE_TOKENS * (len(data) - data.count(0))

@@ -10,17 +10,18 @@ from typing import Final, Literal
 
 from quarkparsec.types import Recipient
 
-Fork = Literal["cancun", "prague"]
+Fork = Literal["cancun", "prague", "osaka"]
 
-FORKS: Final[tuple[Fork, ...]] = ("cancun", "prague")
+FORKS: Final[tuple[Fork, ...]] = ("cancun", "prague", "osaka")
 
 
-def _precompiles(last: int) -> frozenset[Recipient]:
-    return frozenset(Recipient(number.to_bytes(20, "big")) for number in range(1, last + 1))
+def _precompiles(*numbers: int) -> frozenset[Recipient]:
+    return frozenset(Recipient(number.to_bytes(20, "big")) for number in numbers)
 
 
 PRECOMPILES: Final[dict[Fork, frozenset[Recipient]]] = {
-    "cancun": _precompiles(0x0A),  # up to the KZG point evaluation of EIP-4844
-    "prague": _precompiles(0x11),  # and the seven BLS12-381 operations of EIP-2537
+    "cancun": _precompiles(*range(1, 0x0B)),  # up to the KZG point evaluation of EIP-4844
+    "prague": _precompiles(*range(1, 0x12)),  # and the seven BLS12-381 operations of EIP-2537
+    "osaka": _precompiles(*range(1, 0x12), 0x100),  # and P256VERIFY of EIP-7951
 }
 """Contracts that are built into the EVM. They exist in every shard and have no shard key."""

@@ -25,7 +25,7 @@ from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import parse_data, parse_quantity, parse_slot
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
-from quarkparsec.limits import BLOCK_GAS_MAX
+from quarkparsec.limits import BLOCK_GAS_MAX, OSAKA_BLOCK_GAS_MAX, OSAKA_TRANSACTION_GAS_MAX
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import (
     RECIPIENT_BYTES,
@@ -349,6 +349,14 @@ def _check(genesis: Genesis) -> None:
             "transaction_gas_limit must be between 21000 and gas_limit",
         ),
         (genesis.gas_limit <= BLOCK_GAS_MAX, f"gas_limit must be at most {BLOCK_GAS_MAX}"),
+        (
+            genesis.fork != "osaka" or genesis.gas_limit <= OSAKA_BLOCK_GAS_MAX,
+            f"gas_limit must be at most {OSAKA_BLOCK_GAS_MAX} under osaka (EIP-7934)",
+        ),
+        (
+            genesis.fork != "osaka" or genesis.transaction_gas_limit <= OSAKA_TRANSACTION_GAS_MAX,
+            f"transaction_gas_limit must be at most {OSAKA_TRANSACTION_GAS_MAX} under osaka (EIP-7825)",
+        ),
         (genesis.min_epoch_ms >= 0, "min_epoch_ms is negative"),
         (genesis.heartbeat_ms >= 0, "heartbeat_ms is negative"),
         (genesis.history_ms >= 1, "history_ms must be at least 1"),

@@ -149,7 +149,7 @@ def _check_block(
 def _check_sender_code(journal: Journal, sender: Entry, block: BlockContext) -> None:
     """Raise Rejected if the sender is a contract (EIP-3607). Accounts that delegate may send (EIP-7702)."""
     delegates = delegate_of(journal.code(sender.recipient)) is not None
-    if not (delegates and block.fork == "prague"):
+    if not delegates or block.fork == "cancun":
         raise Rejected(
             f"sender not an eoa: address 0x{sender.recipient.hex()}, "
             f"codehash: 0x{sender.code_hash.hex()}"

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from quarkparsec.runners.py_evm import opcode_values
+
+_UNKNOWN_TO_PY_EVM: Final = {"CLZ": 0x1E, "INVALID": 0xFE}
 
 
 def assemble(program: str) -> bytes:
@@ -13,9 +17,7 @@ def assemble(program: str) -> bytes:
 def _encode(word: str) -> bytes:
     if word[0].isdigit():
         return push(int(word, 0))
-    if word == "INVALID":
-        return b"\xfe"
-    return bytes((getattr(opcode_values, word),))
+    return bytes((_UNKNOWN_TO_PY_EVM.get(word) or getattr(opcode_values, word),))
 
 
 def push(number: int) -> bytes:

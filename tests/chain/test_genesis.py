@@ -122,6 +122,8 @@ def test_a_missing_field_is_named(name: str) -> None:
         ({"transaction_gas_limit": "0x5207"}, "transaction_gas_limit"),
         ({"transaction_gas_limit": "0x1c9c381"}, "transaction_gas_limit"),
         ({"gas_limit": "0x5f5e101"}, "gas_limit must be at most 100000000"),
+        ({"fork": "osaka", "gas_limit": "0x4000001"}, "EIP-7934"),
+        ({"fork": "osaka", "transaction_gas_limit": "0x1000001"}, "EIP-7825"),
         ({"gas_limit": "30000000"}, "gas_limit"),
         ({"base_fee": "0x00"}, "base_fee"),
         ({"coinbase": "0x11"}, "coinbase"),

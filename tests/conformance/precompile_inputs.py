@@ -17,6 +17,7 @@ from tests.conformance.random_blocks import Wallet
 from tests.runners.evm.precompiles import test_alt_bn128 as bn128
 from tests.runners.evm.precompiles import test_bls12_381 as bls
 from tests.runners.evm.precompiles import test_kzg as kzg
+from tests.runners.evm.precompiles import test_p256verify as p256
 from tests.runners.evm.precompiles.test_modexp import encode
 
 Draw = Callable[[random.Random], bytes]
@@ -129,4 +130,5 @@ INPUTS: Final[dict[int, Draw]] = {
     0x0F: _bls_pairs,
     0x10: _field_element,
     0x11: lambda dice: _field_element(dice) + _field_element(dice),
+    0x100: lambda dice: p256.words(*p256.signed(dice.getrandbits(256), _scalar(dice))),
 }

@@ -11,7 +11,7 @@ from typing import Any, Final
 import rlp
 from coincurve import PrivateKey
 
-from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.fork import PRECOMPILES, Fork
 from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.account import DELEGATION_PREFIX
@@ -70,9 +70,9 @@ class RandomBlock:
         self._rich, self._poor, self._keeper = map(Wallet, ("rich", "poor", "keeper"))
         self._wallets: Final = (*[self._rich] * 6, self._keeper, self._keeper, self._poor)
         people = [wallet.recipient for wallet in (self._rich, self._poor, self._keeper)]
-        precompiles = [number.to_bytes(20, "big") for number in range(1, 0x12)]
+        precompiles = sorted(PRECOMPILES["osaka"])
         self._targets: Final = [A, B, b"\x05" * 20, *people, *self._dice.sample(precompiles, 5)]
-        self._programs: Final = Generator(seed, self._targets)
+        self._programs: Final = Generator(seed, self._targets, fork)
 
     def draw(self) -> BlockCase:
         """Draw a case. A second call draws a different one."""

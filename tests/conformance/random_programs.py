@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import random
 
-from eth.vm import opcode_values as op
-from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
-
+from quarkparsec.chain.fork import Fork
 from quarkparsec.limits import STACK_WORDS_MAX
-from quarkparsec.runners.evm.instructions.table import PRAGUE
+from quarkparsec.runners.evm.instructions.table import CLZ, OSAKA
+from quarkparsec.runners.py_evm import PRAGUE_OPCODES
+from quarkparsec.runners.py_evm import opcode_values as op
 from tests.runners.assembler import push
 
 CALLS = (op.CALL, op.CALLCODE, op.DELEGATECALL, op.STATICCALL)
@@ -47,9 +47,10 @@ EDGES = (0, 1, 2, 31, 32, 33, 64, 255, 256, 2**255 - 1, 2**255, 2**256 - 1)
 class Generator:
     """Creates programs from a seed."""
 
-    def __init__(self, seed: int, targets: list[bytes]) -> None:
+    def __init__(self, seed: int, targets: list[bytes], fork: Fork = "prague") -> None:
         self.random = random.Random(seed)
         self.targets = targets
+        self._opcodes = [*PLAIN, CLZ] if fork == "osaka" else PLAIN
 
     def program(self) -> bytes:
         """A program with a few dozen instructions."""
@@ -131,8 +132,8 @@ class Generator:
         return salt + words + bytes((op.CREATE2,))
 
     def _plain(self, depth: int) -> tuple[bytes, int]:
-        opcode = self.random.choice(PLAIN)
-        _, _, pops, most = PRAGUE[opcode]
+        opcode = self.random.choice(self._opcodes)
+        _, _, pops, most = OSAKA[opcode]
         near = NEAR.get(opcode, 0) if self.random.random() < 0.9 else 0
         if pops - near > depth:
             return self._push(), 1

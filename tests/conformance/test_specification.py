@@ -22,6 +22,8 @@ from tests.conformance.random_blocks import SYSTEM_CONTRACTS, RandomBlock, Walle
 from tests.conformance.specification import PYTHON, Specification, needed
 from tests.conformance.spread import rounds
 from tests.runners.assembler import assemble
+from tests.runners.evm.precompiles.test_modexp import encode
+from tests.runners.evm.precompiles.test_p256verify import INVALID, VALID
 from tests.runners.scene import CHAIN_ID, ETHER
 
 pytestmark = needed
@@ -67,15 +69,20 @@ def caller_of(precompile: int) -> bytes:
 
 
 def calls_of_all_precompiles(seed: int, fork: Fork) -> BlockCase:
-    dice, wallet = random.Random(f"precompiles {seed}"), Wallet("caller")
-    callers = {number: bytes((0xCA,)) * 19 + bytes((number,)) for number in INPUTS}
+    dice = random.Random(f"precompiles {seed}")
+    return calls_of([(number, draw_input(number, dice)) for number in INPUTS], fork)
+
+
+def calls_of(inputs: list[tuple[int, bytes]], fork: Fork) -> BlockCase:
+    wallet = Wallet("caller")
+    callers = {number: b"\xca" * 18 + number.to_bytes(2, "big") for number, _ in inputs}
     holdings = {at: Holding(1, code=caller_of(number)) for number, at in callers.items()}
     transactions = [
         wallet.sign(
             DYNAMIC_FEE,
-            [CHAIN_ID, nonce, 1, 100, CALL_GAS, at, 0, draw_input(number, dice), []],
+            [CHAIN_ID, nonce, 1, 100, CALL_GAS, callers[number], 0, data, []],
         )
-        for nonce, (number, at) in enumerate(callers.items())
+        for nonce, (number, data) in enumerate(inputs)
     ]
     accounts = holdings | SYSTEM_CONTRACTS | {wallet.recipient: Holding(balance=ETHER)}
     return BlockCase(fork, accounts, tuple(transactions))
@@ -88,6 +95,15 @@ def test_precompiled_contracts_return_the_specified_outputs(
     for fork in FORKS:
         ended = assert_alike(specification, calls_of_all_precompiles(seed, fork), seed)
         assert len(ended.executed) == len(INPUTS)
+
+
+def test_the_edges_of_osakas_contracts_are_as_specified(specification: Specification) -> None:
+    sizes = [(0, 0, 0), (1, 32, 32), (33, 32, 1), (1, 33, 1), (1, 1024, 1), (1024, 1, 1024)]
+    sizes += [(1025, 1, 1), (0, 1025, 0), (1, 1, 1025)]
+    inputs = [(0x05, encode(*(b"\x07" * size for size in each))) for each in sizes]
+    inputs += [(0x100, data) for data in (VALID | INVALID).values()]
+    ended = assert_alike(specification, calls_of(inputs, "osaka"), "edges")
+    assert len(ended.executed) == len(inputs)
 
 
 READ_HEADER = """

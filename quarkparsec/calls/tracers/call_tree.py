@@ -37,6 +37,7 @@ class CallNode:
     value: int
     data: bytes
     gas: int
+    is_precompile: bool = False
     gas_used: int = 0
     output: bytes = b""
     error: str | None = None
@@ -74,6 +75,7 @@ class CallTree(Tracer):
             self.room.take(_CALL_BYTES + _LEVEL_BYTES * len(self._open) + 2 * len(call.data))
             data = call.data[:]
         node = CallNode(call.kind, call.sender, call.to, call.value, data, call.gas)
+        node.is_precompile = call.to in world.rules.precompiles
         if not self._open:
             self.first = node
         elif is_shown:

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from quarkparsec.calls.tracers.call_tree import REVERTED, CallNode, CallTree
 from quarkparsec.calls.tracers.tracer import Traced
-from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm.watched import SELFDESTRUCT
 from quarkparsec.state.journal import Journal
@@ -31,8 +30,6 @@ _PARITY_WORDS: Final = {
     "write protection": "Mutable Call In Static Context",
 }
 """Parity's words, by the beginning of geth's."""
-
-_BUILT_IN: Final = frozenset[bytes]().union(*PRECOMPILES.values())
 
 
 class FlatCalls(CallTree):
@@ -61,7 +58,7 @@ class FlatCalls(CallTree):
             yield from self._views(each, [*address, number])
 
     def _is_shown(self, call: CallNode) -> bool:
-        is_built_in = call.kind in ("CALL", "STATICCALL") and call.to in _BUILT_IN
+        is_built_in = call.kind in ("CALL", "STATICCALL") and call.is_precompile
         return self.options.include_precompiles or not is_built_in
 
     def _words(self, error: str) -> str:

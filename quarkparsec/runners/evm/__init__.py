@@ -17,6 +17,6 @@ call_data       the input of a call
 watched         lets a watcher see each call and each instruction
 frame_host      what machines for other languages can do in a frame
 contract_rule   what code sees of accounts with other shard keys
-rules, forks    the differences between Cancun and Prague
+rules, forks    the differences between Cancun, Prague and Osaka
 faults          why frames fail, as geth words it
 """

@@ -33,6 +33,15 @@ RULES: Final[dict[Fork, Rules]] = {
         run_reserved,
         delegates=True,
     ),
+    "osaka": Rules(
+        table.OSAKA,
+        Programs(table.OSAKA),
+        precompiles.OSAKA,
+        run_call,
+        run_creation,
+        run_reserved,
+        delegates=True,
+    ),
 }
 
 

@@ -129,6 +129,7 @@ def _arithmetic() -> Iterator[Loop]:
     yield loop("EXP of 32 bytes", "DUP1 DUP1 EXP POP", WORD)
     yield loop("ISZERO", "ISZERO", "1")
     yield loop("NOT", "NOT", "1")
+    yield loop("CLZ", "DUP1 CLZ XOR", WORD)
     for name in ("SHL", "SHR", "SAR", "BYTE", "SIGNEXTEND"):
         yield loop(name, f"DUP2 7 {name} XOR", f"{WORD} 0")
 
@@ -226,8 +227,8 @@ def _cold_code() -> Iterator[Loop]:
 
 
 def _precompiles() -> Iterator[Loop]:
-    for recipient in sorted(PRECOMPILES["prague"]):
-        number = recipient[-1]
+    for recipient in sorted(PRECOMPILES["osaka"]):
+        number = int.from_bytes(recipient, "big")
         for name, data in _INPUTS[number].items():
             size, to = len(data), hex(number)
             before = f"{size} 0 0 CALLDATACOPY"
@@ -297,7 +298,7 @@ _INPUTS: Final[dict[int, dict[str, bytes]]] = {
         "MODEXP of small numbers": _powers(8, 32, 8),
         "MODEXP of 32 bytes": _powers(32, 4, 32),
         "MODEXP of 256 bytes": _powers(256, 3, 256),
-        "MODEXP of 1 KB": _powers(1024, 512, 1024),
+        "MODEXP of 1 KB": _powers(1024, 32, 1024),
     },
     0x06: {"alt_bn128 addition": BN_G1 + BN_G1},
     0x07: {"alt_bn128 multiplication": BN_G1 + SCALAR},
@@ -323,5 +324,14 @@ _INPUTS: Final[dict[int, dict[str, bytes]]] = {
     },
     0x10: {"BLS12-381 map to G1": _numbers(12345, size=64)},
     0x11: {"BLS12-381 map to G2": _numbers(12345, 54321, size=64)},
+    0x100: {
+        "P256VERIFY": _numbers(
+            0xE3B0C44298FC1C149AFBF4C8996FB92427AE41E4649B934CA495991B7852B855,
+            0x4EBFB494F5F4C9D7A482E307F0C445AD3F453FD6F34605779376383EFAF75A07,
+            0x08183C720CD7CE7229B82C58674AAAC9253329904FAC90D93CBD96A5F9672BC1,
+            0x26EFCEBD0EE9E34A669187E18B3A9122B2F733945B649CC9F9F921E9F9DAD812,
+            0x90238BDE9CC7BB330D150C67704DD25AE7055205744B6F31BF4070745872D0E6,
+        )
+    },
 }
 """By number: what is called with what."""

@@ -64,7 +64,7 @@ class Bench:
         if loop.program is not None:
             for number, program in enumerate(programs):
                 journal.set_code(program, loop.program(number))
-        world = World(journal, _block(gas), RULES["prague"], SENDER, 0)
+        world = World(journal, _block(gas), RULES["osaka"], SENDER, 0)
         make_warm(world, CONTRACT, tuple((program, ()) for program in programs))
         before = time.process_time()
         outermost = run_outermost(world, CONTRACT, 0, loop.data, gas)
@@ -85,7 +85,7 @@ def _block(gas: int) -> BlockContext:
         COINBASE,
         PREVRANDAO,
         lambda _: PREVRANDAO,
-        "prague",
+        "osaka",
         any_key=True,
         everywhere=frozenset(),
     )

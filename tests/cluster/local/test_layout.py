@@ -83,6 +83,16 @@ def test_without_a_genesis_file_the_existing_chain_is_resumed(tmp_path: Path) ->
     assert load_genesis(directory.genesis).hash == parse_genesis(DEVNET.read_bytes()).hash
 
 
+def test_a_chain_keeps_its_fork_when_new_chains_have_another(tmp_path: Path) -> None:
+    older = tmp_path / "older.json"
+    older.write_bytes(orjson.dumps({**orjson.loads(DEVNET.read_bytes()), "fork": "prague"}))
+    for fork, first in (("prague", older), ("osaka", None)):
+        directory = DataDirectory(tmp_path / fork)
+        directory.prepare(ORDINARY._replace(genesis=first))
+        directory.prepare(ORDINARY._replace(genesis=None, shards=4))
+        assert load_genesis(directory.genesis).fork == fork
+
+
 def test_another_number_of_slaves_is_refused(tmp_path: Path) -> None:
     directory = DataDirectory(tmp_path)
     directory.prepare(ORDINARY)

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from quarkparsec.chain.fork import FORKS, PRECOMPILES
 from quarkparsec.runners.evm.forks import RULES
 from tests.runners.assembler import assemble, returning
+from tests.runners.evm.compiled.heating import AT_ONCE, NEVER, heat
 from tests.runners.scene import Scene, recipient
 
 CONTRACT = recipient(1)
@@ -23,7 +26,7 @@ def test_cancun_does_not_follow_delegations() -> None:
         delegate = stage.contract(recipient(2), assemble(f"7 {returning(1)}"))
         stage.contract(CONTRACT, b"\xef\x01\x00" + delegate)
         outputs.append(stage.execute(CONTRACT).error)
-    assert outputs == ["invalid opcode: opcode 0xef not defined", None]
+    assert outputs == ["invalid opcode: opcode 0xef not defined", None, None]
 
 
 def test_the_bls_contracts_only_exist_from_prague() -> None:
@@ -36,4 +39,18 @@ def test_the_bls_contracts_only_exist_from_prague() -> None:
     assert flags == [
         1,
         0,
+        0,
     ]  # without the contract, the call can't fail; an empty input is invalid for it
+
+
+@pytest.mark.parametrize("turns", [NEVER, AT_ONCE], ids=["interpreted", "compiled"])
+@pytest.mark.parametrize(("word", "zeros"), [(0, 256), (1, 255), (2**255 - 1, 1), (2**255, 0)])
+def test_leading_zeros_are_only_counted_from_osaka(
+    monkeypatch: pytest.MonkeyPatch, turns: int, word: int, zeros: int
+) -> None:
+    heat(monkeypatch, turns)
+    prague, osaka = Scene(fork="prague"), Scene(fork="osaka")
+    for stage in (prague, osaka):
+        stage.contract(CONTRACT, assemble(f"{word} CLZ {returning(1)}"))
+    assert prague.execute(CONTRACT).error == "invalid opcode: opcode 0x1e not defined"
+    assert osaka.execute(CONTRACT).output == zeros.to_bytes(32, "big")

@@ -35,10 +35,15 @@ _PRECOMPILE_NAMES: Final = (
     "BLS12_PAIRING_CHECK",
     "BLS12_MAP_FP_TO_G1",
     "BLS12_MAP_FP2_TO_G2",
+    "P256VERIFY",
 )
 """Those of EIP-7910, in the order of their addresses."""
 
-_BLOB_FEE_FRACTIONS: Final[Mapping[Fork, int]] = {"cancun": 3_338_477, "prague": 5_007_716}
+_BLOB_FEE_FRACTIONS: Final[Mapping[Fork, int]] = {
+    "cancun": 3_338_477,
+    "prague": 5_007_716,
+    "osaka": 5_007_716,
+}
 """How slowly the blob base fee would follow the demand, if there were blobs (EIP-4844, EIP-7691)."""
 
 

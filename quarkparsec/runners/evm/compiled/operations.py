@@ -50,6 +50,7 @@ COMPARISONS: Final = {
 }
 ONE_WORD: Final = {
     0x19: "{a}^MAX",
+    0x1E: "256-({a}).bit_length()",
     0x35: "CALL_DATA_WORD(message.data,{a})",
     0x49: "0",
 }

@@ -113,6 +113,11 @@ def size_of(opcode: int) -> int:
     return opcode - PUSH0 + 1 if PUSH0 < opcode <= PUSH32 else 1
 
 
+def _is_plain(opcode: int, instructions: tuple[Instruction, ...]) -> bool:
+    """An opcode with a translation may still be undefined in an older fork."""
+    return opcode in PLAIN and instructions[opcode][1:] != UNDEFINED
+
+
 def segment_at(code: bytes, instructions: tuple[Instruction, ...], begin: int) -> Segment:
     """The segment that begins at `begin`. The end of the code counts as STOP."""
     found: list[tuple[int, int]] = []
@@ -126,7 +131,7 @@ def segment_at(code: bytes, instructions: tuple[Instruction, ...], begin: int) -
         highest = max(highest, height)
         found.append((position, opcode))
         position += size_of(opcode)
-        if opcode not in PLAIN:
+        if not _is_plain(opcode, instructions):
             break
     return Segment(found, gas, lowest, highest, position)
 
@@ -202,7 +207,7 @@ class BlockWriter:
         *before, (position, opcode) = segment.instructions
         for at, plain in before:
             self._plain(at, plain)
-        if opcode in PLAIN:  # too long
+        if _is_plain(opcode, self._instructions):  # too long
             self._plain(position, opcode)
             return segment.end
         return self._last(position, opcode)

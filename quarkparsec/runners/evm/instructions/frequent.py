@@ -101,6 +101,12 @@ def shift_right(frame: Frame) -> None:
     stack[-1] = stack[-1] >> bits if bits < 256 else 0
 
 
+def count_leading_zeros(frame: Frame) -> None:
+    """CLZ (EIP-7939)."""
+    stack = frame.stack
+    stack[-1] = 256 - stack[-1].bit_length()
+
+
 def keccak256(frame: Frame) -> None:
     start, size = frame.stack.pop(), frame.stack.pop()
     frame.consume_gas(_HASH_WORD_GAS * ((size + 31) // WORD_BYTES))

@@ -1,8 +1,8 @@
-"""The instruction tables of Cancun and Prague: py-evm's, with some entries replaced by ours.
+"""The instruction tables of the forks: py-evm's, with some entries replaced by ours.
 
 py-evm's tables say which opcodes a fork has, what they cost, and how most of them work. Ours replace those that use
 the state (they work on the journal), those that read code (the contract rule), and those that run most often. The
-stack's bounds are listed once, here, as in geth's jump table.
+stack's bounds are listed once, here, as in geth's jump table. py-evm ends with Prague, so Osaka's CLZ is added here.
 """
 
 from __future__ import annotations
@@ -24,6 +24,9 @@ from quarkparsec.runners.py_evm import (
 
 SELFDESTRUCT_GAS: Final = 5000
 """py-evm wraps this opcode in a deprecation warning, which hides its price."""
+
+CLZ: Final = 0x1E
+_CLZ_GAS: Final = 5
 
 _DESIGNATED_INVALID: Final = 0xFE
 
@@ -148,3 +151,8 @@ def _table(theirs: Mapping[int, Any]) -> tuple[Instruction, ...]:
 
 CANCUN: Final = _table(CANCUN_OPCODES)
 PRAGUE: Final = _table(PRAGUE_OPCODES)
+OSAKA: Final[tuple[Instruction, ...]] = (
+    *PRAGUE[:CLZ],
+    (frequent.count_leading_zeros, _CLZ_GAS, 1, STACK_WORDS_MAX),
+    *PRAGUE[CLZ + 1 :],
+)

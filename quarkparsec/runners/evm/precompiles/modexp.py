@@ -1,4 +1,4 @@
-"""MODEXP at 0x05: base^exponent mod modulus (EIP-198, priced by EIP-2565), with a native library.
+"""MODEXP at 0x05: base^exponent mod modulus (EIP-198), with a native library.
 
 Each number has at most 1,024 bytes (EIP-7823). Longer ones aren't in use, and the limit bounds the time of a single
 call: with all the gas of a block, it takes a tenth of a second.
@@ -16,6 +16,7 @@ from quarkparsec.runners.evm.call_data import CallData
 
 _HEADER_BYTES: Final = 96
 _GAS_MIN: Final = 200
+_OSAKA_GAS_MIN: Final = 500
 
 _LONG: Final = 256 * 256
 """If exponent × modulus (in bytes) is larger than this, a call takes over 3 ms, and other threads run meanwhile. That
@@ -23,11 +24,24 @@ isn't worth it for shorter calls, because a thread that releases the interpreter
 
 
 def gas(data: CallData) -> int:
+    """The price before Osaka (EIP-2565)."""
+    words, iterations = _work(data, iterations_per_byte=8)
+    return max(_GAS_MIN, words * words * iterations // 3)
+
+
+def osaka_gas(data: CallData) -> int:
+    """The price since Osaka (EIP-7883)."""
+    words, iterations = _work(data, iterations_per_byte=16)
+    complexity = 16 if words <= 4 else 2 * words * words
+    return max(_OSAKA_GAS_MIN, complexity * iterations)
+
+
+def _work(data: CallData, iterations_per_byte: int) -> tuple[int, int]:
+    """How many words of 8 bytes are multiplied, and how often. Only the exponent's first 32 bytes are read."""
     base_size, exponent_size, modulus_size = _sizes(data)
-    words = (max(base_size, modulus_size) + 7) // 8
     head = _number(data, _HEADER_BYTES + base_size, min(exponent_size, 32))
-    iterations = max(head.bit_length() - 1, 0) + 8 * max(exponent_size - 32, 0)
-    return max(_GAS_MIN, words * words * max(iterations, 1) // 3)
+    iterations = max(head.bit_length() - 1, 0) + iterations_per_byte * max(exponent_size - 32, 0)
+    return (max(base_size, modulus_size) + 7) // 8, max(iterations, 1)
 
 
 def run(data: CallData) -> bytes:

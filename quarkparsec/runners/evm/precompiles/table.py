@@ -14,6 +14,7 @@ from quarkparsec.runners.evm.precompiles import (
     ecrecover,
     kzg,
     modexp,
+    p256verify,
 )
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.types import Recipient
@@ -65,4 +66,10 @@ PRAGUE: Final[Mapping[Recipient, Precompile]] = {
     _at(0x0F): Precompile(bls12_381.pairing_gas, bls12_381.pairing),
     _at(0x10): Precompile(_constant(5500), bls12_381.map_fp_to_g1),
     _at(0x11): Precompile(_constant(23_800), bls12_381.map_fp2_to_g2),
+}
+
+OSAKA: Final[Mapping[Recipient, Precompile]] = {
+    **PRAGUE,
+    _at(0x05): Precompile(modexp.osaka_gas, modexp.run),
+    _at(0x100): Precompile(_constant(6900), p256verify.run),
 }

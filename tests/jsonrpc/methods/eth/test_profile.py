@@ -19,6 +19,9 @@ def test_the_only_fork_has_always_been_there(door: Door, cluster: MemoryCluster)
     assert precompiles["BLS12_MAP_FP2_TO_G2"] == "0x" + "00" * 19 + "11"
     cluster.fork = "cancun"
     assert len(door.ask("eth_config")["current"]["precompiles"]) == 10
+    cluster.fork = "osaka"
+    added = {"P256VERIFY": "0x" + "00" * 18 + "0100"}
+    assert door.ask("eth_config")["current"]["precompiles"] == precompiles | added
 
 
 def test_old_states_may_be_gone_but_blocks_stay(door: Door, cluster: MemoryCluster) -> None:

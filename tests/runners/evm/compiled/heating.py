@@ -13,10 +13,8 @@ SOON = 2
 NEVER = 2**62
 
 
-def heat(monkeypatch: pytest.MonkeyPatch, turns: int) -> Programs:
+def heat(monkeypatch: pytest.MonkeyPatch, turns: int) -> None:
     """Compile an entry after this many turns from now on, and forget all known codes."""
-    rules = RULES["prague"]
-    programs = Programs(rules.instructions)
     monkeypatch.setattr(program, "HOT_TURNS", turns)
-    monkeypatch.setitem(RULES, "prague", rules._replace(programs=programs))
-    return programs
+    for fork, rules in RULES.items():
+        monkeypatch.setitem(RULES, fork, rules._replace(programs=Programs(rules.instructions)))

@@ -15,7 +15,7 @@ from quarkparsec.runners.evm.compiled.operations import (
     TWO_WORDS,
     fold,
 )
-from quarkparsec.runners.evm.instructions.table import PRAGUE
+from quarkparsec.runners.evm.instructions.table import OSAKA
 from tests.runners.assembler import assemble, push, returning
 from tests.runners.evm.compiled.heating import AT_ONCE, NEVER, heat
 from tests.runners.scene import Scene, recipient
@@ -45,7 +45,7 @@ def run(opcode: int, operands: list[int]) -> bytes:
     """Run the instruction. Its operands come from memory, so that the compiler can't know them."""
     stores = b"".join([push(word) + push(32 * at) + b"\x52" for at, word in enumerate(operands)])
     loads = b"".join([push(32 * at) + b"\x51" for at in reversed(range(len(operands)))])
-    stage = Scene()
+    stage = Scene(fork="osaka")
     stage.contract(CONTRACT, stores + loads + bytes((opcode,)) + assemble(returning(1)))
     done = stage.execute(CONTRACT, data=bytes(range(1, 60)), value=5)
     assert done.status == 1
@@ -54,7 +54,7 @@ def run(opcode: int, operands: list[int]) -> bytes:
 
 @pytest.mark.parametrize("opcode", sorted(EXPRESSIONS), ids=hex)
 def test_an_expression_has_the_same_result_as_the_instruction(opcode: int) -> None:
-    count = PRAGUE[opcode][2]
+    count = OSAKA[opcode][2]
 
     @given(st.lists(words, min_size=count, max_size=count))
     def check(operands: list[int]) -> None:
@@ -70,7 +70,7 @@ def test_an_expression_has_the_same_result_as_the_instruction(opcode: int) -> No
 def test_every_expression_takes_the_right_number_of_words() -> None:
     takes = {0: SURROUNDINGS, 1: ONE_WORD, 2: TWO_WORDS | COMPARISONS, 3: THREE_WORDS}
     for count, expressions in takes.items():
-        assert {PRAGUE[opcode][2] for opcode in expressions} == {count}
+        assert {OSAKA[opcode][2] for opcode in expressions} == {count}
 
 
 @given(words, words)

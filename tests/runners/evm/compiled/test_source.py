@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from quarkparsec.runners.evm.compiled.program import Programs
 from quarkparsec.runners.evm.compiled.source import PLAIN, BlockWriter
-from quarkparsec.runners.evm.instructions.table import PRAGUE
+from quarkparsec.runners.evm.instructions.table import OSAKA
 from tests.runners.assembler import assemble
 
 LENGTH_MAX = 200_000
@@ -18,8 +18,8 @@ LENGTH_MAX = 200_000
 
 
 def written(code: bytes) -> str:
-    program = Programs(PRAGUE).of(code)
-    return BlockWriter(code, PRAGUE, program.is_destination, {}, 0).write()
+    program = Programs(OSAKA).of(code)
+    return BlockWriter(code, OSAKA, program.is_destination, {}, 0).write()
 
 
 @settings(max_examples=300, deadline=None)

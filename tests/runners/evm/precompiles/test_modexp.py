@@ -62,3 +62,12 @@ def test_the_longest_numbers_give_correct_results() -> None:
 def test_prices_follow_eip_2565(sizes: tuple[int, int, int], gas: int) -> None:
     parts = [b"\xff" * size for size in sizes]
     assert modexp.gas(encode(*parts)) == gas
+
+
+@pytest.mark.parametrize(
+    ("sizes", "gas"),
+    [((0, 0, 0), 500), ((1, 32, 32), 4080), ((33, 32, 1), 12_750), ((1, 33, 1), 4336)],
+)
+def test_prices_in_osaka_follow_eip_7883(sizes: tuple[int, int, int], gas: int) -> None:
+    parts = [b"\xff" * size for size in sizes]
+    assert modexp.osaka_gas(encode(*parts)) == gas
