@@ -178,6 +178,10 @@ BLOCK_INSTRUCTIONS_MAX: Final = 128
 BLOCKS_MAX: Final = 8_192
 """Compiled blocks that are cached. They take about 8 KB each, so 64 MB; a hundred busy contracts use less."""
 
+COMPILING_CREDIT_MAX: Final = 1_000_000
+"""Interpreted instructions that can be saved up for compiling. They pay for about 40 ms of it, so no transaction is
+held up for long by what earlier ones have saved."""
+
 UNWATCHED_GAS_MAX: Final = 50_000
 """Gas that a frame may use before it checks the time again: a few milliseconds, whatever it does."""
 

@@ -1,5 +1,7 @@
 """Ethereum's GeneralStateTests under Cancun: the same state root and the same logs, on one shard and on four.
 
+On one shard, all code is compiled at once. On four, it is interpreted until it is hot, as in a node.
+
 A sample runs by default, every case with QUARKPARSEC_CONFORMANCE=all.
 """
 
@@ -15,6 +17,7 @@ from tests.conformance.four_shards import run_on_four_shards
 from tests.conformance.spread import RUN_ALL, spread
 from tests.conformance.state_case import Result, StateCase, run
 from tests.conformance.vectors import json_files
+from tests.runners.evm.compiled.heating import AT_ONCE, heat
 
 pytestmark = ETHEREUM_TESTS.needed
 
@@ -36,12 +39,21 @@ LONG_POWERS = [case for case in CASES if "randomStatetest650.json" in case.name]
 CHOSEN = spread([case for case in CASES if case not in SLOW + LONG_POWERS], one_in=7)
 
 
+def run_compiled(case: StateCase) -> Result:
+    """Hardly any code of a state test gets hot by itself."""
+    with pytest.MonkeyPatch.context() as patch:
+        heat(patch, AT_ONCE)
+        return run(case)
+
+
 def test_the_suite_is_not_empty() -> None:
     assert len(CASES) > 10_000
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("run", [run, run_on_four_shards], ids=["one shard", "four shards"])
+@pytest.mark.parametrize(
+    "run", [run_compiled, run_on_four_shards], ids=["one shard, compiled", "four shards"]
+)
 @pytest.mark.parametrize("case", [*CHOSEN, *(SLOW if RUN_ALL else [])], ids=lambda case: case.name)
 def test_a_state_test_ends_in_the_expected_state(
     case: StateCase, run: Callable[[StateCase], Result]

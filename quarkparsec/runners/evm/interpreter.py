@@ -24,7 +24,8 @@ from quarkparsec.state.missing import KeysNeeded
 
 def run(frame: Frame) -> None:
     """Execute the frame's code until it halts. Raises VMError."""
-    instructions = frame.state.rules.instructions
+    rules = frame.state.rules
+    instructions, programs = rules.instructions, rules.programs
     code, stack, size = frame.code, frame.stack, len(frame.code)
     try:
         go_on(frame, 0)
@@ -37,6 +38,7 @@ def run(frame: Frame) -> None:
                 raise OutOfGas
             frame.gas = gas
             frame.pc = pc + 1
+            programs.credit += 1
             execute(frame)
     except Halt:
         return

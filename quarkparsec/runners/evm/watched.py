@@ -95,7 +95,7 @@ def watched(rules: Rules, watcher: Watcher) -> Rules:
     table = tuple(instructions)
     return rules._replace(
         instructions=table,
-        programs=_NeverCompiled(table),
+        programs=NeverCompiled(table),
         run_call=reports.run_call,
         run_creation=reports.run_creation,
     )
@@ -235,8 +235,8 @@ class _Reports:
         return run
 
 
-class _NeverCompiled(Programs):
-    """The programs of a watched execution."""
+class NeverCompiled(Programs):
+    """Programs that are always interpreted, as those of a watched execution must be."""
 
     def of(self, code: bytes) -> Program:
         return _Interpreted(code, self)

@@ -15,9 +15,12 @@ from rich.table import Table
 from benchmarks.gas.loops import loops
 from benchmarks.gas.measuring import Bench, Result
 from benchmarks.gas.programs import programs
+from benchmarks.gas.wasted import wasted
 from benchmarks.options import json_option
 from benchmarks.results import print_machine, save
 from cluster.__main__ import GARBAGE_THRESHOLDS
+from quarkparsec.runners.evm.compiled.program import Programs
+from quarkparsec.runners.evm.watched import NeverCompiled
 
 BLOCK_GAS: Final = 30_000_000
 SLOW_S: Final = 2.0
@@ -31,21 +34,27 @@ SLOW_S: Final = 2.0
 @click.option(
     "--only", default="", help="Run only loops whose name contains this text.", show_default=False
 )
+@click.option("--interpreted", is_flag=True, help="Compile no EVM code, for comparison.")
 @json_option
-def gas(limit: int, only: str, json_path: Path | None) -> None:
+def gas(limit: int, only: str, json_path: Path | None, *, interpreted: bool) -> None:
     """Find what is slow for its gas: opcodes, precompiles, and whatever contracts in Lua can do.
 
     Each one runs in a loop until the gas is used up.
     """
     console = Console()
     print_machine(console)
-    chosen = [loop for loop in (*loops(), *programs()) if only.casefold() in loop.name.casefold()]
+    chosen = [
+        loop
+        for loop in (*loops(), *programs(), *wasted())
+        if only.casefold() in loop.name.casefold()
+    ]
     with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
         bench = Bench(Path(folder))
         gc.freeze()
         gc.set_threshold(*GARBAGE_THRESHOLDS)  # as in a node
         tracked = track(chosen, "loops", console=console, transient=True)
-        results = [bench.measure(loop, limit) for loop in tracked]
+        cache = NeverCompiled if interpreted else Programs
+        results = [bench.measure(loop, limit, cache) for loop in tracked]
         bench.close()
     results.sort(key=lambda result: -result.seconds)
     console.print(_table(results, limit))

@@ -10,6 +10,7 @@ from benchmarks.engine.scenario import CHAIN_ID, COINBASE, FIRST_TIMESTAMP, PREV
 from benchmarks.gas.loops import CALLEES, PROGRAMS, SLOTS, Loop, account, cold_contracts
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm.compiled.program import Programs
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
@@ -54,8 +55,8 @@ class Bench:
         }
         create_state(self._store, GENESIS_HASH, Place(ShardId(0), 1), accounts)
 
-    def measure(self, loop: Loop, gas: int) -> Result:
-        """Let a loop spend `gas`."""
+    def measure(self, loop: Loop, gas: int, cache: type[Programs] = Programs) -> Result:
+        """Let a loop spend `gas`, with an empty cache of programs."""
         state = ShardState(self._store, ShardId(0), GENESIS_HASH, history=1, archive=False)
         journal = state.journal()
         journal.begin_transaction(KEY)
@@ -64,7 +65,9 @@ class Bench:
         if loop.program is not None:
             for number, program in enumerate(programs):
                 journal.set_code(program, loop.program(number))
-        world = World(journal, _block(gas), RULES["osaka"], SENDER, 0)
+        rules = RULES["osaka"]
+        rules = rules._replace(programs=cache(rules.instructions))
+        world = World(journal, _block(gas), rules, SENDER, 0)
         make_warm(world, CONTRACT, tuple((program, ()) for program in programs))
         before = time.process_time()
         outermost = run_outermost(world, CONTRACT, 0, loop.data, gas)

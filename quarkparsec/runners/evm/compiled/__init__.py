@@ -14,9 +14,9 @@ Compiled and interpreted code have exactly the same effects:
 - Instructions without a translation (operations) are calls to the interpreter's own table.
 - Between two blocks, the whole state is in the frame, so the interpreter and blocks can alternate.
 
-Compiling never costs more than it saves. A block has a limited length, and is only compiled when more instructions
-have certainly run from its beginning than could have been interpreted in the time (program). The number of cached
-blocks is limited, too.
+Compiling is wasted if the code never runs again, and nobody knows that in advance. So the waste is bounded: the
+compiler gets up to a quarter of the time that the interpreter has used (program). The length of a block and the
+number of cached blocks are limited, too.
 
 operations   each instruction as a Python expression
 source       the source of a block

@@ -9,6 +9,10 @@ already known.
 takes as long as interpreting it about 60 times. A block has up to 128 instructions, but only those before the next
 jump certainly run. So an entry must have been used 64 times, and more often the fewer such instructions there are.
 
+*Credit.* Heat only predicts what is worth compiling, and a contract can fake it: with calls that fail at once, or
+with instructions whose source is very long. So compiling is paid for with instructions that were really interpreted,
+in any code. While that account is overdrawn, hot entries wait.
+
 Several threads may use a program at once. If they overwrite each other's findings, these are found again.
 """
 
@@ -19,13 +23,27 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from quarkparsec.cache import Cache
-from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, BLOCKS_MAX, ENTRIES_MAX, PROGRAMS_MAX
+from quarkparsec.limits import (
+    BLOCK_INSTRUCTIONS_MAX,
+    BLOCKS_MAX,
+    COMPILING_CREDIT_MAX,
+    ENTRIES_MAX,
+    PROGRAMS_MAX,
+)
 from quarkparsec.runners.evm.compiled.operations import SCOPE, Instruction
 from quarkparsec.runners.evm.compiled.source import JUMPDEST, BlockWriter, surely_run
 from quarkparsec.runners.py_evm import InvalidJumpDestination
 
 HOT_TURNS: Final = 64
 """An entry is used at least this often before its block is compiled."""
+
+THRIFT: Final = 4
+"""The interpreter must run about this many times as long as the compiler."""
+
+_CHARACTER_COST: Final = 4
+_INSTRUCTION_COST: Final = 12
+"""How many cheap instructions could be interpreted in the time that a block takes to compile: for each character of
+its source, and for each of its instructions."""
 
 Block = Callable[[Any, list[int], bytearray, int], int]
 """Runs a frame from the beginning of the block: (frame, stack, memory, floor). Returns the position of the next
@@ -111,7 +129,7 @@ class Program:
             surely = surely_run(self.code, self._programs.instructions, entry)
             turns_left[entry] = HOT_TURNS * (BLOCK_INSTRUCTIONS_MAX // surely - 1)
             return self.heat(entry)
-        return self._compile(entry)
+        return self._compile(entry) if self._programs.credit >= 0 else None
 
     def _compile(self, entry: int) -> Block:
         programs = self._programs
@@ -125,6 +143,7 @@ class Program:
         defined: dict[str, Block] = {}
         exec(compile(source, f"<block at {entry}>", "exec"), programs.scope, defined)  # noqa: S102
         block = self.blocks[entry] = defined["block"]
+        programs.pay(_CHARACTER_COST * len(source) + _INSTRUCTION_COST * writer.written)
         programs.count_block()
         return block
 
@@ -138,6 +157,8 @@ class Programs:
             f"I{number}": each[0] for number, each in enumerate(instructions)
         }
         """The names that a block's source uses."""
+        self.credit = 0
+        """Interpreted instructions that haven't paid for a block yet. The last block may have overdrawn it."""
         self._programs: Cache[bytes, Program] = Cache(PROGRAMS_MAX)
         self._blocks = 0
 
@@ -147,6 +168,10 @@ class Programs:
             program = Program(code, self)
             self._programs.put(code, program)
         return program
+
+    def pay(self, cost: int) -> None:
+        """Pay for compiling that took as long as interpreting `cost` instructions."""
+        self.credit = min(self.credit, COMPILING_CREDIT_MAX) - THRIFT * cost
 
     def count_block(self) -> None:
         """Count a compiled block. If there are too many, drop all: frequent ones are soon compiled again."""

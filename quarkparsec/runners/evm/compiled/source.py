@@ -172,7 +172,8 @@ class BlockWriter:
         self._room: int = 0
         """and room for this many more."""
         self._names = 0
-        self._written = 0
+        self.written = 0
+        """How many instructions the block has."""
         self._is_straight = True
         self.straight_on: int | None = None
         """Where the code continues after the block, if it was too long and every run gets there."""
@@ -185,7 +186,7 @@ class BlockWriter:
             if position in seen:
                 self._leave(position)
                 break
-            if self._written >= BLOCK_INSTRUCTIONS_MAX:
+            if self.written >= BLOCK_INSTRUCTIONS_MAX:
                 self._leave(position)
                 self.straight_on = position if self._is_straight else None
                 break
@@ -202,7 +203,7 @@ class BlockWriter:
         if len(self._words) > _WORDS_MAX:
             self._flush()
         segment = segment_at(self._code, self._instructions, begin)
-        self._written += len(segment.instructions)
+        self.written += len(segment.instructions)
         self._ask_for(segment, begin)
         *before, (position, opcode) = segment.instructions
         for at, plain in before:
@@ -251,15 +252,31 @@ class BlockWriter:
         self._words.append(self._atom(word) if len(word.text) > _EXPRESSION_LENGTH_MAX else word)
 
     def _pop(self) -> Word:
-        self._reach(1)
-        return self._words.pop()
+        if self._words:
+            return self._words.pop()
+        self._surely -= 1
+        self._room += 1
+        return self._name("stack.pop()")
 
-    def _reach(self, depth: int) -> None:
-        """Pop words from the frame's stack until there are `depth` of them here."""
-        while len(self._words) < depth:
-            self._words.insert(0, self._name("stack.pop()"))
-            self._surely -= 1
-            self._room += 1
+    def _duplicate(self, depth: int) -> None:
+        """A word of the frame's stack is used in its place: popping all above it is slower than interpreting."""
+        words = self._words
+        if depth > len(words):
+            words.append(self._name(f"stack[{len(words) - depth}]"))
+        else:
+            words[-depth] = self._atom(words[-depth])
+            words.append(words[-depth])
+
+    def _swap(self, depth: int) -> None:
+        words = self._words
+        place = f"stack[{len(words) - depth}]"
+        if depth <= len(words):
+            words[-1], words[-depth] = words[-depth], words[-1]
+        elif words:
+            top, words[-1] = words[-1], self._name(place)
+            self._write(f"{place}={top.value}")
+        else:
+            self._write(f"stack[-1],{place}={place},stack[-1]")
 
     def _flushing(self) -> str:
         """The source that puts the words on the frame's stack."""
@@ -286,15 +303,9 @@ class BlockWriter:
             data = self._code[position + 1 : position + 1 + size]
             self._push(constant(int.from_bytes(data, "big") << 8 * (size - len(data))))
         elif DUP1 <= opcode <= DUP16:
-            depth = opcode - DUP1 + 1
-            self._reach(depth)
-            self._words[-depth] = self._atom(self._words[-depth])
-            self._push(self._words[-depth])
+            self._duplicate(opcode - DUP1 + 1)
         elif SWAP1 <= opcode <= SWAP16:
-            depth = opcode - SWAP1 + 2
-            self._reach(depth)
-            words = self._words
-            words[-1], words[-depth] = words[-depth], words[-1]
+            self._swap(opcode - SWAP1 + 2)
         else:
             self._memory(position, opcode)
 

@@ -14,7 +14,8 @@ NEVER = 2**62
 
 
 def heat(monkeypatch: pytest.MonkeyPatch, turns: int) -> None:
-    """Compile an entry after this many turns from now on, and forget all known codes."""
+    """Compile an entry after this many turns from now on, whatever it costs, and forget all known codes."""
     monkeypatch.setattr(program, "HOT_TURNS", turns)
+    monkeypatch.setattr(program, "THRIFT", 0)
     for fork, rules in RULES.items():
         monkeypatch.setitem(RULES, fork, rules._replace(programs=Programs(rules.instructions)))

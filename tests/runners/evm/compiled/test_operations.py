@@ -82,3 +82,18 @@ def test_folded_constants_have_the_instructions_result(a: int, b: int) -> None:
             assert folded is not None
             assert run(opcode, [a, b]) == folded.to_bytes(32, "big")
     assert fold(0x04, a, b) is None
+
+
+@pytest.mark.parametrize("pushed", [0, 1, 3])
+def test_words_from_before_a_block_are_duplicated_and_swapped(
+    monkeypatch: pytest.MonkeyPatch, pushed: int
+) -> None:
+    """TLOAD puts all words on the frame's stack."""
+    moves = [f"DUP{depth}" for depth in range(1, 17)] + [f"SWAP{depth}" for depth in range(1, 17)]
+    body = " ".join(f"0 TLOAD POP {'PC NOT ' * pushed}{move}" for move in moves)
+    stage, outputs = Scene(), []
+    stage.contract(CONTRACT, assemble(f"{'PC ' * 17}{body} {returning(33 + 32 * pushed)}"))
+    for turns in (NEVER, AT_ONCE):
+        heat(monkeypatch, turns)
+        outputs.append(stage.execute(CONTRACT).output)
+    assert outputs[0] == outputs[1] != b""

@@ -8,11 +8,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, BLOCKS_MAX, ENTRIES_MAX
+from quarkparsec.limits import (
+    BLOCK_INSTRUCTIONS_MAX,
+    BLOCKS_MAX,
+    COMPILING_CREDIT_MAX,
+    ENTRIES_MAX,
+)
 from quarkparsec.runners.evm.compiled.program import HOT_TURNS, Programs
+from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.instructions.table import PRAGUE
 from quarkparsec.runners.py_evm import InvalidJumpDestination
 from tests.runners.assembler import assemble
+from tests.runners.evm.compiled.heating import heat
+from tests.runners.scene import Scene, recipient
 
 codes = st.lists(st.sampled_from([b"\x5b", b"\x60", b"\x61", b"\x7f", b"\x01"]), max_size=300)
 
@@ -60,14 +68,18 @@ def test_short_blocks_are_compiled_later_than_long_ones() -> None:
     assert turns_until_hot(assemble("JUMPDEST 0 JUMP")) > 30 * HOT_TURNS
 
 
-def test_the_rest_of_a_long_sequence_is_as_hot_as_its_start() -> None:
+def test_the_rest_of_a_long_sequence_is_as_hot_as_its_start(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    heat(monkeypatch, HOT_TURNS)
     program = Programs(PRAGUE).of(assemble("1 POP " * BLOCK_INSTRUCTIONS_MAX))
     while program.heat(0) is None:
         pass
     assert program.heat(3 * BLOCK_INSTRUCTIONS_MAX // 2) is not None
 
 
-def test_threads_can_compile_blocks_at_the_same_time() -> None:
+def test_threads_can_compile_blocks_at_the_same_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    heat(monkeypatch, HOT_TURNS)
     program = Programs(PRAGUE).of(assemble("JUMPDEST " * 200))
     entries = range(200)
 
@@ -98,3 +110,24 @@ def test_a_code_is_forgotten_when_there_are_too_many_blocks() -> None:
         assert programs.of(b"\x00") is program
         programs.count_block()
     assert programs.of(b"\x00") is not program
+
+
+def test_only_instructions_that_ran_pay_for_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
+    programs = Programs(PRAGUE)
+    monkeypatch.setitem(RULES, "prague", RULES["prague"]._replace(programs=programs))
+    stage, code = Scene(), assemble("JUMPDEST " * 10 * BLOCK_INSTRUCTIONS_MAX)
+    contract = stage.contract(recipient(1), code)
+    for _ in range(2 * HOT_TURNS):
+        assert stage.execute(contract, gas_limit=21_000).error == "out of gas"
+    stage.execute(contract)
+    assert len(programs.of(code).blocks) == 1
+    for _ in range(10):
+        stage.execute(contract)
+    assert len(programs.of(code).blocks) == 2
+
+
+def test_the_credit_that_can_be_saved_up_is_limited() -> None:
+    programs = Programs(PRAGUE)
+    programs.credit = 100 * COMPILING_CREDIT_MAX
+    programs.pay(COMPILING_CREDIT_MAX)
+    assert programs.credit < 0
