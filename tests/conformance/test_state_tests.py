@@ -59,7 +59,7 @@ def test_a_state_test_ends_in_the_expected_state(
     case: StateCase, run: Callable[[StateCase], Result]
 ) -> None:
     if case.is_blob:
-        with pytest.raises(UnsupportedType, match="blob transactions"):
+        with pytest.raises(UnsupportedType, match="this chain has no blobs"):
             case.transaction()
         return
     result = run(case)
