@@ -39,6 +39,13 @@ BLOCK_GAS_MAX: Final = 100_000_000
 """The highest gas limit of a shard block that a genesis file can set. At 4 gas for the cheapest byte, such a block
 still fits in a frame."""
 
+OSAKA_BLOCK_GAS_MAX: Final = 2**26
+"""The same under Osaka, where a block has at most 8 MiB (EIP-7934). A transaction pays more than 8 gas for each of
+its bytes, even after refunds (EIP-7623), so the gas of a shard block can't pay for more."""
+
+OSAKA_TRANSACTION_GAS_MAX: Final = 2**24
+"""The highest gas limit of a transaction that a genesis file can set under Osaka (EIP-7825)."""
+
 PEER_NAME_BYTES_MAX: Final = 64
 """Names look like "slave-0"."""
 
@@ -158,6 +165,10 @@ STACK_WORDS_MAX: Final = 1024
 CODE_BYTES_MAX: Final = 24_576
 """EIP-170."""
 
+PYTHON_FRAMES_MAX: Final = 100_000
+"""Python's recursion limit where contracts run. Each of 1,024 nested calls takes several frames, and more if it is
+traced. py-evm's dependencies set the same number, so it doesn't matter whether they are loaded."""
+
 PROGRAMS_MAX: Final = 512
 """Contract codes whose analysis is cached. One takes at most 48 KiB and 150 KB more, so all take 100 MB."""
 
@@ -169,6 +180,10 @@ BLOCK_INSTRUCTIONS_MAX: Final = 128
 
 BLOCKS_MAX: Final = 8_192
 """Compiled blocks that are cached. They take about 8 KB each, so 64 MB; a hundred busy contracts use less."""
+
+COMPILING_CREDIT_MAX: Final = 1_000_000
+"""Interpreted instructions that can be saved up for compiling. They pay for about 40 ms of it, so no transaction is
+held up for long by what earlier ones have saved."""
 
 UNWATCHED_GAS_MAX: Final = 50_000
 """Gas that a frame may use before it checks the time again: a few milliseconds, whatever it does."""

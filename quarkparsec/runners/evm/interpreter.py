@@ -6,19 +6,26 @@ same, but its effects are undone. Or it *fails*: its effects are undone, and all
 
 from __future__ import annotations
 
-from eth.exceptions import FullStack, Halt, InsufficientStack, OutOfGas, Revert, VMError
-
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.rules import Precompile
+from quarkparsec.runners.py_evm import (
+    FullStack,
+    Halt,
+    InsufficientStack,
+    OutOfGas,
+    Revert,
+    VMError,
+)
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
 
 
 def run(frame: Frame) -> None:
     """Execute the frame's code until it halts. Raises VMError."""
-    instructions = frame.state.rules.instructions
+    rules = frame.state.rules
+    instructions, programs = rules.instructions, rules.programs
     code, stack, size = frame.code, frame.stack, len(frame.code)
     try:
         go_on(frame, 0)
@@ -31,6 +38,7 @@ def run(frame: Frame) -> None:
                 raise OutOfGas
             frame.gas = gas
             frame.pc = pc + 1
+            programs.credit += 1
             execute(frame)
     except Halt:
         return

@@ -13,8 +13,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 
-from eth.exceptions import Halt, VMError
-
 from quarkparsec.limits import CALL_DEPTH_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm.call_data import CallData, call_data
 from quarkparsec.runners.evm.compiled.operations import Instruction
@@ -25,6 +23,7 @@ from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS, recipie
 from quarkparsec.runners.evm.interpreter import check_stack
 from quarkparsec.runners.evm.rules import Precompile, Rules
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.py_evm import Halt, VMError
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 SELFDESTRUCT: Final = "SELFDESTRUCT"
@@ -96,7 +95,7 @@ def watched(rules: Rules, watcher: Watcher) -> Rules:
     table = tuple(instructions)
     return rules._replace(
         instructions=table,
-        programs=_NeverCompiled(table),
+        programs=NeverCompiled(table),
         run_call=reports.run_call,
         run_creation=reports.run_creation,
     )
@@ -236,8 +235,8 @@ class _Reports:
         return run
 
 
-class _NeverCompiled(Programs):
-    """The programs of a watched execution."""
+class NeverCompiled(Programs):
+    """Programs that are always interpreted, as those of a watched execution must be."""
 
     def of(self, code: bytes) -> Program:
         return _Interpreted(code, self)

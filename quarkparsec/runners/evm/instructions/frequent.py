@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from eth.exceptions import Halt, Revert
 from gmpy2 import powmod
 
 from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
+from quarkparsec.runners.py_evm import Halt, Revert
 
 _MAX: Final = 2**256 - 1
 _HASH_WORD_GAS: Final = 6
@@ -99,6 +99,12 @@ def shift_right(frame: Frame) -> None:
     stack = frame.stack
     bits = stack.pop()
     stack[-1] = stack[-1] >> bits if bits < 256 else 0
+
+
+def count_leading_zeros(frame: Frame) -> None:
+    """CLZ (EIP-7939)."""
+    stack = frame.stack
+    stack[-1] = 256 - stack[-1].bit_length()
 
 
 def keccak256(frame: Frame) -> None:

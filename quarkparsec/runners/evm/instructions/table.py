@@ -1,8 +1,8 @@
-"""The instruction tables of Cancun and Prague: py-evm's, with some entries replaced by ours.
+"""The instruction tables of the forks: py-evm's, with some entries replaced by ours.
 
 py-evm's tables say which opcodes a fork has, what they cost, and how most of them work. Ours replace those that use
 the state (they work on the journal), those that read code (the contract rule), and those that run most often. The
-stack's bounds are listed once, here, as in geth's jump table.
+stack's bounds are listed once, here, as in geth's jump table. py-evm ends with Prague, so Osaka's CLZ is added here.
 """
 
 from __future__ import annotations
@@ -10,19 +10,23 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from eth.exceptions import InvalidInstruction
-from eth.vm.forks.cancun.opcodes import CANCUN_OPCODES
-from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
-from eth.vm.opcode import _FastOpcode
-
 from quarkparsec.errors import invariant
 from quarkparsec.limits import STACK_WORDS_MAX
 from quarkparsec.runners.evm.compiled.operations import Instruction
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions import calls, codes, copies, creations, frequent, storage
+from quarkparsec.runners.py_evm import (
+    CANCUN_OPCODES,
+    PRAGUE_OPCODES,
+    InvalidInstruction,
+    PlainOpcode,
+)
 
 SELFDESTRUCT_GAS: Final = 5000
 """py-evm wraps this opcode in a deprecation warning, which hides its price."""
+
+CLZ: Final = 0x1E
+_CLZ_GAS: Final = 5
 
 _DESIGNATED_INVALID: Final = 0xFE
 
@@ -119,7 +123,7 @@ def _instruction(opcode: int, theirs: Any, effect: tuple[int, int]) -> Instructi
     pops, pushes = effect
     execute = _OURS.get(opcode)
     if execute is None:
-        invariant(isinstance(theirs, _FastOpcode), "a plain instruction of py-evm", opcode=opcode)
+        invariant(isinstance(theirs, PlainOpcode), "a plain instruction of py-evm", opcode=opcode)
         execute = theirs.logic_fn
     gas = getattr(theirs, "gas_cost", SELFDESTRUCT_GAS)
     return execute, gas, pops, STACK_WORDS_MAX + pops - pushes
@@ -147,3 +151,8 @@ def _table(theirs: Mapping[int, Any]) -> tuple[Instruction, ...]:
 
 CANCUN: Final = _table(CANCUN_OPCODES)
 PRAGUE: Final = _table(PRAGUE_OPCODES)
+OSAKA: Final[tuple[Instruction, ...]] = (
+    *PRAGUE[:CLZ],
+    (frequent.count_leading_zeros, _CLZ_GAS, 1, STACK_WORDS_MAX),
+    *PRAGUE[CLZ + 1 :],
+)
