@@ -25,6 +25,7 @@ from benchmarks.engine.scenario import FULL, QUICK, QUICK_FULL_BLOCKS, ScenarioS
 from benchmarks.engine.stock import Stock
 from benchmarks.engine.tries import compare_tries
 from benchmarks.gas.command import gas
+from benchmarks.growth.command import growth
 from benchmarks.load.command import funded_wallets, run, workload_of
 from benchmarks.load.plan import LoadPlan
 from benchmarks.load.report import Latency, LoadReport
@@ -40,6 +41,8 @@ from benchmarks.options import (
 from benchmarks.replication.command import replication
 from benchmarks.reshard.command import reshard
 from benchmarks.results import print_machine, save
+from benchmarks.scale.command import scale
+from benchmarks.store.command import store
 from cluster import exit_status
 from cluster.command import Group
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC
@@ -165,6 +168,9 @@ main.add_command(against_anvil)
 main.add_command(cross_shard)
 main.add_command(door)
 main.add_command(gas)
+main.add_command(growth)
 main.add_command(lua)
 main.add_command(replication)
 main.add_command(reshard)
+main.add_command(scale)
+main.add_command(store)

@@ -3,23 +3,41 @@
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
-_USER_TIME: Final = 11
-"""The position in /proc/<pid>/stat after the name. Three more times follow: of the kernel, and of ended children."""
+_ENDED_CHILDREN: Final = slice(13, 15)
+"""The positions of their user and kernel time in /proc/<pid>/stat, after the name."""
+
+US_PER_S: Final = 1_000_000
+QUIET_S: Final = 0.02
+QUIET_LOOKS_MAX: Final = 15_000
+"""Five minutes, which is enough to compact millions of accounts."""
 
 
 def cpu_times_s(processes: Mapping[str, int]) -> dict[str, float]:
     """The seconds of each process, by name. Processes that it has started count as a part of it."""
-    return {name: _ticks(process) / _TICKS_PER_S for name, process in processes.items()}
+    return {name: _seconds(process) for name, process in processes.items()}
 
 
-def _ticks(process: int) -> int:
+def wait_for_compactions() -> None:
+    """Wait until the other threads of this process rest, so that their time counts for the work that caused it."""
+    for _ in range(QUIET_LOOKS_MAX):
+        before = time.process_time()
+        time.sleep(QUIET_S)
+        if time.process_time() - before < QUIET_S / 20:
+            return
+
+
+def _seconds(process: int) -> float:
     folder = Path(f"/proc/{process}")
     fields = (folder / "stat").read_text().rpartition(")")[2].split()
     lists = [path.read_text() for path in folder.glob("task/*/children")]
     children = [int(child) for each in lists for child in each.split()]
-    return sum(map(int, fields[_USER_TIME : _USER_TIME + 4])) + sum(map(_ticks, children))
+    ended_s = sum(map(int, fields[_ENDED_CHILDREN])) / _TICKS_PER_S
+    # This is Linux's clock_getcpuclockid(). The ticks in /proc are too coarse for the cost of an epoch.
+    own_s = time.clock_gettime(~process << 3 | 2)
+    return own_s + ended_s + sum(map(_seconds, children))

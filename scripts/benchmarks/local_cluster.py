@@ -45,23 +45,38 @@ class LocalCluster(NamedTuple):
         """The process ids of the others, by name."""
         return {path.stem: int(path.read_text()) for path in (self.data_dir / "run").glob("*.pid")}
 
+    def call(self, method: str, *params: Any) -> Any:
+        """The result of one call. Raises Rejected, Unavailable."""
+
+        async def ask() -> Any:
+            async with aiohttp.ClientSession() as session:
+                return await RpcClient(session, self.url).call(method, *params)
+
+        return asyncio.run(ask())
+
 
 @contextmanager
 def running_cluster(
-    options: Sequence[str], start_timeout_s: float = START_TIMEOUT_MS / 1_000
+    options: Sequence[str],
+    start_timeout_s: float = START_TIMEOUT_MS / 1_000,
+    data_dir: Path | None = None,
+    url: str | None = None,
 ) -> Iterator[LocalCluster]:
-    """Run a cluster with its own ports and folder. Raises Unavailable if it does not start."""
+    """Run a cluster with its own ports and folder. Raises Unavailable if it does not start.
+
+    It can also run in a given `data_dir`. `url` then chooses one of the gateways that have been added there.
+    """
     port = free_port()
     with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
         output = Path(folder) / "launcher.log"
-        data_dir = Path(folder) / "data"
+        data_dir = data_dir or Path(folder) / "data"
         command = [sys.executable, str(LAUNCHER), "--data-dir", str(data_dir)]
         command += ["--rpc-port", str(port), "--admin-port", str(port + 1), *options]
         command += ["--start-timeout-s", str(start_timeout_s)]
         with output.open("wb") as log:
             launcher = subprocess.Popen(command, stdout=log, stderr=log)
         try:
-            url = f"http://{HOST}:{port}"
+            url = url or f"http://{HOST}:{port}"
             if not asyncio.run(_wait_until_ready(url, launcher, start_timeout_s)):
                 lines = output.read_text().splitlines()[-LOG_LINES:]
                 raise Unavailable("the cluster did not start:\n" + "\n".join(lines))

@@ -65,6 +65,12 @@ def transactions_option(default: int) -> Decorator:
     )
 
 
+def count_option(name: str, default: int, what: str, least: int = 1) -> Decorator:
+    return click.option(
+        name, type=click.IntRange(least), default=default, help=f"Number of {what}."
+    )
+
+
 def batch_option(default: int) -> Decorator:
     return click.option(
         "--batch",

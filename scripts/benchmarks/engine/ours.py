@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import time
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
@@ -21,7 +22,7 @@ from benchmarks.engine.scenario import (
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.shard.blocks.building import build_block
+from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.rows import block_batch
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -35,6 +36,7 @@ from quarkparsec.shard.pool.rules import AdmissionRules
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, Wei, home_key
 
 GENESIS_HASH: Final = Hash32(bytes(32))
@@ -47,23 +49,19 @@ ALONE: Final = Neighbourhood(ShardId(0), 1, frozenset({ShardId(0)}))
 """The only shard there is."""
 
 
-class Ours:
-    """One shard over LevelDB."""
+class ShardPipeline:
+    """One shard over a store that has a state."""
 
-    def __init__(self, folder: Path, scenario: Scenario) -> None:
-        self._store: Final = LevelDBStore(folder)
-        accounts = {
-            recipient: GenesisEntry(home_key(recipient), 0, BALANCE, b"", {})
-            for recipient in scenario.recipients
-        }
-        create_state(self._store, GENESIS_HASH, Place(ShardId(0), 1), accounts)
+    def __init__(self, store: Store, clock: Callable[[], float] = time.perf_counter) -> None:
+        self._store: Final = store
+        self._clock: Final = clock
         self._parent = GENESIS_HASH
         self.state = self.reopened()
 
     def run(self, block: Block) -> BlockResult:
         """Execute and commit the next block."""
         context = self._context()
-        watch = LapTimer()
+        watch = LapTimer(self._clock)
         transactions = [decode_transaction(raw) for raw in block]
         decode = watch.lap()
         draft = BlockDraft(self.state.journal(), context)
@@ -73,7 +71,7 @@ class Ours:
         built = build_block(self.state, draft, Wei(draft.tips), opening)
         self._parent = built.hash
         roots = watch.lap()
-        self._store.write({**block_batch(built), **built.state.batch}, sync=False)
+        self._write(built)
         self.state.commit(built.state)
         write = watch.lap()
         return BlockResult(
@@ -105,8 +103,8 @@ class Ours:
         account = self.state.account(recipient)
         return account.balance if account else 0
 
-    def close(self) -> None:
-        self._store.close()
+    def _write(self, built: BuiltBlock) -> None:
+        self._store.write({**block_batch(built), **built.state.batch}, sync=False)
 
     def _key(self, transaction: Transaction) -> ShardKey:
         """The shard key of the destination, as the agent resolves it."""
@@ -131,3 +129,26 @@ class Ours:
             any_key=True,
             everywhere=frozenset(),
         )
+
+
+class Ours(ShardPipeline):
+    """One shard over LevelDB, with the accounts of a scenario."""
+
+    def __init__(self, folder: Path, scenario: Scenario) -> None:
+        self._database: Final = LevelDBStore(folder)
+        create_accounts(self._database, scenario.recipients)
+        super().__init__(self._database)
+
+    def close(self) -> None:
+        self._database.close()
+
+
+def create_accounts(store: Store, recipients: Iterable[Recipient]) -> Hash32:
+    """Write the first state to an empty store, and return its root."""
+    accounts = {recipient: first_entry(recipient) for recipient in recipients}
+    return create_state(store, GENESIS_HASH, Place(ShardId(0), 1), accounts)
+
+
+def first_entry(recipient: Recipient) -> GenesisEntry:
+    """An account as it is before the first block."""
+    return GenesisEntry(home_key(recipient), 0, BALANCE, b"", {})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from typing import NamedTuple
 
 from quarkparsec.types import Hash32
@@ -33,10 +34,11 @@ class BlockResult(NamedTuple):
 class LapTimer:
     """Seconds from lap to lap."""
 
-    def __init__(self) -> None:
-        self._last = time.perf_counter()
+    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
+        self._clock = clock
+        self._last = clock()
 
     def lap(self) -> float:
-        now = time.perf_counter()
+        now = self._clock()
         elapsed, self._last = now - self._last, now
         return elapsed

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -71,13 +71,13 @@ def make_scenario(size: ScenarioSize) -> Scenario:
     """Sign everything; the same every time."""
     owner, *senders = islice(wallets(SEED), size.block + 1)
     signers = [owner.recipient, *(wallet.recipient for wallet in senders)]
-    recipients = signers + list(islice(_strangers(), size.accounts - len(signers)))
+    recipients = signers + list(map(stranger, range(size.accounts - len(signers))))
     address = created_address(owner.recipient, 0)
     source = random.Random(SEED)  # noqa: S311 - whom to pay is no secret
     ether, tokens = [], []
     for number in range(size.blocks):
         to = [source.choice(recipients) for _ in senders]
-        ether.append([_unsigned(number, TRANSFER_GAS, each, b"", 1) for each in to])
+        ether.append([payment(number, each) for each in to])
         calls = [token.transfer_call(each, 1) for each in to]
         nonce = size.blocks + number
         tokens.append([_unsigned(nonce, token.TRANSFER_GAS, address, call) for call in calls])
@@ -90,11 +90,14 @@ def make_scenario(size: ScenarioSize) -> Scenario:
     )
 
 
-def _strangers() -> Iterator[Recipient]:
-    number = 0
-    while True:
-        yield Recipient(keccak(SEED + number.to_bytes(8, "big"))[:20])
-        number += 1
+def stranger(number: int) -> Recipient:
+    """An account whose key nobody has."""
+    return Recipient(keccak(SEED + number.to_bytes(8, "big"))[:20])
+
+
+def payment(nonce: int, to: Recipient) -> DynamicFeeTransaction:
+    """A transfer of one wei."""
+    return _unsigned(nonce, TRANSFER_GAS, to, b"", 1)
 
 
 def _set_up_blocks(owner: Wallet, address: Recipient, holders: Sequence[Recipient]) -> list[Block]:

@@ -11,9 +11,10 @@ import click
 from rich.console import Console
 from rich.table import Table
 
+from benchmarks.cpu_time import US_PER_S
 from benchmarks.load.payments import TokenTransfers, issue
 from benchmarks.load.workload import Workload
-from benchmarks.lua.measuring import US_PER_S, Series, measure
+from benchmarks.lua.measuring import Series, measure
 from benchmarks.lua.one_token import OneToken, Payee, issue_lua, issue_reading
 from benchmarks.options import (
     backlog_option,

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from statistics import median
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 from rich.console import Console
 
+from benchmarks.cpu_time import US_PER_S
 from benchmarks.load.command import funded_wallets, run
 from benchmarks.load.plan import LoadPlan
 from benchmarks.load.report import LoadReport
 from benchmarks.load.workload import Workload
 from benchmarks.local_cluster import running_cluster
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC
-
-US_PER_S: Final = 1_000_000
 
 
 class Series(NamedTuple):

@@ -1,0 +1,159 @@
+"""The command line of the model of large clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import click
+import msgspec
+from rich.console import Console
+from rich.table import Table
+
+from benchmarks.cpu_time import US_PER_S
+from benchmarks.options import Decorator, count_option, json_option, transactions_option
+from benchmarks.results import figures, print_machine, save
+from benchmarks.scale.costs import EpochCosts, MeasuredCosts
+from benchmarks.scale.measuring import measure_costs
+from benchmarks.scale.model import (
+    PARSEC_HOSTS,
+    PARSEC_PER_S,
+    Prediction,
+    Surroundings,
+    TokenUse,
+    assumptions,
+    predict,
+)
+from benchmarks.scale.plot import plot
+from cluster.options import UserPath
+from quarkparsec.errors import InvalidInput
+
+
+class _SavedRun(msgspec.Struct):
+    costs: MeasuredCosts
+
+
+def _assumed(name: str, default: float, what: str) -> Decorator:
+    return click.option(
+        name, type=click.FloatRange(0, 100), default=default, help=f"Assumed {what}."
+    )
+
+
+@click.command("scale")
+@transactions_option(4_000)
+@count_option("--shards", 16, "shards of the larger cluster that is measured", least=4)
+@count_option("--epochs", 20, "epochs, roughly, in each measurement of fixed costs")
+@_assumed("--latency-ms", 0.25, "time that a message travels")
+@_assumed("--sync-ms", 1, "time of a synced write")
+@_assumed("--straggler-percent", 1, "share of steps in which a shard is slow")
+@click.option(
+    "--costs", type=UserPath(), help="Take the costs from the JSON file of an earlier run."
+)
+@click.option(
+    "--plot", type=UserPath(), default="bench-results/scale.svg", help="The picture: SVG or PNG."
+)
+@json_option
+def scale(json_path: Path | None, **given: Any) -> None:
+    """Measure costs here, and simulate up to 128 hosts. This is a model."""
+    console = Console(highlight=False)
+    if given["costs"]:
+        costs = _read_costs(given["costs"])
+    else:
+        print_machine(console)
+        costs = measure_costs(given["shards"], given["epochs"], given["transactions"], console)
+    console.print(_epoch_table(costs.epoch), _transfer_table(costs))
+    console.print("Lending can only pay if it costs the token's slave less than executing does.\n")
+    world = Surroundings(*(given[name] for name in Surroundings._fields))
+    console.print("The rest is a model. No such cluster has run. It assumes:", style="bold")
+    console.print("".join(f"- {each}\n" for each in assumptions(world)), soft_wrap=True)
+    results = {use: predict(use, costs, world) for use in TokenUse}
+    console.print(*(_model_table(*each) for each in results.items()))
+    console.print(
+        f"PArSEC has published {PARSEC_PER_S:,}/s, measured on {PARSEC_HOSTS} real hosts."
+    )
+    model = {
+        use.value: {str(hosts): each._asdict() for hosts, each in by_hosts.items()}
+        for use, by_hosts in results.items()
+    }
+    save(
+        json_path,
+        {"costs": msgspec.to_builtins(costs), "assumptions": assumptions(world), "model": model},
+    )
+    plot(results, given["plot"])
+    console.print(f"The picture is in {given['plot']}.")
+
+
+def _read_costs(path: Path) -> MeasuredCosts:
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=_SavedRun).costs
+    except (OSError, msgspec.DecodeError) as error:
+        raise InvalidInput(f"cannot read costs from {path}: {error}") from error
+
+
+def _epoch_table(costs: EpochCosts) -> Table:
+    rows = {
+        "the master": costs.master.base,
+        "  and per shard": costs.master.per_shard,
+        "  and per shard for lane 2 or 3": costs.lane_master,
+        "each gateway": costs.gateway.base,
+        "  and per shard in the cluster": costs.gateway.per_shard,
+        "each shard": costs.shard,
+        "  and for lane 2 or 3": costs.lane_shard,
+        "  and per shard that it sends to": costs.exchange,
+    }
+    return figures(
+        "measured: an epoch", ("", "CPU µs"), [(name, _us(each)) for name, each in rows.items()]
+    )
+
+
+def _transfer_table(costs: MeasuredCosts) -> Table:
+    loads = {
+        "within a shard": costs.in_shard,
+        "token's shard executes": costs.across,
+        "token's shard lends": costs.lent,
+        "Lua, to another shard": costs.lua,
+    }
+    rows = [
+        (
+            name,
+            f"{each.gas:,}",
+            *map(_us, (each.gateway, each.home + each.token)),
+            _us(each.token) if each.token else "",
+        )
+        for name, each in loads.items()
+    ]
+    return figures(
+        "measured: CPU µs per ERC-20 transfer",
+        ("", "gas", "gateway", "all slaves", "token's slave"),
+        rows,
+    )
+
+
+def _model_table(use: TokenUse, by_hosts: Mapping[int, Prediction]) -> Table:
+    rows = [
+        (
+            str(hosts),
+            f"{each.per_s:,.0f}",
+            f"{each.shards}, {each.gateways}",
+            f"{each.epoch_s * 1_000:,.0f}",
+            f"{each.busy['master']:.0%}",
+            f"{each.busy['slaves']:.0%}",
+            each.limit,
+        )
+        for hosts, each in by_hosts.items()
+    ]
+    headings = (
+        "hosts",
+        "transfers/s",
+        "shards,\ngateways",
+        "epoch,\nms",
+        "master\nbusy",
+        "slave\nbusy",
+        "limit",
+    )
+    return figures(f"model: {use}", headings, rows)
+
+
+def _us(seconds: float) -> str:
+    return f"{seconds * US_PER_S:,.0f}"

@@ -1,0 +1,211 @@
+"""Simulates the epochs of a large cluster under full load, barrier by barrier. `assumptions` says how."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator, Sequence
+from enum import StrEnum
+from statistics import fmean
+from typing import Final, NamedTuple
+
+from benchmarks.scale.costs import EpochCosts, MeasuredCosts
+from quarkparsec.limits import (
+    BLOCK_CANDIDATES_MAX,
+    BLOCK_GAS_MAX,
+    BLOCK_TIME_MS,
+    SHARDS_MAX,
+    TICKET_LANE_BUDGET_MS,
+    TICKETS_LIVE_MAX,
+)
+
+HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
+CORES: Final = 8
+EPOCHS: Final = 200
+GAS_TARGET: Final = BLOCK_GAS_MAX // 2
+"""Above this, the base fee rises without end."""
+
+JITTER: Final = 0.1
+STRAGGLER_FACTOR: Final = 2
+PARSEC_HOSTS: Final = 128
+PARSEC_PER_S: Final = 118_000
+"""Lovejoy et al., "PARSEC: Executing Smart Contracts in Parallel", 2023: ERC-20 transfers without conflicts."""
+
+
+class TokenUse(StrEnum):
+    """Which tokens people pay with."""
+
+    PER_SHARD = "a token per shard"
+    LUA = "one Lua token"
+    SOLIDITY = "one Solidity token"
+
+
+class Surroundings(NamedTuple):
+    """What one machine can't measure."""
+
+    latency_ms: float
+    sync_ms: float
+    straggler_percent: float
+
+
+class Prediction(NamedTuple):
+    """What a cluster achieves."""
+
+    per_s: float
+    shards: int
+    gateways: int
+    epoch_s: float
+    busy: dict[str, float]
+    """The share of the time in which the master, a gateway and the busiest slave work."""
+    limit: str
+
+
+class _Barrier(NamedTuple):
+    """The master gives an order to every shard, and waits for all answers."""
+
+    master_s: float
+    """Per shard, half of it for the order."""
+    work_s: Sequence[float]
+    waiting_ms: float = 0.0
+
+
+class _FullEpoch(NamedTuple):
+    transactions: float
+    gateway_s: float
+    """Per transaction."""
+    barriers: list[_Barrier]
+
+
+def assumptions(world: Surroundings) -> list[str]:
+    """Everything that the results depend on, apart from the measured costs."""
+    return [
+        f"Each host has {CORES} cores like this machine's. The master, each gateway and each slave use one core.",
+        f"Each slave has one shard. The best numbers of shards (up to {SHARDS_MAX}) and gateways are chosen.",
+        "There is one replica, the state is small, nothing fails, and bandwidth is free.",
+        "Costs grow in proportion to transactions, shards and messages, far beyond the measured sizes.",
+        "The load is even, and gateways get batches for few shards. Nobody asks for receipts.",
+        f"A block has at most {GAS_TARGET:,} gas, the target of the largest gas limit.",
+        f"Lane 1 has {BLOCK_TIME_MS} ms, lane 2 {TICKET_LANE_BUDGET_MS} ms. All CPU time of a transfer counts there.",
+        "Epochs don't overlap, and each opens at once. Every barrier waits for the slowest shard.",
+        "The master handles one message at a time. Telling a gateway of a block costs it a message.",
+        "With the Lua token, payees are anywhere: each shard sends credits to all others in lane 3.",
+        "With one Solidity token, each shard sends calls to the token's shard in lane 2, without conflicts.",
+        f"A message travels {world.latency_ms:g} ms. A sync takes {world.sync_ms:g} ms.",
+        f"A shard's work varies by {JITTER:.0%}. In {world.straggler_percent:g}% of its steps, "
+        f"it takes {STRAGGLER_FACTOR} times as long.",
+    ]
+
+
+def predict(use: TokenUse, costs: MeasuredCosts, world: Surroundings) -> dict[int, Prediction]:
+    """The best cluster for each number of hosts."""
+    shapes = [
+        shape
+        for power in range(SHARDS_MAX.bit_length())
+        for shape in _shapes(use, 2**power, costs, world)
+    ]
+    best = {}
+    for hosts in HOSTS:
+        fitting = [each for each in shapes if 1 + each.shards + each.gateways <= hosts * CORES]
+        best[hosts] = max(fitting, key=lambda each: each.per_s)
+    return best
+
+
+def _shapes(
+    use: TokenUse, shards: int, costs: MeasuredCosts, world: Surroundings
+) -> Iterator[Prediction]:
+    """Clusters with more and more gateways, until those can fill the blocks."""
+    fixed, full = costs.epoch, _full_epoch(use, shards, costs, world)
+    chance = random.Random(shards)  # noqa: S311 - the same stragglers every time
+    barriers_s = fmean(
+        sum(_pass(each, world, chance) for each in full.barriers) for _ in range(EPOCHS)
+    )
+    orders_s = shards * sum(each.master_s for each in full.barriers)
+    slave_s = sum(each.work_s[0] for each in full.barriers)
+    for gateways in range(1, HOSTS[-1] * CORES):
+        root_s = fixed.master.base + gateways * fixed.exchange / 2
+        gateway_s = fixed.gateway.at(shards) + full.transactions * full.gateway_s / gateways
+        epoch_s = max(gateway_s, barriers_s + root_s + world.sync_ms / 1_000)
+        spent = {"master": root_s + orders_s, "gateways": gateway_s, "slaves": slave_s}
+        busy = {name: each / epoch_s for name, each in spent.items()}
+        yield Prediction(
+            full.transactions / epoch_s, shards, gateways, epoch_s, busy, _limit(use, shards, busy)
+        )
+        if gateway_s < epoch_s:
+            return
+
+
+def _limit(use: TokenUse, shards: int, busy: dict[str, float]) -> str:
+    """What saturates first."""
+    if busy["gateways"] >= 1:
+        return "gateways"
+    if busy["master"] > busy["slaves"]:
+        return "master"
+    if use is TokenUse.SOLIDITY:
+        return "token's slave"
+    return "SHARDS_MAX" if shards == SHARDS_MAX else "slaves"
+
+
+def _full_epoch(
+    use: TokenUse, shards: int, costs: MeasuredCosts, world: Surroundings
+) -> _FullEpoch:
+    if use is TokenUse.SOLIDITY and shards > 1:
+        return _epoch_of_one_token(shards, costs, world)
+    fixed, each = costs.epoch, costs.lua if use is TokenUse.LUA else costs.in_shard
+    count = _fitting(GAS_TARGET / each.gas, each.home, BLOCK_TIME_MS)
+    lanes = []
+    if use is TokenUse.LUA and shards > 1:
+        reached = (shards - 1) * (1 - (1 - 1 / shards) ** count)
+        work_s = [fixed.lane_shard + reached * fixed.exchange] * shards
+        lanes.append(_Barrier(fixed.lane_master, work_s, 2 * world.latency_ms))
+    barriers = _barriers([count * each.home] * shards, lanes, fixed, world)
+    return _FullEpoch(count * shards, each.gateway, barriers)
+
+
+def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: Surroundings) -> _FullEpoch:
+    """Every shard has as many senders, and the block of the first has to take all their calls."""
+    fixed, near, far, others = costs.epoch, costs.in_shard, costs.across, shards - 1
+    count = _fitting(GAS_TARGET / (near.gas + others * far.gas), near.home, BLOCK_TIME_MS)
+    count = _fitting(count, max(far.home, others * far.token), TICKET_LANE_BUDGET_MS)
+    trips = -(-count // TICKETS_LIVE_MAX)
+    messages_s = trips * fixed.exchange / 2
+    token_s = fixed.lane_shard + others * (count * far.token + messages_s)
+    home_s = fixed.lane_shard + count * far.home + messages_s
+    lanes = [
+        _Barrier(fixed.lane_master, [token_s, *[home_s] * others], 2 * trips * world.latency_ms),
+        _Barrier(fixed.lane_master, [fixed.lane_shard] * shards),
+    ]
+    barriers = _barriers([count * near.home, *[0.0] * others], lanes, fixed, world)
+    return _FullEpoch(count * shards, far.gateway, barriers)
+
+
+def _fitting(count: float, each_s: float, budget_ms: int) -> float:
+    """How many of so many transactions a lane can take."""
+    count = min(count, BLOCK_CANDIDATES_MAX)
+    return count / max(1.0, count * each_s * 1_000 / budget_ms)
+
+
+def _barriers(
+    first_lane_s: Sequence[float],
+    lanes: Sequence[_Barrier],
+    fixed: EpochCosts,
+    world: Surroundings,
+) -> list[_Barrier]:
+    """Open, the lanes 2 and 3, Seal and Commit. The three that every epoch has share its fixed costs."""
+    plain = _Barrier(fixed.master.per_shard / 3, [fixed.shard / 3] * len(first_lane_s))
+    opening = plain._replace(work_s=[fixed.shard / 3 + each for each in first_lane_s])
+    return [opening, *lanes, plain._replace(waiting_ms=world.sync_ms), plain]
+
+
+def _pass(barrier: _Barrier, world: Surroundings, chance: random.Random) -> float:
+    """The seconds from the first order until the master has read the last answer."""
+    message_s, waiting_s = (
+        barrier.master_s / 2,
+        (2 * world.latency_ms + barrier.waiting_ms) / 1_000,
+    )
+    now, answers = 0.0, []
+    for work_s in barrier.work_s:
+        now += message_s
+        slowness = STRAGGLER_FACTOR if 100 * chance.random() < world.straggler_percent else 1
+        answers.append(now + waiting_s + work_s * slowness * chance.lognormvariate(0, JITTER))
+    for arrival in sorted(answers):
+        now = max(now, arrival) + message_s
+    return now
