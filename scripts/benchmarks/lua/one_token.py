@@ -16,6 +16,9 @@ from benchmarks.load.workload import VALUE, Action, Contract, Population, Script
 from quarkparsec.runners.lua import deployable
 from quarkparsec.types import Recipient, ShardId
 
+PAYMENT_GAS: Final = 100_000
+"""In Lua, a payment to a new holder takes more gas than in Solidity."""
+
 EXAMPLES: Final = Path(__file__).parent.parent.parent / "examples"
 SOURCE: Final = (EXAMPLES / "token.lua").read_bytes()
 
@@ -40,7 +43,7 @@ class OneToken:
     issue: Callable[[Sequence[Recipient]], Contract]
     """Makes the token, of which each holder gets some units."""
     payee: Payee
-    gas_limit = token.TRANSFER_GAS
+    gas_limit = PAYMENT_GAS
 
     @property
     def name(self) -> str:
@@ -61,7 +64,7 @@ class OneToken:
 
         def pay(_: int, source: random.Random) -> Action:
             call = token.transfer_call(source.choice(payees), VALUE)
-            return Action(contract, token.TRANSFER_GAS, call=call)
+            return Action(contract, PAYMENT_GAS, call=call)
 
         return pay
 
@@ -83,7 +86,7 @@ class OneToken:
 def issue_lua(holders: Sequence[Recipient], source: bytes = SOURCE) -> Contract:
     """The token of the examples, of which each holder gets some units."""
     supply = len(holders) * TOKENS
-    transfers = [(token.transfer_call(each, TOKENS), token.TRANSFER_GAS) for each in holders]
+    transfers = [(token.transfer_call(each, TOKENS), PAYMENT_GAS) for each in holders]
     code = deployable(source) + supply.to_bytes(32, "big")
     return Contract(code, token.DEPLOY_GAS, tuple(transfers))
 
