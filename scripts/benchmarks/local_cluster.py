@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 import aiohttp
 
+from benchmarks.cpu_time import cpu_times_s
 from cluster.limits import START_TIMEOUT_MS, STOP_TIMEOUT_MS
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
@@ -28,6 +29,8 @@ PORTS: Final = range(12_000, 30_000, 2)
 
 PORT_TRIES_MAX: Final = 100
 READY_POLL_S: Final = 0.1
+REST_S: Final = 0.3
+REST_LOOKS_MAX: Final = 200
 LOG_LINES: Final = 20
 """Of the launcher's output, when it fails."""
 
@@ -44,6 +47,18 @@ class LocalCluster(NamedTuple):
     def processes(self) -> dict[str, int]:
         """The process ids of the others, by name."""
         return {path.stem: int(path.read_text()) for path in (self.data_dir / "run").glob("*.pid")}
+
+    def wait_until_at_rest(self) -> None:
+        """Slaves load the EVM after their start. Wait for that, or it would count as the cost of a load."""
+        for _ in range(REST_LOOKS_MAX):
+            before = cpu_times_s(self.processes)
+            time.sleep(REST_S)
+            if all(
+                now - before[name] < REST_S / 20
+                for name, now in cpu_times_s(self.processes).items()
+            ):
+                return
+        raise Unavailable("the cluster stays busy without any load")
 
     def call(self, method: str, *params: Any) -> Any:
         """The result of one call. Raises Rejected, Unavailable."""

@@ -33,6 +33,7 @@ def measure_shards(
         "--quiet",
     ]
     with running_cluster(flags) as local:
+        local.wait_until_at_rest()
         plan = LoadPlan(
             local.url,
             transactions,

@@ -63,6 +63,7 @@ def scale(json_path: Path | None, **given: Any) -> None:
         print_machine(console)
         costs = measure_costs(given["shards"], given["epochs"], given["transactions"], console)
     console.print(_epoch_table(costs.epoch), _transfer_table(costs))
+    console.print("A cost of 0 was lost in the noise. More --epochs and --transactions help.")
     console.print("Lending can only pay if it costs the token's slave less than executing does.\n")
     world = Surroundings(*(given[name] for name in Surroundings._fields))
     console.print("The rest is a model. No such cluster has run. It assumes:", style="bold")
@@ -119,7 +120,7 @@ def _transfer_table(costs: MeasuredCosts) -> Table:
             name,
             f"{each.gas:,}",
             *map(_us, (each.gateway, each.home + each.token)),
-            _us(each.token) if each.token else "",
+            _us(each.token) if name.startswith("token") else "",
         )
         for name, each in loads.items()
     ]

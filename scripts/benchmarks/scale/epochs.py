@@ -68,6 +68,7 @@ def watched_cluster(shards: int) -> Iterator[LocalCluster]:
         save_config(directory.config, msgspec.structs.replace(config, gateways=gateways))
         flags = ["--quiet", "--min-epoch-ms", str(PACE_MS)]
         with running_cluster(flags, data_dir=directory.path, url=serving.url) as local:
+            local.wait_until_at_rest()
             yield local
 
 

@@ -82,6 +82,7 @@ def assumptions(world: Surroundings) -> list[str]:
         f"Each slave has one shard. The best numbers of shards (up to {SHARDS_MAX}) and gateways are chosen.",
         "There is one replica, the state is small, nothing fails, and bandwidth is free.",
         "Costs grow in proportion to transactions, shards and messages, far beyond the measured sizes.",
+        "A shard with its own slave costs the master no more than one that shares a slave, as measured.",
         "The load is even, and gateways get batches for few shards. Nobody asks for receipts.",
         f"A block has at most {GAS_TARGET:,} gas, the target of the largest gas limit.",
         f"Lane 1 has {BLOCK_TIME_MS} ms, lane 2 {TICKET_LANE_BUDGET_MS} ms. All CPU time of a transfer counts there.",
@@ -105,7 +106,11 @@ def predict(use: TokenUse, costs: MeasuredCosts, world: Surroundings) -> dict[in
     best = {}
     for hosts in HOSTS:
         fitting = [each for each in shapes if 1 + each.shards + each.gateways <= hosts * CORES]
-        best[hosts] = max(fitting, key=lambda each: each.per_s)
+        top = max(fitting, key=lambda each: each.per_s)
+        lacks_gateways = (
+            top.busy["gateways"] >= 1 and 1 + top.shards + top.gateways == hosts * CORES
+        )
+        best[hosts] = top._replace(limit="gateways") if lacks_gateways else top
     return best
 
 
@@ -134,9 +139,7 @@ def _shapes(
 
 
 def _limit(use: TokenUse, shards: int, busy: dict[str, float]) -> str:
-    """What saturates first."""
-    if busy["gateways"] >= 1:
-        return "gateways"
+    """What saturates first if there are cores for enough gateways."""
     if busy["master"] > busy["slaves"]:
         return "master"
     if use is TokenUse.SOLIDITY:

@@ -23,7 +23,7 @@ INK: Final = "#424a53"
 
 def plot(results: Mapping[TokenUse, Mapping[int, Prediction]], path: Path) -> None:
     """Write the picture in the format that the path's suffix names."""
-    figure = Figure(figsize=(7, 3.8), dpi=130, layout="constrained")
+    figure = Figure(figsize=(7, 4), dpi=130, layout="constrained")
     axes = figure.subplots()
     for use, by_hosts in results.items():
         rates = [each.per_s for each in by_hosts.values()]
@@ -34,9 +34,17 @@ def plot(results: Mapping[TokenUse, Mapping[int, Prediction]], path: Path) -> No
     axes.plot(
         PARSEC_HOSTS, PARSEC_PER_S, "D", color=INK, label=f"PArSEC, as published: {PARSEC_PER_S:,}"
     )
-    figure.suptitle("ERC-20 transfers per second: a model", weight="bold")
-    axes.set_title(
-        "simulated from costs measured on one machine, without replicas", size=9, color=INK
+    axes.set_title("ERC-20 transfers per second: a model", weight="bold", loc="left", pad=20)
+    axes.text(
+        0,
+        1.02,
+        "simulated from costs measured on one machine, without replicas",
+        transform=axes.transAxes,
+        size=9,
+        color=INK,
+    )
+    figure.legend(
+        loc="outside lower center", ncols=2, frameon=False, fontsize=9, labelcolor="linecolor"
     )
     _decorate(axes)
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -54,6 +62,3 @@ def _decorate(axes: Axes) -> None:
     axes.set_frame_on(False)
     axes.margins(x=0.03, y=0.1)
     axes.grid(axis="y", color="#e1e4e8")
-    axes.legend(
-        loc="upper left", edgecolor="none", framealpha=1, fontsize=9, labelcolor="linecolor"
-    )
