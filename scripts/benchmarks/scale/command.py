@@ -19,8 +19,8 @@ from benchmarks.scale.measuring import measure_costs
 from benchmarks.scale.model import (
     PARSEC_HOSTS,
     PARSEC_PER_S,
+    AssumedWorld,
     Prediction,
-    Surroundings,
     TokenUse,
     assumptions,
     predict,
@@ -65,7 +65,7 @@ def scale(json_path: Path | None, **given: Any) -> None:
     console.print(_epoch_table(costs.epoch), _transfer_table(costs))
     console.print("A cost of 0 was lost in the noise. More --epochs and --transactions help.")
     console.print("Lending can only pay if it costs the token's slave less than executing does.\n")
-    world = Surroundings(*(given[name] for name in Surroundings._fields))
+    world = AssumedWorld(*(given[name] for name in AssumedWorld._fields))
     console.print("The rest is a model. No such cluster has run. It assumes:", style="bold")
     console.print("".join(f"- {each}\n" for each in assumptions(world)), soft_wrap=True)
     results = {use: predict(use, costs, world) for use in TokenUse}

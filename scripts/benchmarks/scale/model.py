@@ -39,7 +39,7 @@ class TokenUse(StrEnum):
     SOLIDITY = "one Solidity token"
 
 
-class Surroundings(NamedTuple):
+class AssumedWorld(NamedTuple):
     """What one machine can't measure."""
 
     latency_ms: float
@@ -75,7 +75,7 @@ class _FullEpoch(NamedTuple):
     barriers: list[_Barrier]
 
 
-def assumptions(world: Surroundings) -> list[str]:
+def assumptions(world: AssumedWorld) -> list[str]:
     """Everything that the results depend on, apart from the measured costs."""
     return [
         f"Each host has {CORES} cores like this machine's. The master, each gateway and each slave use one core.",
@@ -96,7 +96,7 @@ def assumptions(world: Surroundings) -> list[str]:
     ]
 
 
-def predict(use: TokenUse, costs: MeasuredCosts, world: Surroundings) -> dict[int, Prediction]:
+def predict(use: TokenUse, costs: MeasuredCosts, world: AssumedWorld) -> dict[int, Prediction]:
     """The best cluster for each number of hosts."""
     shapes = [
         shape
@@ -115,7 +115,7 @@ def predict(use: TokenUse, costs: MeasuredCosts, world: Surroundings) -> dict[in
 
 
 def _shapes(
-    use: TokenUse, shards: int, costs: MeasuredCosts, world: Surroundings
+    use: TokenUse, shards: int, costs: MeasuredCosts, world: AssumedWorld
 ) -> Iterator[Prediction]:
     """Clusters with more and more gateways, until those can fill the blocks."""
     fixed, full = costs.epoch, _full_epoch(use, shards, costs, world)
@@ -148,7 +148,7 @@ def _limit(use: TokenUse, shards: int, busy: dict[str, float]) -> str:
 
 
 def _full_epoch(
-    use: TokenUse, shards: int, costs: MeasuredCosts, world: Surroundings
+    use: TokenUse, shards: int, costs: MeasuredCosts, world: AssumedWorld
 ) -> _FullEpoch:
     if use is TokenUse.SOLIDITY and shards > 1:
         return _epoch_of_one_token(shards, costs, world)
@@ -163,7 +163,7 @@ def _full_epoch(
     return _FullEpoch(count * shards, each.gateway, barriers)
 
 
-def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: Surroundings) -> _FullEpoch:
+def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: AssumedWorld) -> _FullEpoch:
     """Every shard has as many senders, and the block of the first has to take all their calls."""
     fixed, near, far, others = costs.epoch, costs.in_shard, costs.across, shards - 1
     count = _fitting(GAS_TARGET / (near.gas + others * far.gas), near.home, BLOCK_TIME_MS)
@@ -190,7 +190,7 @@ def _barriers(
     first_lane_s: Sequence[float],
     lanes: Sequence[_Barrier],
     fixed: EpochCosts,
-    world: Surroundings,
+    world: AssumedWorld,
 ) -> list[_Barrier]:
     """Open, the lanes 2 and 3, Seal and Commit. The three that every epoch has share its fixed costs."""
     plain = _Barrier(fixed.master.per_shard / 3, [fixed.shard / 3] * len(first_lane_s))
@@ -198,7 +198,7 @@ def _barriers(
     return [opening, *lanes, plain._replace(waiting_ms=world.sync_ms), plain]
 
 
-def _pass(barrier: _Barrier, world: Surroundings, chance: random.Random) -> float:
+def _pass(barrier: _Barrier, world: AssumedWorld, chance: random.Random) -> float:
     """The seconds from the first order until the master has read the last answer."""
     message_s, waiting_s = (
         barrier.master_s / 2,

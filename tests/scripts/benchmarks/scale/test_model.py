@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from benchmarks.scale import model
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts, PerEpoch, TransferCosts
-from benchmarks.scale.model import Prediction, Surroundings, TokenUse, predict
+from benchmarks.scale.model import AssumedWorld, Prediction, TokenUse, predict
 
 from quarkparsec.limits import BLOCK_TIME_MS, SHARDS_MAX
 
@@ -27,7 +27,7 @@ def predicted(
 ) -> dict[int, Prediction]:
     near, far = TransferCosts(50_000, gateway, MS, 0), TransferCosts(50_000, gateway, MS, MS)
     epoch = EpochCosts(PerEpoch(0, master), PerEpoch(0, 0), 0, 0, 0, exchange)
-    return predict(use, MeasuredCosts(epoch, near, far, far, near), Surroundings(0, 0, stragglers))
+    return predict(use, MeasuredCosts(epoch, near, far, far, near), AssumedWorld(0, 0, stragglers))
 
 
 def test_free_epochs_scale_until_the_shards_run_out() -> None:
