@@ -31,8 +31,8 @@ import msgspec
 
 from cluster import ROOT
 from cluster.limits import ASKING_TIMEOUT_MS, QUICK_CALL_MS, SCANNED_BYTES_MAX, START_TIMEOUT_MS
-from quarkparsec.calls.execution import WAITED_TOO_LONG
 from quarkparsec.calls.messages import (
+    WAITED_TOO_LONG,
     ChainParameters,
     FromSandbox,
     Get,

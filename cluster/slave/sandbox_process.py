@@ -27,8 +27,9 @@ import msgspec
 
 from cluster.lifeline import end_with
 from cluster.limits import SANDBOX_MEMORY_BYTES_MAX
-from quarkparsec.calls.execution import WAITED_TOO_LONG, execute, execute_quickly, find
+from quarkparsec.calls.execution import execute, execute_quickly, find
 from quarkparsec.calls.messages import (
+    WAITED_TOO_LONG,
     ChainParameters,
     SandboxAnswer,
     SandboxQuery,

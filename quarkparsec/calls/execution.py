@@ -31,9 +31,6 @@ from quarkparsec.wire.queries import AccessesAnswer, CallAnswer
 from quarkparsec.wire.traces import TraceCall
 
 TIMED_OUT: Final = "execution aborted (timeout = 2s)"
-WAITED_TOO_LONG: Final = (
-    "the cores are busy or a shard is away, so the call wasn't done in time; try again"
-)
 
 EVERYWHERE: Final = Place(ShardId(0), 1)
 """The only shard of a cluster of one: every account lives there."""

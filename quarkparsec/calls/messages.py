@@ -15,6 +15,8 @@ A sandbox has one task at a time, and asks one question at a time.
 
 from __future__ import annotations
 
+from typing import Final
+
 import msgspec
 
 from quarkparsec.chain.fork import Fork
@@ -38,6 +40,10 @@ from quarkparsec.wire.queries import (
 )
 from quarkparsec.wire.simulation import Simulate, Simulated
 from quarkparsec.wire.traces import TraceCall, Traces, TraceTransactions
+
+WAITED_TOO_LONG: Final = (
+    "the cores are busy or a shard is away, so the call wasn't done in time; try again"
+)
 
 TraceQuery = TraceCall | TraceTransactions
 SandboxQuery = (

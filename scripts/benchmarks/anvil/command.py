@@ -51,6 +51,7 @@ def against_anvil(
         with console.status("starting both nodes"):
             flags = ["--shards", str(shards), "--slaves", str(slaves)]
             local = stack.enter_context(running_cluster(flags))
+            local.wait_until_at_rest()
             url, process = stack.enter_context(running_anvil(program))
         ours = Contender("QuarkParsec", local.url, local.processes)
         theirs = Contender("anvil", url, {"anvil": process})

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from cluster.slave.sandbox import Sandbox, fork_server
-from quarkparsec.calls.execution import WAITED_TOO_LONG
+from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import CALL_TIME_MS_MAX
 from quarkparsec.wire.envelope import Failure
