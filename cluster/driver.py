@@ -2,7 +2,7 @@
 
 Each driver has one thread, which runs the machine's jobs and writes in the order in which the machine returned them.
 So writes reach the disk in order, and two jobs of the same machine never run at the same time. The machine itself is
-only stepped on the event loop.
+only stepped on the event loop. A short job runs there, too, if the thread has nothing that must come first.
 """
 
 from __future__ import annotations
@@ -85,6 +85,8 @@ class Driver:
         self._stepped: Final = stepped
         self._timer: asyncio.TimerHandle | None = None
         self._broken = False
+        self._queued = 0
+        """Pieces of work that the thread has been given, and whose end the machine hasn't heard of."""
 
     def start(self) -> None:
         """Start the machine."""
@@ -115,6 +117,7 @@ class Driver:
         If `work` fails, the machine stops.
         """
         loop = asyncio.get_running_loop()
+        self._queued += 1
         done = loop.run_in_executor(self._thread, self._unless_broken, work)
         done.add_done_callback(lambda future: self._done(future, then))
 
@@ -137,6 +140,8 @@ class Driver:
     def _carry_out(self, effect: Any) -> None:
         if isinstance(effect, Send):
             self._send(effect.message)
+        elif isinstance(effect, Run) and effect.is_short and not self._queued:
+            asyncio.get_running_loop().call_soon(self.step, self._run(effect))
         elif isinstance(effect, Run):
             self.do(lambda: self._run(effect), self.step)
         elif isinstance(effect, Persist):
@@ -164,6 +169,7 @@ class Driver:
             raise
 
     def _done(self, future: asyncio.Future[Result], then: Callable[[Result], None]) -> None:
+        self._queued -= 1
         if future.cancelled():
             return
         error = future.exception()

@@ -61,10 +61,12 @@ class Persist(NamedTuple):
 
 
 class Run(NamedTuple):
-    """Call `job(stopwatch)` outside the event loop."""
+    """Call `job(stopwatch)` outside the event loop, unless it is short."""
 
     job_id: int
     job: Job
+    is_short: bool = False
+    """Whether it takes about a millisecond, whatever clients have sent. Waking a thread would cost as much."""
 
 
 class WakeAt(NamedTuple):
@@ -117,10 +119,10 @@ class Effects(Generic[Announced]):
         self._gathered.append(Persist(batch, sync, self._numbers))
         return self._numbers
 
-    def run(self, job: Job) -> int:
+    def run(self, job: Job, *, is_short: bool = False) -> int:
         """Run a job. Returns the id that `JobDone` will have."""
         self._numbers += 1
-        self._gathered.append(Run(self._numbers, job))
+        self._gathered.append(Run(self._numbers, job, is_short))
         return self._numbers
 
     def wake_at(self, at_ms: int) -> None:

@@ -269,6 +269,9 @@ PAYMENT_GAS_MAX: Final = 25_000
 """A transaction with at most this gas limit is a payment. It can hardly run any code, and takes a millisecond at
 most."""
 
+SHORT_JOB_PAYMENTS_MAX: Final = 16
+"""So many payments are executed in half a millisecond, and their block is built in two."""
+
 HEAVY_GAS_MIN: Final = 500_000
 """A transaction with at least this gas limit is heavy. Code that was never compiled may run for a tenth of a
 second."""

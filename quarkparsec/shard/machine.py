@@ -29,7 +29,7 @@ from functools import partial
 from typing import Any, Final, get_args
 
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.effects import Effects, JobDone, Persisted, Tick
+from quarkparsec.effects import Effects, Job, JobDone, Persisted, Tick
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.blocks import rows
@@ -46,6 +46,7 @@ from quarkparsec.shard.events import (
     Rehearse,
     Told,
 )
+from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.run import LaneRun, lane_ended, run_first
 from quarkparsec.shard.pool.pool import Pool
 from quarkparsec.shard.pool.rules import check_admissible, rules_of
@@ -244,7 +245,10 @@ class ShardMachine:
         self._round = event.round
         open_round = self._chain.begin(event, self.pool)
         job = partial(run_first, self.shard_state, open_round)
-        return Executing(open_round, self._effects.run(job))
+        return Executing(open_round, self._run(open_round, job))
+
+    def _run(self, open_round: OpenRound, job: Job) -> int:
+        return self._effects.run(job, is_short=open_round.is_small and not self.shard_state.sweep)
 
     def _repeat_answer(self, now: InRound) -> State:
         match now:
@@ -273,7 +277,9 @@ class ShardMachine:
         if event.round != open_round.round or now.ended is None:
             return now
         draft, opening, fees = open_round.draft, open_round.opening, from_amount(event.fees)
-        job_id = self._effects.run(lambda _: build_block(self.shard_state, draft, fees, opening))
+        job_id = self._run(
+            open_round, lambda _: build_block(self.shard_state, draft, fees, opening)
+        )
         return Building(open_round, job_id)
 
     # --- lanes 2 and 3

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 import time
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -96,6 +97,23 @@ def test_messages_and_announcements_are_sent_at_once() -> None:
         one = Scene(Script({"go": [Send("message"), "block", Send("another")]}))
         one.driver.step("go")
         assert (one.sent, one.announced, one.steps) == (["message", "another"], ["block"], 1)
+        one.close()
+
+    play(scene)
+
+
+def test_a_short_job_needs_no_thread_but_never_overtakes_a_write() -> None:
+    async def scene() -> None:
+        one = Scene(Script({}))
+
+        def job(_: Stopwatch) -> tuple[bool, bytes | None]:
+            return threading.get_ident() == loop_thread, one.store.get(b"key")
+
+        loop_thread = threading.get_ident()
+        one.driver.run(lambda: [Persist({b"key": b"new"}, False, 1), Run(2, job, is_short=True)])
+        await one.heard(JobDone(2, (False, b"new")))
+        one.driver.run(lambda: [Run(3, job, is_short=True)])
+        await one.heard(JobDone(3, (True, b"new")))
         one.close()
 
     play(scene)

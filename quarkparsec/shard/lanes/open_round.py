@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fees import TRANSACTION_GAS
-from quarkparsec.limits import BLOCK_CANDIDATES_MAX, EARLY_MESSAGES_MAX
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX, EARLY_MESSAGES_MAX, SHORT_JOB_PAYMENTS_MAX
 from quarkparsec.ordering.worker import order_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -61,6 +61,16 @@ class OpenRound(NamedTuple):
     """Messages from other shards about a lane that isn't open here yet."""
     changes: Sequence[AccountChange] = ()
     """What the owner of a development chain changes."""
+
+    @property
+    def is_small(self) -> bool:
+        """Whether there are only a few payments so far, none with gas for any code."""
+        candidates, draft = self.order.candidates, self.draft
+        return (
+            len(candidates) + sum(map(len, draft.credits.values())) <= SHORT_JOB_PAYMENTS_MAX
+            and all(each.transaction.gas_limit == TRANSACTION_GAS for each in candidates)
+            and not (self.changes or draft.ticket_legs)
+        )
 
     def keep_for_later(self, message: LaneMessages) -> None:
         """Keep a message from a shard that is ahead. If there is no room, that shard will repeat it."""
