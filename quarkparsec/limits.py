@@ -502,6 +502,9 @@ CALLS_WAITING_MAX: Final = 512
 KNOWN_ROWS_MAX: Final = 20_000
 """Accounts and storage words that a sandbox caches: 5 MB."""
 
+SCANNED_ROWS_MIN: Final = 4
+"""Rows that a slave reads for a sandbox at first, without a thread. So a small block takes one question."""
+
 SCANNED_ROWS_MAX: Final = 256
 """Rows that a slave reads for a sandbox at once: about a millisecond."""
 

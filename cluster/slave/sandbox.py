@@ -47,7 +47,7 @@ from quarkparsec.calls.messages import (
 )
 from quarkparsec.calls.remote_reader import DutyCycle
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.limits import ASKING_MS, FRAME_BYTES_MAX
+from quarkparsec.limits import ASKING_MS, FRAME_BYTES_MAX, SCANNED_ROWS_MIN
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
 from quarkparsec.store import Reader
 from quarkparsec.wire.envelope import Message, to_failure
@@ -278,7 +278,7 @@ async def _is_done(work: asyncio.Task[Any], wait_ms: float) -> bool:
 
 async def _read(snapshot: Reader, question: Get | Scan) -> tuple[Value | Scanned, float]:
     """Rows, and the milliseconds for which reading them blocked others."""
-    if isinstance(question, Scan) and question.rows_max > 1:
+    if isinstance(question, Scan) and question.rows_max > SCANNED_ROWS_MIN:
         work = asyncio.get_running_loop().run_in_executor(None, _scan_apart, snapshot, question)
         try:
             return await asyncio.shield(work)

@@ -32,6 +32,7 @@ from quarkparsec.limits import (
     READING_SAVED_MS_MAX,
     READING_SHARE_PERCENT,
     SCANNED_ROWS_MAX,
+    SCANNED_ROWS_MIN,
 )
 from quarkparsec.questions.accounts import Lend
 from quarkparsec.questions.table import encode_question, read_answer
@@ -76,8 +77,8 @@ class RemoteReader:
         return self._task.place if key == PLACE_KEY else self._get(key)
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Most scans need one row, but some need thousands, so each question asks for more rows than the last one."""
-        rows_max = 1
+        """Most scans need few rows, but some need thousands, so each question asks for more than the last one."""
+        rows_max = SCANNED_ROWS_MIN
         while True:
             answer = self._ask(Scan(start, stop, rows_max))
             if not isinstance(answer, Scanned):

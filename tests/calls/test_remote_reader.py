@@ -80,13 +80,13 @@ def test_a_scan_requests_more_rows_each_time(count: int) -> None:
     remote = reader(slave, KnownRows())
     assert list(remote.scan(b"\x00", b"\xff")) == list(rows.items())
     sizes = [question.rows_max for question in slave.questions if isinstance(question, Scan)]
-    assert sizes == [min(4**step, SCANNED_ROWS_MAX) for step in range(len(sizes))]
+    assert sizes == [min(4 ** (step + 1), SCANNED_ROWS_MAX) for step in range(len(sizes))]
 
 
-def test_the_first_row_takes_one_question_for_one_row() -> None:
+def test_the_first_row_takes_one_question_for_a_few_rows() -> None:
     slave = Slave({b"1": b"one", b"2": b"two"})
     assert next(reader(slave, KnownRows()).scan(b"0", b"9")) == (b"1", b"one")
-    assert slave.questions == [Scan(b"0", b"9", 1)]
+    assert slave.questions == [Scan(b"0", b"9", 4)]
 
 
 def test_an_answer_to_another_question_is_refused() -> None:
