@@ -7,6 +7,7 @@ balance and each call is about another account, so no answer comes from a cache.
 from __future__ import annotations
 
 import asyncio
+import gc
 import random
 import time
 from collections.abc import Callable
@@ -38,9 +39,8 @@ BLOCKS_PER_LOG: Final = 100
 QUESTIONS_PER_SEARCH: Final = 50
 """Searches take longer, so there are fewer of them."""
 
-HEADS: Final = 20
 PAUSE_S: Final = 0.1
-"""Between two of these blocks, so that none waits for the pace of the chain."""
+"""Between two blocks for subscribers, so that none waits for the pace of the chain."""
 HEARING_TIMEOUT_S: Final = 30
 
 SUBSCRIBE: Final = {"jsonrpc": "2.0", "id": 1, "method": "eth_subscribe", "params": ["newHeads"]}
@@ -57,15 +57,20 @@ SUBSCRIBE: Final = {"jsonrpc": "2.0", "id": 1, "method": "eth_subscribe", "param
 @click.option(
     "--subscribers", type=click.IntRange(1, 2_000), default=1_000, help="Number of WebSockets."
 )
+@click.option(
+    "--heads", type=click.IntRange(1), default=100, help="Number of blocks that they hear of."
+)
 @json_option
-def door(questions: int, blocks: int, subscribers: int, json_path: Path | None) -> None:
+def door(
+    questions: int, blocks: int, subscribers: int, heads: int, json_path: Path | None
+) -> None:
     """Measure how fast JSON-RPC answers, and how soon subscribers hear of a block."""
     console = Console()
     print_machine(console)
     allow_open_files()
     with console.status("measuring"), running_cluster(["--dev"]) as local:
         served = uvloop.run(_ask(local, questions, blocks))
-        heard = uvloop.run(_listen(local.url, subscribers))
+        heard = uvloop.run(_listen(local.url, subscribers, heads))
     table = Table(f"{IN_FLIGHT} clients", "requests/s", "p50 / p99", "CPU each")
     for method, each in served.items():
         table.add_row(method, f"{each.per_s:,.0f}", _times(each.latency), f"{each.cpu_us:,.0f} µs")
@@ -104,7 +109,7 @@ async def _make_logs(url: str, holders: Holders, blocks: int) -> Call:
     return "eth_getLogs", [{"address": address, "fromBlock": hex(first), "toBlock": hex(last)}]
 
 
-async def _listen(url: str, subscribers: int) -> Latency | None:
+async def _listen(url: str, subscribers: int, heads: int) -> Latency | None:
     """The time from the order for a block until a subscriber has its header. Raises Rejected."""
     taken_ms: list[float] = []
     async with AsyncExitStack() as stack:
@@ -117,7 +122,9 @@ async def _listen(url: str, subscribers: int) -> Latency | None:
             if "result" not in (answer := await socket.receive_json(timeout=HEARING_TIMEOUT_S)):
                 raise Rejected(f"the node answered {answer}")
             sockets.append(socket)
-        for _ in range(HEADS):
+        gc.disable()  # a collection in this process would look like a late node
+        stack.callback(gc.enable)
+        for _ in range(heads):
             hearing = asyncio.gather(*map(_hear, sockets))
             await asyncio.sleep(PAUSE_S)
             ordered = time.perf_counter()
