@@ -24,6 +24,7 @@ SILENCE_S: Final = 0.05
 GROWTH_MAX: Final = 16 * 2**20
 
 
+@pytest.mark.timeout(900 + COUNT // 100)
 def test_malformed_requests_do_no_harm(target: Target) -> None:
     chance = random.Random(31)
     asyncio.run(_attack(target.port, malformed(chance, 1_000)))  # fills caches

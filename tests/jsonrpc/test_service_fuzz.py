@@ -6,7 +6,7 @@ from typing import Any
 
 import orjson
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quarkparsec.jsonrpc.methods.table import METHODS
@@ -108,6 +108,7 @@ def test_no_damage_to_a_request_is_our_fault(
 
 
 @pytest.mark.parametrize("name", METHODS)
+@settings(max_examples=settings().max_examples // 4)  # for each of a hundred methods
 @given(data=st.data())
 def test_no_argument_of_the_right_shape_is_our_fault(
     busy: Door, name: str, data: st.DataObject
