@@ -1,7 +1,7 @@
 """Requests that wait until a transaction is committed.
 
 Most libraries look for a receipt at once, and then only every few seconds. So the answer to the first request waits
-for the block, which takes 50 ms. How many may wait is limited, and no client can take all places.
+for the block, which takes 20 ms. How many may wait is limited, and no client can take all places.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ SHORTCUT_REQUESTS_MAX: Final = 128
 """Requests of a batch that take a shortcut together. Their answers have 1 MB at most, like that of one call."""
 
 RECEIPT_WAIT_MS: Final = 500
-"""The answer about the receipt of a waiting transaction may wait this long for its block: ten epochs. Otherwise,
+"""The answer about the receipt of a waiting transaction may wait this long for its block: a few epochs. Otherwise,
 libraries would ask again after four seconds."""
 
 SYNC_WAIT_MS: Final = 2_000
