@@ -135,6 +135,9 @@ PROOF_CHANGES_BYTES_MAX: Final = 2**17
 """The keys that later blocks have changed, for a proof of an earlier state: 6,000 accounts, or 2,400 slots. Undoing
 them takes up to half a second."""
 
+PROOF_LIGHT_SLOTS_MAX: Final = 32
+"""So many slots are proved in about a millisecond. More are proved in a thread."""
+
 PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
 """So few of them take some milliseconds, and need no thread."""
 

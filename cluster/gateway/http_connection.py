@@ -78,9 +78,9 @@ class HttpConnection(asyncio.Protocol):
             await self._write(answer[start : start + HTTP_PIECE_BYTES])
 
     def lift_deadline(self) -> None:
-        """aiohttp has read a head. From now on, its deadlines count."""
-        if self._timer is not None:
-            self._timer.cancel()
+        """aiohttp has read a head. From now on, its deadlines count, but it has none for a client that doesn't read."""
+        if self._has_read.is_set():
+            self._cancel_timer()
 
     # --- what asyncio calls
 
@@ -104,15 +104,17 @@ class HttpConnection(asyncio.Protocol):
     def pause_writing(self) -> None:
         self._has_read.clear()
         if self._general is not None:
+            self._allow(HTTP_KEEPALIVE_MS)
             self._general.pause_writing()
 
     def resume_writing(self) -> None:
         self._has_read.set()
         if self._general is not None:
+            self._cancel_timer()
             self._general.resume_writing()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.lift_deadline()
+        self._cancel_timer()
         self._port.forget(self)
         if self._work is not None:
             self._work.cancel()
@@ -172,9 +174,14 @@ class HttpConnection(asyncio.Protocol):
             self._set_timer()
 
     def _set_timer(self) -> None:
-        self.lift_deadline()
+        self._cancel_timer()
         self._timer_s = self._deadline_s
         self._timer = self._loop.call_at(self._timer_s, self._check_deadline)
+
+    def _cancel_timer(self) -> None:
+        self._timer_s = math.inf
+        if self._timer is not None:
+            self._timer.cancel()
 
     def _check_deadline(self) -> None:
         if self._deadline_s > self._timer_s:
@@ -184,5 +191,5 @@ class HttpConnection(asyncio.Protocol):
         else:
             self.transport.write(unavailable(TIMED_OUT))
             self.transport.close()
-            self._timer_s = math.inf
+            self._cancel_timer()
             self._allow(HTTP_PIECE_TIMEOUT_MS)

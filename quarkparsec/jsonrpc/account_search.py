@@ -24,7 +24,6 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
 from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.questions.accounts import ReadCode
 from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadBlock, ReadReceipts
@@ -212,8 +211,7 @@ class AccountSearch:
         return await self._node.traces(block, None, options, results)
 
     def _pay(self, cost: Cost) -> None:
-        if not self._client.spend(cost):
-            raise RpcError(LIMIT_EXCEEDED, "too many requests")
+        self._client.pay(cost)
 
 
 def _mined(

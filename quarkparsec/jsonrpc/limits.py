@@ -57,10 +57,17 @@ RPC_BATCH_ANSWER_BYTES_MAX: Final = 25_000_000
 """All answers of a batch, as in geth. Later requests of the batch are refused."""
 
 RPC_BUDGET_PER_SECOND: Final = 100_000
-"""What one client may spend each second, in units of jsonrpc.method.Cost: 1,000 calls or 25,000 transactions."""
+"""What one client may spend each second, in units of jsonrpc.method.Cost: 1,000 calls, or 10,000 transactions in
+batches."""
 
 RPC_BUDGET_SECONDS: Final = 2
 """An idle client can save up its budget for this time, and a busy one can spend as much in advance."""
+
+RPC_FREE_VALUES_MAX: Final = 128
+"""A body with more JSON values pays one unit for each before it is parsed, even if it has no valid request."""
+
+RPC_PARSING_COST_MAX: Final = 50_000
+"""The most that it pays for them, so that every body stays affordable: half a second of the budget."""
 
 RPC_BYTES_PER_UNIT: Final = 1_000
 """Bytes of a large answer that cost one unit. The largest answer costs 60,000 units, a third of what a client can

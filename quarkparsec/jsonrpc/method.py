@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, Protocol
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.news.subjects import Subject
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 
 Run = Callable[..., Awaitable[Any]]
 """(node, *arguments) → a JSON value. Raises the errors in errors.py."""
@@ -56,7 +57,7 @@ class Client(NamedTuple):
 
     network_address: str
     """Its IP address."""
-    spend: Callable[[Cost], bool]
+    spend: Callable[[int], bool]
     """Pays a cost from the client's budget. Returns False if there isn't enough left."""
     add_bytes: Callable[[int], bool]
     """Makes room for more bytes of the answer. Once there is none, it always returns False."""
@@ -66,6 +67,11 @@ class Client(NamedTuple):
     """Whether a request may wait for a block. Only the first members of a batch may, because others wait for them."""
     subscriber: Subscriber | None = None
     """None if the connection only carries answers, as over HTTP."""
+
+    def pay(self, cost: int) -> None:
+        """Spend a part of the budget. Raises RpcError if there isn't enough left."""
+        if not self.spend(cost):
+            raise RpcError(LIMIT_EXCEEDED, "too many requests")
 
 
 class Method(NamedTuple):

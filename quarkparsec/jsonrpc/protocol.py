@@ -54,6 +54,11 @@ def parse_body(body: bytes) -> object:
         raise RpcError(PARSE_ERROR, "parse error") from None
 
 
+def count_values(body: bytes) -> int:
+    """About how many values a body has. Parsing takes time for each, and hardly any for their length."""
+    return body.count(b",") + body.count(b"[") + body.count(b"{")
+
+
 def nests_deeper(body: bytes, levels: int) -> bool:
     """Whether lists and objects in `body` are nested deeper than `levels`. Arbitrary if it isn't JSON."""
     if body.count(b"[") + body.count(b"{") <= levels:
@@ -89,7 +94,7 @@ def encode_error(request_id: Id, error: RpcError) -> bytes:
     described: dict[str, object] = {"code": error.code, "message": error.message}
     if error.data is not None:
         described["data"] = error.data
-    return orjson.dumps({"jsonrpc": "2.0", "id": request_id, "error": described})
+    return to_json({"jsonrpc": "2.0", "id": request_id, "error": described})
 
 
 def encode_batch(answers: Iterable[bytes]) -> bytes:

@@ -30,6 +30,8 @@ from quarkparsec.jsonrpc.limits import (
     RPC_BATCH_ANSWER_BYTES_MAX,
     RPC_BATCH_MAX,
     RPC_BATCH_PARALLEL_MAX,
+    RPC_FREE_VALUES_MAX,
+    RPC_PARSING_COST_MAX,
     SHORTCUT_REQUESTS_MAX,
 )
 from quarkparsec.jsonrpc.method import Client, Method
@@ -37,6 +39,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.protocol import (
     Id,
     InvalidRequest,
+    count_values,
     encode_batch,
     encode_error,
     encode_result,
@@ -46,7 +49,6 @@ from quarkparsec.jsonrpc.protocol import (
 )
 from quarkparsec.jsonrpc.rpc_error import (
     INTERNAL_ERROR,
-    LIMIT_EXCEEDED,
     RESPONSE_TOO_LARGE,
     RpcError,
     as_rpc_error,
@@ -106,6 +108,8 @@ class Service:
     async def answer(self, body: bytes, client: Client) -> bytes:
         """Answer a body; b"" if it only has notifications. Raises Unavailable if there is no room for the answer."""
         try:
+            if (values := count_values(body)) > RPC_FREE_VALUES_MAX:
+                client.pay(min(values, RPC_PARSING_COST_MAX))
             message = parse_body(body)
         except RpcError as error:
             return encode_error(None, error)
@@ -177,8 +181,7 @@ class Service:
         try:
             if method is None:
                 raise method_not_found(request.method)
-            if not client.spend(method.cost):
-                raise RpcError(LIMIT_EXCEEDED, "too many requests")
+            client.pay(method.cost)
             arguments = read_arguments(method.arguments, request.params)
         except RpcError as error:
             return _Refusal(request.id, request.is_notification, error)

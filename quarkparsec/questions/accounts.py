@@ -8,7 +8,7 @@ from typing import NamedTuple
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import PROOF_LIGHT_CHANGES_BYTES_MAX
+from quarkparsec.limits import PROOF_LIGHT_CHANGES_BYTES_MAX, PROOF_LIGHT_SLOTS_MAX
 from quarkparsec.questions.question import (
     AccountQuestion,
     KeyQuestion,
@@ -172,6 +172,8 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
         return self.epoch or Epoch(0)
 
     def is_heavy(self, shard: Shard) -> bool:
+        if len(self.slots) > PROOF_LIGHT_SLOTS_MAX:
+            return True
         return self.epoch is not None and shard.changes_exceed(
             self.epoch, PROOF_LIGHT_CHANGES_BYTES_MAX
         )

@@ -26,7 +26,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
 from quarkparsec.gateway.notes import Notes
 from quarkparsec.jsonrpc.key_node import KeyNode
-from quarkparsec.jsonrpc.method import Client, Cost, Method, Subscriber
+from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
@@ -557,7 +557,7 @@ class Door:
         error: dict[str, Any] = answer["error"]
         return error
 
-    def _spend(self, cost: Cost) -> bool:
+    def _spend(self, cost: int) -> bool:
         self.budget -= cost
         return self.budget >= 0
 

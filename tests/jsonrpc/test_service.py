@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import tracemalloc
+
 import orjson
 import pytest
 
@@ -179,6 +181,22 @@ def test_a_spent_budget_refuses_what_is_left(door: Door) -> None:
     answers = door.request([message("eth_chainId", id=i) for i in range(5)])
     refused = {"code": -32005, "message": "too many requests"}
     assert [answer.get("error") for answer in answers] == [None] * 3 + [refused] * 2
+
+
+def test_a_body_without_a_valid_request_is_paid_for_and_takes_little_memory(door: Door) -> None:
+    door.budget = 1_500
+    tracemalloc.start()
+    door.answer(b"[" + b"1," * 999 + b"1]")
+    _, peak_bytes = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak_bytes < 2_000_000
+    assert door.request([1] * 1_000)["error"]["message"] == "too many requests"
+
+
+def test_a_proof_is_paid_for_slot_by_slot(door: Door) -> None:
+    door.budget = 1_000
+    assert door.ask("eth_getProof", "0x" + "11" * 20, ["0x0"], "latest")
+    assert door.refusal("eth_getProof", "0x" + "11" * 20, ["0x0"] * 20, "latest")["code"] == -32005
 
 
 # --- errors

@@ -17,7 +17,6 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 from quarkparsec.jsonrpc.views.offsets import transaction_count
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import Trace, TraceOptions
@@ -59,8 +58,7 @@ async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> orjso
         if traced > TRACED_BLOCKS_MAX:
             words = f"the range has more than {TRACED_BLOCKS_MAX} blocks with transactions"
             raise TooManyResults(words)
-        if not client.spend(Cost.TRACE):
-            raise RpcError(LIMIT_EXCEEDED, "too many requests")
+        client.pay(Cost.TRACE)
         for trace in await node.traces(block, None, options, results):
             found += _calls(trace)
         if stop is not None and len(found) >= stop:

@@ -420,3 +420,21 @@ def test_an_idle_connection_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
             assert (await talk(url, plain(b"{}"))).endswith(b"{}")
 
     run(scene)
+
+
+def test_a_client_that_reads_no_pages_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
+    shorten(monkeypatch, "HTTP_KEEPALIVE_MS", 200)
+    page = Page(200, "x" * 30_000_000)
+
+    async def scene() -> None:
+        async with serving(show_page=lambda *_: page) as url:
+            reader, writer = await asyncio.open_connection(
+                "127.0.0.1", int(url.rpartition(":")[2])
+            )
+            writer.write(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            assert await reader.read(9) == b"HTTP/1.1 "
+            await asyncio.sleep(0.4)
+            assert len(await reader.read()) < len(page.text)
+            writer.close()
+
+    run(scene)

@@ -12,7 +12,7 @@ from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, reso
 from quarkparsec.jsonrpc.arguments.lists import ProofKey, parse_proof_keys, parse_storage_slots
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
 from quarkparsec.jsonrpc.limits import STORAGE_VALUES_MAX
-from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
 from quarkparsec.jsonrpc.views.proof import proof_view
@@ -74,10 +74,15 @@ async def get_storage_values(
 
 
 async def get_proof(
-    node: Node, recipient: Recipient, keys: tuple[ProofKey, ...], block: BlockReference
+    node: Node,
+    client: Client,
+    recipient: Recipient,
+    keys: tuple[ProofKey, ...],
+    block: BlockReference,
 ) -> dict[str, Any]:
     """Merkle proofs against the state root of the account's shard, for recent blocks."""
     slots = tuple(key.slot for key in keys)
+    client.pay(Cost.SEARCH * len(slots) + (0 if isinstance(block, Tag) else Cost.TRACE))
     try:
         proof = await node.ask(Prove(recipient, slots, await resolve_epoch(node, block)))
     except PrunedHistory:
@@ -85,7 +90,7 @@ async def get_proof(
             raise
         # The shard already has a later block that it can't undo, so that one is the latest.
         proof = await node.ask(Prove(recipient, slots))
-    return proof_view(recipient, keys, proof)
+    return await node.make(len(keys), lambda: proof_view(recipient, keys, proof))
 
 
 METHODS: Final = (
@@ -109,5 +114,6 @@ METHODS: Final = (
         get_proof,
         (_ADDRESS, Argument("slots", parse_proof_keys), BLOCK),
         Cost.BLOCK,
+        sees_client=True,
     ),
 )
