@@ -15,11 +15,11 @@ from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
 from cluster.config import GatewayConfig
-from cluster.gateway.admin import TokenGuard
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.gateway.http_server import Answer, HttpServer
-from cluster.gateway.news import News
+from cluster.gateway.port.admin import TokenGuard
+from cluster.gateway.port.http_server import Answer, HttpServer
+from cluster.gateway.port.news import News
 from cluster.gateway.router import Router
 from cluster.identity import Identity
 from cluster.limits import ADMIN_CONNECTIONS_MAX, HTTP_CONNECTIONS_MAX

@@ -10,7 +10,7 @@ from pathlib import Path
 import aiohttp
 
 from cluster.config import CONFIG_FILE, load_config
-from cluster.gateway.admin import load_token_secret
+from cluster.gateway.port.admin import load_token_secret
 from cluster.local.layout import DataDirectory
 from cluster.local.rpc_client import RpcClient
 

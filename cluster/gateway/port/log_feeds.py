@@ -15,7 +15,7 @@ from functools import partial
 from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from cluster.gateway.outbox import NewsPace, Outbox
+from cluster.gateway.port.outbox import NewsPace, Outbox
 from cluster.limits import LOG_BACKLOG_BYTES_MAX, REPEATED_LOGS_MAX
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.news.log_pages import MatchingPages

@@ -7,8 +7,8 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.gateway import outbox as outbox_module
-from cluster.gateway.outbox import Outbox
+from cluster.gateway.port import outbox as outbox_module
+from cluster.gateway.port.outbox import Outbox
 from cluster.limits import HTTP_PIECE_BYTES, UNREAD_NEWS_BYTES_MAX
 from quarkparsec.jsonrpc.quotas import AnswerRoom
 

@@ -14,8 +14,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Final, Protocol, TypeVar
 
-from cluster.gateway.log_feeds import LogFeeds, OwedLogs
-from cluster.gateway.outbox import NewsPace, Outbox
+from cluster.gateway.port.log_feeds import LogFeeds, OwedLogs
+from cluster.gateway.port.outbox import NewsPace, Outbox
 from cluster.limits import (
     ARRIVALS_POLL_MS,
     NEWS_RETRY_MS,

@@ -13,8 +13,8 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from cluster.gateway import http_connection, http_server
-from cluster.gateway.http_server import Guard, HttpServer, ShowPage
+from cluster.gateway.port import http_connection, http_server
+from cluster.gateway.port.http_server import Guard, HttpServer, ShowPage
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import (
     RPC_ANSWER_BYTES_MAX,

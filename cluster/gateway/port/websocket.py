@@ -1,7 +1,7 @@
 """JSON-RPC over a WebSocket: requests run in parallel, and answers come as soon as they are ready.
 
 Each message is answered like the body of an HTTP request, with the same budget and the same room for large answers.
-In addition, the client can subscribe to news (cluster/gateway/news.py).
+In addition, the client can subscribe to news (cluster/gateway/port/news.py).
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from typing import Final
 
 from aiohttp import WSMsgType, web
 
-from cluster.gateway.news import News
-from cluster.gateway.outbox import Outbox
+from cluster.gateway.port.news import News
+from cluster.gateway.port.outbox import Outbox
 from cluster.limits import SOCKET_PARALLEL_MAX, SOCKET_PING_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX

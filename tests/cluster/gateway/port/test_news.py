@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from cluster.gateway import log_feeds, outbox
+from cluster.gateway.port import log_feeds, outbox
 from quarkparsec.errors import Unavailable
 from quarkparsec.questions.question import Question
-from tests.cluster.gateway.live_cluster import LiveCluster, calling, serving
+from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
 
 

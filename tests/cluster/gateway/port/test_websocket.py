@@ -10,11 +10,11 @@ import aiohttp
 import orjson
 import pytest
 
-from cluster.gateway import http_server, outbox
+from cluster.gateway.port import http_server, outbox
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.jsonrpc.policy import Door
 from quarkparsec.types import Address, Recipient, ShardKey
-from tests.cluster.gateway.live_cluster import LiveCluster, calling, serving
+from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 
 PAGE = "https://wallet.example"
 NONCE = "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="

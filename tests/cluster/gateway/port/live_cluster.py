@@ -11,8 +11,8 @@ from typing import Any
 import aiohttp
 import orjson
 
-from cluster.gateway.http_server import Answer, HttpServer
-from cluster.gateway.news import News
+from cluster.gateway.port.http_server import Answer, HttpServer
+from cluster.gateway.port.news import News
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.methods.table import METHODS

@@ -2,7 +2,7 @@
 
 There is a deadline for the first request of a connection, for a request's body, for its answer, and for the client to
 read each piece of the answer. If a client disconnects, the work on its request is cancelled. Each connection serves
-plain requests without aiohttp (cluster/gateway/http_connection.py), under the same rules. Other modules decide
+plain requests without aiohttp (cluster/gateway/port/http_connection.py), under the same rules. Other modules decide
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
 - which connection is closed when there are too many (quarkparsec.wire.seats),
@@ -23,10 +23,10 @@ from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from cluster.driver import now_ms
-from cluster.gateway.http_connection import TIMED_OUT, HttpConnection
-from cluster.gateway.news import News
-from cluster.gateway.outbox import Outbox
-from cluster.gateway.websocket import Conversation, new_socket
+from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection
+from cluster.gateway.port.news import News
+from cluster.gateway.port.outbox import Outbox
+from cluster.gateway.port.websocket import Conversation, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
     HTTP_ANSWER_TIMEOUT_MS,

@@ -78,7 +78,7 @@ class HttpConnection(asyncio.Protocol):
             await self._write(answer[start : start + HTTP_PIECE_BYTES])
 
     def lift_deadline(self) -> None:
-        """aiohttp has read a head. From now on, its deadlines count, but it has none for a client that doesn't read."""
+        """aiohttp has read a head. Its deadlines count now, but it has none for a client that doesn't read."""
         if self._has_read.is_set():
             self._cancel_timer()
 

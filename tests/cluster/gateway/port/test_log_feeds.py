@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 
-from cluster.gateway import log_feeds, outbox
-from cluster.gateway.news import News
+from cluster.gateway.port import log_feeds, outbox
+from cluster.gateway.port.news import News
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
 from quarkparsec.jsonrpc.news.subjects import Logs
-from tests.cluster.gateway.live_cluster import LiveCluster
-from tests.cluster.gateway.test_outbox import Client, outbox_to
+from tests.cluster.gateway.port.live_cluster import LiveCluster
+from tests.cluster.gateway.port.test_outbox import Client, outbox_to
 from tests.jsonrpc.cluster import Did, sign, transfer_log
 from tests.patience import PATIENCE_S
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from aiohttp.test_utils import make_mocked_request
 
-from cluster.gateway.admin import TokenGuard
+from cluster.gateway.port.admin import TokenGuard
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.errors import InvalidInput
 

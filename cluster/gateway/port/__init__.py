@@ -1,0 +1,9 @@
+"""The side of a gateway that faces clients. The modules around this folder face the cluster.
+
+http_server      one port, and the limits that its clients share
+http_connection  one connection, and its plain requests
+admin            the token for the operators' port
+websocket        requests over a WebSocket
+news, log_feeds  what subscribers are told
+outbox           what is on its way to one of them
+"""
