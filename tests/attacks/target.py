@@ -46,8 +46,13 @@ class Target:
         return {one.name: one.port for one in (*config.masters, *config.slaves)}
 
     def post(self, body: bytes, **headers: str) -> Reply:
-        """Send a JSON body to the public port."""
-        return post(self.port, body, headers)
+        """Send a JSON body to the public port. A large one waits if earlier attacks have spent the budget."""
+
+        def attempt() -> Reply | None:
+            reply = post(self.port, body, headers)
+            return None if reply.body.startswith(b"too many large requests") else reply
+
+        return wait_for(attempt, "the budget didn't recover", 0.2)
 
     def ask(self, method: str, *params: Any) -> dict[str, Any]:
         """Send a valid request. Returns the whole answer."""
