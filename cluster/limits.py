@@ -150,6 +150,10 @@ PLAIN_HEAD_BYTES_MAX: Final = 2_048
 PLAIN_HEADS_MAX: Final = 1_024
 """Heads that a port remembers. Those of one library differ only in the length of the body."""
 
+UNCOLLECTED_CONNECTIONS_MAX: Final = 5_000
+"""aiohttp leaves broken connections behind as reference cycles, and our processes hardly ever search for old ones. So
+a port does after this many connections. Otherwise, a million malformed requests take 300 MB."""
+
 KNOWN_ANSWERS_MAX: Final = 8_192
 """Accounts, and as many results of calls, that a gateway remembers of the latest block: 45 MB at most, usually 8."""
 

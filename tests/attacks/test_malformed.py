@@ -27,7 +27,8 @@ GROWTH_MAX: Final = 16 * 2**20
 @pytest.mark.timeout(900 + COUNT // 100)
 def test_malformed_requests_do_no_harm(target: Target) -> None:
     chance = random.Random(31)
-    asyncio.run(_attack(target.port, malformed(chance, 1_000)))  # fills caches
+    # This fills caches. In a long run, aiohttp also keeps some of the WebSockets of the last 30 seconds.
+    asyncio.run(_attack(target.port, malformed(chance, COUNT // 10)))
     before = target.resident_bytes()
     asyncio.run(_attack(target.port, malformed(chance, COUNT)))
     growth = {name: held - before[name] for name, held in target.resident_bytes().items()}

@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ctypes
+import gc
 import logging
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
@@ -37,6 +38,7 @@ from cluster.limits import (
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
     PLAIN_HEADS_MAX,
+    UNCOLLECTED_CONNECTIONS_MAX,
 )
 from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -109,6 +111,8 @@ class HttpServer:
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
         self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
         self._seats: Final[Seats[HttpConnection]] = Seats(connections_max)
+        self._handed_over = 0
+        """Connections that aiohttp has taken over."""
         self._listener: asyncio.Server | None = None
         self._general: Final = web.Server(
             self._handle,
@@ -160,6 +164,9 @@ class HttpServer:
             await connection.send(head, await self._work(connection, self._answer, body, held))
 
     def general_protocol(self) -> asyncio.Protocol:
+        self._handed_over += 1
+        if self._handed_over % UNCOLLECTED_CONNECTIONS_MAX == 0:
+            gc.collect()
         return self._general()
 
     # --- what aiohttp calls
