@@ -118,6 +118,7 @@ class HttpConnection(asyncio.Protocol):
         self._port.forget(self)
         if self._work is not None:
             self._work.cancel()
+            self._work = None  # a cancelled task keeps its frames, and so the answer
         if self._general is not None:
             self._general.connection_lost(exc)
 

@@ -284,7 +284,8 @@ class HttpServer:
                 yield held
         finally:
             if self._room.was_cleared() and _malloc_trim is not None:
-                _malloc_trim(0)
+                # By then, the frames that hold the last answer are gone.
+                asyncio.get_running_loop().call_soon(_malloc_trim, 0)
 
     def _find(self, path: str) -> Answer:
         """The `Answer` for a path. Raises InvalidInput if there is none."""
