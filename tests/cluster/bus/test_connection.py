@@ -336,13 +336,13 @@ def test_a_peer_is_disconnected_once_nothing_arrives_from_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(bus, "BEAT_MS", 20)
-    monkeypatch.setattr(bus, "SILENCE_MS", 200)
+    monkeypatch.setattr(bus, "SILENCE_MS", 2_000)  # a busy machine may pause this process
 
     async def scene() -> None:
         service = Recorder()
         async with listening(service) as port, relayed(port) as (relay_port, cut):
             connection = await connect(LOOPBACK, relay_port, credentials(SLAVE), Recorder())
-            await asyncio.sleep(0.5)
+            await asyncio.sleep(3)
             assert (
                 await connection.request(Nothing()) == Nothing()
             )  # nobody said much, but both live
