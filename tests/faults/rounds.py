@@ -12,6 +12,7 @@ from typing import Final
 
 from eth_account.signers.local import LocalAccount
 
+from quarkparsec.limits import CONFIRMATION_MS
 from tests.faults.test_kill import check_books, pending_fees, wait_for_progress
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS, Crowd, Node
@@ -59,6 +60,7 @@ class Rounds:
         crowd.check_money(pending_fees(data_dir))
         crowd.check_order()
         wait_for(lambda: _is_healed(self._urls[0]), "some replicas don't work again")
+        wait_for(lambda: _is_at_rest(self._urls[0]), "blocks keep coming")
         stop()
         check_books(data_dir, whole=True)
         sys.stdout.write(
@@ -76,6 +78,13 @@ def _is_healed(url: str) -> bool:
     shards = JsonRpc(url).ask("qp_getCluster")["shards"]
     states = {replica["state"] for shard in shards for replica in shard["replicas"]}
     return states == {"leading", "following"}
+
+
+def _is_at_rest(url: str) -> bool:
+    """Whether the quick blocks after the last transaction are over. During those, replicas stop at different ones."""
+    before = JsonRpc(url).ask("eth_blockNumber")
+    time.sleep(2 * CONFIRMATION_MS / 1_000)
+    return bool(JsonRpc(url).ask("eth_blockNumber") == before)
 
 
 def _probe(url: str, prober: LocalAccount) -> None:

@@ -131,8 +131,10 @@ def commit_more(crowd: Crowd) -> None:
 
 
 def check_replicas(data_dir: Path) -> None:
-    """All replicas of a shard have the same rows."""
+    """All replicas of a shard have the same rows. One may have been stopped just before a heartbeat block."""
     for shard_id in range(4):
         found = [contents(folder) for folder in data_dir.glob(f"slave-*/shard-{shard_id:04}")]
         assert len(found) == len(HOSTS)
-        assert len(set(found)) == 1, f"the replicas of shard {shard_id} differ"
+        epochs = {epoch for epoch, _ in found}
+        assert max(epochs) - min(epochs) <= 1
+        assert len(set(found)) == len(epochs), f"the replicas of shard {shard_id} differ"

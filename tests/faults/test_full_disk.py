@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -38,9 +40,12 @@ def fill(disk: Path, left_bytes: int) -> Path:
     """Fill the disk with a file until only this much room is left. Returns the file."""
     filler = disk / "filler"
     filler.touch()
-    room = os.statvfs(disk)
     with filler.open("r+b") as file:
-        os.posix_fallocate(file.fileno(), 0, room.f_bavail * room.f_frsize - left_bytes)
+        # The cluster writes meanwhile, so a piece may not fit any more.
+        while (free_bytes := shutil.disk_usage(disk).free) > left_bytes:
+            piece_bytes = min(free_bytes - left_bytes, 2**20)
+            with contextlib.suppress(OSError):
+                os.posix_fallocate(file.fileno(), filler.stat().st_size, piece_bytes)
     return filler
 
 
