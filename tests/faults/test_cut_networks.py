@@ -23,7 +23,7 @@ from tests.hosts.guide import HOSTS
 from tests.hosts.running_hosts import RunningHosts, url
 from tests.processes import json_rpc
 from tests.processes.crowd import Crowd
-from tests.processes.test_replicas import contents
+from tests.processes.test_replicas import check_replicas
 
 MASTER_PORT, SLAVE_PORT = 18_545, 18_546
 ETCD_PORTS = (2_379, 2_380)
@@ -121,20 +121,10 @@ def test_the_chain_goes_on_and_loses_nothing_when_the_network_is_cut(
             hosts.until_whole()
         rounds.go_on()
         rounds.check(hosts.data(), hosts.stop)
-        check_replicas(hosts.data())
+        check_replicas(hosts.data(), shard_count=4)
 
 
 def commit_more(crowd: Crowd) -> None:
     """Let the clients work for a while. Those that choose the separated gateway take longer."""
     enough = len(crowd.receipts) + RECEIPTS
     crowd.work_until(lambda: len(crowd.receipts) >= enough)
-
-
-def check_replicas(data_dir: Path) -> None:
-    """All replicas of a shard have the same rows. One may have been stopped just before a heartbeat block."""
-    for shard_id in range(4):
-        found = [contents(folder) for folder in data_dir.glob(f"slave-*/shard-{shard_id:04}")]
-        assert len(found) == len(HOSTS)
-        epochs = {epoch for epoch, _ in found}
-        assert max(epochs) - min(epochs) <= 1
-        assert len(set(found)) == len(epochs), f"the replicas of shard {shard_id} differ"
