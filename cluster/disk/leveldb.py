@@ -8,6 +8,8 @@ the database is reopened.
 The memory that a database may take is set when it is opened, from the number of shards in the process at that time.
 If there are more shards later, it keeps its memory until the next start.
 
+Tables aren't compressed. Most bytes are hashes, and trying to compress them took most of the time of a compaction.
+
 Compactions run in a thread of LevelDB, at a lower priority than the threads that work on blocks. After a split, every
 database compacts for seconds, because the halves share tables, and otherwise root blocks would wait for that. LevelDB
 has one such thread per process, and starts it when it is first needed. On Linux, a thread inherits the priority of
@@ -119,6 +121,7 @@ def _open(path: Path, sharers: int) -> Any:
             bloom_filter_bits=BLOOM_FILTER_BITS,
             lru_cache_size=share_of_room(STORE_CACHE_BYTES, sharers),
             write_buffer_size=buffer,
+            compression=None,
         )
     except plyvel.IOError as error:
         _check_disk_is_full(path, error)

@@ -56,6 +56,6 @@ def _options() -> rocksdict.Options:
     options.create_if_missing(True)
     options.set_paranoid_checks(True)
     options.set_write_buffer_size(STORE_BUFFER_BYTES_MAX)
-    options.set_compression_type(rocksdict.DBCompressionType.snappy())
+    options.set_compression_type(rocksdict.DBCompressionType.none())
     options.set_block_based_table_factory(tables)
     return options
