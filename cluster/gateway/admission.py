@@ -2,7 +2,8 @@
 
 Transactions that arrive at the same time are handled together: one call to the thread pool for many, and one message
 for each slave. libsecp256k1 runs outside the interpreter lock, so two threads can recover senders while the event
-loop serves other requests. A few senders are recovered on the loop itself.
+loop serves other requests. A few senders are recovered on the loop itself. Transactions that come alone have a queue
+of their own, so a wallet doesn't wait behind thousands that others have sent in batches.
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
@@ -12,9 +13,11 @@ because its pool may be gone (quarkparsec/gateway/offers.py).
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from cluster.driver import now_ms
 from cluster.gateway.router import Router
@@ -33,11 +36,37 @@ from quarkparsec.types import Hash32, ShardId, ShardKey
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 Verdict = asyncio.Future[Acknowledged | QuarkparsecError]
+_Raw = tuple[bytes, Verdict]
 
 
-class _Waiting(NamedTuple):
+class _Waiting(Struct, frozen=True):
     transaction: Transaction
     verdict: Verdict
+
+
+class _Entrance:
+    """A queue of raw transactions, and the tasks that admit its batches."""
+
+    def __init__(self, admit: Callable[[list[_Raw]], Coroutine[None, None, None]]) -> None:
+        self.queue: Final[list[_Raw]] = []
+        self._admit: Final = admit
+        self._batches: Final[set[asyncio.Task[None]]] = set()
+
+    def start_batch(self) -> None:
+        """Start one, unless nothing waits or enough are running."""
+        if self.queue and len(self._batches) < ADMISSION_THREADS:
+            task = asyncio.get_running_loop().create_task(self._admit_next())
+            self._batches.add(task)
+            task.add_done_callback(self._batch_done)
+
+    async def _admit_next(self) -> None:
+        batch = self.queue[:ADMISSION_BATCH_MAX]
+        del self.queue[:ADMISSION_BATCH_MAX]
+        await self._admit(batch)
+
+    def _batch_done(self, task: asyncio.Task[None]) -> None:
+        self._batches.discard(task)
+        self.start_batch()
 
 
 class Admission:
@@ -48,8 +77,8 @@ class Admission:
         self._router: Final = router
         self._impersonates: Final = impersonates
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
-        self._queue: Final[list[tuple[bytes, Verdict]]] = []
-        self._batches: Final[set[asyncio.Task[None]]] = set()
+        self._alone: Final = _Entrance(self._admit_batch)
+        self._in_batches: Final = _Entrance(self._admit_batch)
         self._offers: Final = Offers()
         self._repeated: Final[set[asyncio.Task[None]]] = set()
         """Tasks that offer transactions again."""
@@ -60,14 +89,15 @@ class Admission:
         """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
         loop = asyncio.get_running_loop()
         verdicts: list[Verdict] = [loop.create_future() for _ in raws]
-        room = ADMISSION_QUEUE_MAX - len(self._queue)
-        self._queue.extend(zip(raws[:room], verdicts, strict=False))
+        entrance = self._alone if len(raws) == 1 else self._in_batches
+        room = ADMISSION_QUEUE_MAX - len(self._alone.queue) - len(self._in_batches.queue)
+        entrance.queue.extend(zip(raws[:room], verdicts, strict=False))
         if len(raws) > room:
             _fail(
                 verdicts[room:],
                 Unavailable("too many transactions are being admitted, try again in a moment"),
             )
-        self._start_batch()
+        entrance.start_batch()
         return [await verdict for verdict in verdicts]
 
     def withdraw(self, transaction_hash: Hash32) -> None:
@@ -89,19 +119,7 @@ class Admission:
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
             await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
 
-    def _start_batch(self) -> None:
-        if self._queue and len(self._batches) < ADMISSION_THREADS:
-            task = asyncio.get_running_loop().create_task(self._admit_batch())
-            self._batches.add(task)
-            task.add_done_callback(self._batch_done)
-
-    def _batch_done(self, task: asyncio.Task[None]) -> None:
-        self._batches.discard(task)
-        self._start_batch()
-
-    async def _admit_batch(self) -> None:
-        batch = self._queue[:ADMISSION_BATCH_MAX]
-        del self._queue[:ADMISSION_BATCH_MAX]
+    async def _admit_batch(self, batch: list[_Raw]) -> None:
         verdicts = [verdict for _, verdict in batch]
         try:
             waiting = await self._decode(batch)
@@ -115,7 +133,7 @@ class Admission:
         finally:
             _fail(verdicts, Unavailable("the transaction could not be admitted"))
 
-    async def _decode(self, batch: Sequence[tuple[bytes, Verdict]]) -> list[_Waiting]:
+    async def _decode(self, batch: Sequence[_Raw]) -> list[_Waiting]:
         loop = asyncio.get_running_loop()
         raws = [raw for raw, _ in batch]
         if sum(map(len, raws)) <= ADMISSION_INLINE_BYTES_MAX:
@@ -191,7 +209,7 @@ class Admission:
         ack: TransactionAck | None,
         shard_count: int,
     ) -> None:
-        transaction, verdict = waiting
+        transaction, verdict = waiting.transaction, waiting.verdict
         if verdict.done():
             return
         if refusal or ack is None:

@@ -70,3 +70,21 @@ def test_without_a_connection_to_the_cluster_a_transaction_is_unavailable(tmp_pa
         admission.close()
 
     asyncio.run(scene())
+
+
+def test_a_single_transaction_does_not_wait_behind_batches(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(admission_module, "ADMISSION_BATCH_MAX", 2)
+    raws = [transfer(ALICE, BOB, nonce) for nonce in range(60)]
+
+    async def scene() -> None:
+        async with running(make_identity(tmp_path)) as (_, admission):
+            await admit(admission, raws[0])
+            batch, (alone,) = await asyncio.gather(
+                admission.submit(raws[1:]), admission.submit(raws[-1:])
+            )
+            assert not isinstance(alone, Exception)
+            assert isinstance(batch[-1], Rejected)
+
+    asyncio.run(scene())
