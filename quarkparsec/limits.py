@@ -122,6 +122,9 @@ memory."""
 TRIE_CACHE_NODES_MAX: Final = 200_000
 """Decoded trie nodes that a shard caches: about 200 MB, the upper levels of a million accounts."""
 
+LIST_SHAPES_MAX: Final = 512
+"""Cached subtrees for the roots of transactions and receipts. The full ones in a block of 5,000 are 330."""
+
 ACCOUNT_CACHE_MAX: Final = 200_000
 """Accounts that a shard caches: about 60 MB."""
 

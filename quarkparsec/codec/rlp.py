@@ -34,6 +34,9 @@ _STRING_PREFIXES: Final = [_prefix(0x80, size) for size in range(_TABLED_MAX + 1
 _LIST_PREFIXES: Final = [_prefix(0xC0, size) for size in range(_TABLED_MAX + 1)]
 _SMALL_SCALARS: Final = [bytes((value or 0x80,)) for value in range(0x80)]
 
+_from_bytes: Final = int.from_bytes
+"""Looking it up takes longer than calling it."""
+
 
 def encode(item: Item) -> bytes:
     """The encoding of a byte string or a (nested) list."""
@@ -74,7 +77,7 @@ def scalar_bytes(value: int) -> bytes:
     return value.to_bytes((value.bit_length() + 7) >> 3, "big")
 
 
-def scalar(item: Item, *, bits: int = 256) -> int:
+def scalar(item: Item, bits: int = 256) -> int:
     """Read a number below 2^bits from a decoded item. Raises InvalidInput."""
     if not isinstance(item, bytes):
         raise InvalidInput("rlp: expected a number, found a list")
@@ -82,7 +85,7 @@ def scalar(item: Item, *, bits: int = 256) -> int:
         raise InvalidInput(f"rlp: number does not fit {bits} bits")
     if item and item[0] == 0:
         raise InvalidInput("rlp: number with leading zeros")
-    return int.from_bytes(item, "big")
+    return _from_bytes(item)
 
 
 def flag(item: Item) -> bool:
@@ -142,23 +145,24 @@ def _members(encoded: bytes, offset: int, end: int, depth: int) -> list[Item]:
     if depth > DEPTH_MAX:
         raise InvalidInput("rlp: lists nested too deep")
     members: list[Item] = []
-    append = members.append
     while offset < end:
         prefix = encoded[offset]
         # The most common forms are handled here, because this loop reads every transaction.
         if prefix < 0x80:
-            append(encoded[offset : offset + 1])
+            members.append(encoded[offset : offset + 1])
             offset += 1
         elif prefix < 0xB8 and prefix != 0x81:
             stop = offset + prefix - 0x7F
-            append(encoded[offset + 1 : stop])
+            members.append(encoded[offset + 1 : stop])
             offset = stop
         elif prefix == 0xC0 and depth < DEPTH_MAX:
-            append([])
+            members.append([])
             offset += 1
         else:
             is_list, start, stop = _header(encoded, offset, end)
-            append(_members(encoded, start, stop, depth + 1) if is_list else encoded[start:stop])
+            members.append(
+                _members(encoded, start, stop, depth + 1) if is_list else encoded[start:stop]
+            )
             offset = stop
     if offset != end:
         raise InvalidInput("rlp: item longer than its list")
@@ -170,6 +174,12 @@ def _header(encoded: bytes, offset: int, end: int) -> tuple[bool, int, int]:
     prefix = encoded[offset]
     if prefix < 0x80:
         return False, offset, offset + 1
+    if (
+        prefix in (0xB8, 0xF8) and offset + 2 < end
+    ):  # 56 to 255 bytes: accounts and most transactions
+        size = encoded[offset + 1]
+        if _SHORT_MAX < size <= end - offset - 2:
+            return prefix == 0xF8, offset + 2, offset + 2 + size
     is_list = prefix >= 0xC0
     short = 0xC0 if is_list else 0x80
     if prefix - short <= _SHORT_MAX:
@@ -187,7 +197,7 @@ def _long_header(encoded: bytes, offset: int, width: int, end: int) -> tuple[int
     start = offset + 1 + width
     if start > end or encoded[offset + 1] == 0:
         raise InvalidInput("rlp: bad length")
-    size = int.from_bytes(encoded[offset + 1 : start], "big")
+    size = _from_bytes(encoded[offset + 1 : start])
     if size <= _SHORT_MAX:
         raise InvalidInput("rlp: long form for a short item")
     return start, size

@@ -14,10 +14,12 @@ the list itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
+from functools import lru_cache
+from typing import NamedTuple, TypeVar
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX, LIST_SHAPES_MAX
 from quarkparsec.trie.nodes import (
     BRANCH_WIDTH,
     EMPTY,
@@ -29,6 +31,7 @@ from quarkparsec.trie.nodes import (
     encode,
     hash_reference,
     nibbles,
+    pack,
     shared_length,
 )
 from quarkparsec.types import Hash32
@@ -99,9 +102,52 @@ def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
 
 def ordered_root(items: Sequence[bytes]) -> Hash32:
     """The root over `items` in their order. No item may be empty."""
-    keys = map(rlp.encode_scalar, range(len(items)))
-    return rebuild(zip(keys, items, strict=True), _drop)
+    return keccak(_fill(_shape(len(items)), items)) if items else EMPTY_TRIE_ROOT
 
 
-def _drop(_path: bytes, _encoded: bytes) -> None:
-    """Store nothing."""
+class _Shape(NamedTuple):
+    """A node in the trie of a list. The keys are the indexes, so only the length of the list decides its shape."""
+
+    packed: bytes
+    """The encoded path of a leaf or an extension; b"" for a branch."""
+    below: int | Sequence[_Shape | None]
+    """The index of a leaf's item, or the children."""
+
+
+def _shape(count: int) -> _Shape:
+    return _shape_of(tuple(sorted(map(_indexed_path, range(count)))), 0)
+
+
+@lru_cache(BLOCK_CANDIDATES_MAX)
+def _indexed_path(index: int) -> tuple[bytes, int]:
+    return nibbles(rlp.encode_scalar(index)), index
+
+
+def _shape_of(paths: Sequence[tuple[bytes, int]], depth: int) -> _Shape:
+    if len(paths) > 1:
+        return _subtree(paths, depth)
+    path, index = paths[0]
+    return _Shape(rlp.encode_bytes(pack(path[depth:], is_leaf=True)), index)
+
+
+@lru_cache(LIST_SHAPES_MAX)
+def _subtree(paths: Sequence[tuple[bytes, int]], depth: int) -> _Shape:
+    """Lists of different lengths share all their full subtrees, so nearly all come from the cache."""
+    first = paths[0][0]
+    fork = depth + shared_length(first, paths[-1][0], depth)
+    if fork > depth:
+        packed = rlp.encode_bytes(pack(first[depth:fork], is_leaf=False))
+        return _Shape(packed, [_shape_of(paths, fork)])
+    children = {nibble: _shape_of(group, depth + 1) for nibble, group in groups(paths, depth)}
+    return _Shape(b"", [children.get(nibble) for nibble in range(BRANCH_WIDTH)])
+
+
+def _fill(shape: _Shape, items: Sequence[bytes]) -> bytes:
+    """The encoding of a node, with these items in the leaves."""
+    payload, below = shape
+    if isinstance(below, int):
+        return rlp.wrap_list(payload + rlp.encode_bytes(items[below]))
+    for child in below:
+        encoded = EMPTY if child is None else _fill(child, items)
+        payload += encoded if len(encoded) <= INLINE_BYTES_MAX else hash_reference(keccak(encoded))
+    return rlp.wrap_list(payload)

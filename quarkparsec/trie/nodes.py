@@ -86,14 +86,14 @@ Reference = bytes
 Branch = list[Reference]
 
 
-class Leaf(Struct, frozen=True):
+class Leaf(Struct, frozen=True, gc=False):
     """The end of a key."""
 
     path: bytes
     value: bytes
 
 
-class Extension(Struct, frozen=True):
+class Extension(Struct, frozen=True, gc=False):
     """A stretch without forks that leads to a branch. Its path isn't empty."""
 
     path: bytes
@@ -146,6 +146,8 @@ def decode(encoded: bytes) -> Node:
         guessed: Branch = _HASH_OR_EMPTY.findall(encoded, rlp.list_payload_offset(encoded))
         if len(guessed) == BRANCH_WIDTH and encode(guessed) == encoded:
             return _branch(guessed)
+    if leaf := _long_leaf(encoded):
+        return leaf
     members = rlp.split_list(encoded)
     if len(members) == BRANCH_WIDTH:
         for member in members[:-1]:
@@ -158,6 +160,18 @@ def decode(encoded: bytes) -> Node:
     if is_leaf:
         return Leaf(path, _value(members[1]))
     return _extension(path, members[1])
+
+
+def _long_leaf(encoded: bytes) -> Leaf | None:
+    """Read a leaf whose length, and that of its value, take one more byte each. All accounts have such a leaf."""
+    size = len(encoded)
+    if size < 64 or encoded[0] != 0xF8 or encoded[1] != size - 2 or not 0x82 <= encoded[2] <= 0xA1:
+        return None
+    stop = 3 + encoded[2] - 0x80
+    if encoded[stop] != 0xB8 or not 55 < encoded[stop + 1] == size - stop - 2:
+        return None
+    path, is_leaf = unpack(encoded[3:stop])
+    return Leaf(path, encoded[stop + 2 :]) if is_leaf else None
 
 
 def _branch(members: list[bytes]) -> Branch:

@@ -120,6 +120,13 @@ class Update:
         return self._join(branch, changed, items[0][0][:depth])
 
     def _change_branch(self, branch: Branch, items: Sequence[Change], depth: int) -> Node | None:
+        if len(items) == 1:  # nearly always the case, except near the root
+            key, branch = items[0][0], branch.copy()
+            child = self._change(branch[key[depth]], items, depth + 1)
+            if child is None:
+                return self._join(branch, {key[depth]: None}, key[:depth])
+            branch[key[depth]] = self._settle(child, key[: depth + 1])
+            return branch
         changed = {
             nibble: self._change(branch[nibble], group, depth + 1)
             for nibble, group in groups(items, depth)
@@ -137,7 +144,7 @@ class Update:
             if len(children) < 2:
                 return self._collapse(children, path)
         for nibble, child in changed.items():
-            settled = EMPTY if child is None else self._settle(child, path + bytes((nibble,)))
+            settled = EMPTY if child is None else self._settle(child, path + nibble.to_bytes())
             branch[nibble] = settled
         return branch
 

@@ -29,6 +29,15 @@ def test_a_node_reads_back(node: Node) -> None:
     assert decode(encode(node)) == node
 
 
+def test_the_leaf_of_an_account_is_read_strictly_whichever_byte_is_altered() -> None:
+    leaf = Leaf(bytes(59), bytes(range(83)))
+    encoded = encode(leaf)
+    assert decode(encoded) == leaf
+    for position in range(40):
+        for byte in range(256):
+            _check_strict(encoded[:position] + byte.to_bytes() + encoded[position + 1 :])
+
+
 @given(NODES, st.data())
 def test_an_altered_node_is_refused_or_is_another_canonical_one(
     node: Node, data: st.DataObject
