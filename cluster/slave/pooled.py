@@ -12,9 +12,13 @@ from quarkparsec.wire.copies import PooledTransaction
 
 def to_pooled(candidate: Candidate) -> PooledTransaction:
     """The form in which a candidate is sent."""
-    transaction, frame_key, runs_code, needs, abandoned_gas, _ = candidate
     return PooledTransaction(
-        transaction.raw, transaction.sender, frame_key, runs_code, needs, abandoned_gas
+        candidate.transaction.raw,
+        candidate.transaction.sender,
+        candidate.frame_key,
+        candidate.runs_code,
+        candidate.needs,
+        candidate.abandoned_gas,
     )
 
 

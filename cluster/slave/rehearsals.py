@@ -52,7 +52,8 @@ class Rehearsals:
 
 
 def _query(host: ShardHost, effect: Rehearse) -> RehearseTransaction:
-    (transaction, frame_key, *_), header = effect.candidate, effect.header
+    transaction, frame_key = effect.candidate.transaction, effect.candidate.frame_key
+    header = effect.header
     base_fee = header.base_fee.to_bytes(32, "big")
     upon = Surroundings(header.number, header.timestamp, base_fee, header.prevrandao, header.hash)
     count, raw, sender = host.state.shard_count, transaction.raw, transaction.sender

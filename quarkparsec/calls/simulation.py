@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from quarkparsec.calls.cluster_state import AskShard, ClusterState
 from quarkparsec.calls.execution import EVERYWHERE, TIMED_OUT, block_of, to_call, view_of
@@ -243,8 +244,8 @@ class _Simulation:
         """The call as a transaction without a signature. Raises Rejected if it can't be one."""
         expected = self.journal.entry(call.sender).nonce
         chain_id = block.chain_id if call.key is None else key_chain_id(block.chain_id, call.key)
-        unsigned = call.unsigned()._replace(
-            chain_id=chain_id, nonce=expected if nonce is None else nonce
+        unsigned = replace(
+            call.unsigned(), chain_id=chain_id, nonce=expected if nonce is None else nonce
         )
         raw = encode_without_signature(unsigned)
         transaction = decode_transaction(raw, call.sender, is_signed=False)

@@ -16,6 +16,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from msgspec.structs import replace
+
 from quarkparsec.calls.cluster_state import AskShard
 from quarkparsec.calls.execution import block_of, scene_of
 from quarkparsec.calls.messages import ChainParameters
@@ -81,7 +83,7 @@ def trace_call(
     nonce = Nonce(journal.entry(wanted.sender).nonce)
     if nonce > NONCE_MAX:
         raise Rejected(f"nonce has max value: {nonce}")
-    transaction = wanted.unsigned()._replace(nonce=nonce)
+    transaction = replace(wanted.unsigned(), nonce=nonce)
     journal.begin_transaction(wanted.frame_key)
     tracer, trial = tracer_for(query.options), Trial(Gas(0), out_of_time)
     try:

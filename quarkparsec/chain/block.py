@@ -22,6 +22,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from msgspec import Struct
+
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
@@ -50,7 +52,7 @@ SWEEP_BEGINS: Final[bytes] = FIRST
 """The shard has just been split, and all entries may need sweeping."""
 
 
-class BodyEntry(NamedTuple):
+class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
     """One transaction in a shard block's body."""
 
     raw: bytes

@@ -42,7 +42,7 @@ def split_chain_id(chain_id: int) -> tuple[int, ShardKey | None]:
 
     The id of a cluster or of another chain stands for no shard key. It is returned unchanged, with None.
     """
-    cluster, key = divmod(chain_id, 1 << _KEY_BITS)
-    if is_cluster_chain_id(cluster):
-        return cluster, ShardKey(key)
+    cluster = chain_id >> _KEY_BITS
+    if cluster and is_cluster_chain_id(cluster):
+        return cluster, ShardKey(chain_id & SHARD_KEY_MAX)
     return chain_id, None

@@ -55,7 +55,8 @@ def floor_gas(transaction: Transaction, fork: Fork) -> Gas:
     if fork == "cancun":
         return Gas(0)
     data = transaction.data
-    tokens = data.count(0) + _NONZERO_BYTE_TOKENS * (len(data) - data.count(0))
+    zeros = data.count(0)
+    tokens = zeros + _NONZERO_BYTE_TOKENS * (len(data) - zeros)
     return Gas(TRANSACTION_GAS + FLOOR_TOKEN_GAS * tokens)
 
 

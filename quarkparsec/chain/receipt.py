@@ -8,7 +8,7 @@ because that follows from the logs.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from msgspec import Struct
 
 from quarkparsec.chain.log import Log, bloom
 from quarkparsec.codec import rlp
@@ -16,7 +16,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Wei
 
 
-class Receipt(NamedTuple):
+class Receipt(Struct, frozen=True, gc=False):
     """The result of one transaction. `cumulative_gas_used` counts from the beginning of the shard block."""
 
     type: int
@@ -73,7 +73,7 @@ class Receipt(NamedTuple):
 
 
 def _encode_logs(logs: tuple[Log, ...]) -> bytes:
-    return rlp.encode_sequence([log.encode() for log in logs])
+    return rlp.wrap_list(b"".join(map(Log.encode, logs)))
 
 
 def _decode_logs(item: rlp.Item) -> tuple[Log, ...]:

@@ -26,6 +26,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from msgspec import Struct
+
 from quarkparsec.chain.chain_ids import is_cluster_chain_id, split_chain_id
 from quarkparsec.chain.impersonation import impersonated_in, impersonated_key
 from quarkparsec.codec import rlp
@@ -56,7 +58,7 @@ def _decode_access_list(item: rlp.Item) -> AccessList:
     """Read the access list of a transaction. Raises InvalidInput."""
     if not isinstance(item, list):
         raise InvalidInput("rlp: expected an access list")
-    return tuple([_decode_entry(member) for member in item])
+    return tuple(map(_decode_entry, item)) if item else ()
 
 
 def _decode_entry(item: rlp.Item) -> tuple[Recipient, tuple[Slot, ...]]:
@@ -141,7 +143,7 @@ def _decode_authorization(item: rlp.Item) -> Authorization:
 # --- transactions
 
 
-class Transaction(NamedTuple):
+class Transaction(Struct, frozen=True, gc=False):
     """A decoded transaction. Amounts are in wei. Types 0 and 1 have their gas price in both fee fields."""
 
     type: int

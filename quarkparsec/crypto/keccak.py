@@ -11,7 +11,8 @@ from quarkparsec.types import Hash32
 
 def keccak(data: bytes) -> Hash32:
     """The 32-byte Keccak-256 hash of `data`."""
-    return Hash32(keccak_256(data).digest())
+    digest: Hash32 = keccak_256(data).digest()
+    return digest
 
 
 EMPTY_HASH: Final = keccak(b"")

@@ -8,14 +8,16 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Collection
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from quarkparsec.limits import OFFERS_MAX, OFFERS_MS
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Hash32, ShardId
 
 
-class _Offer(NamedTuple):
+class _Offer(Struct, frozen=True, gc=False):
     raw: bytes
     shard_id: ShardId
     shard_count: int

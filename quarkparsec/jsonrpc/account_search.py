@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 import orjson
 
-from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.receipt import Receipt
@@ -26,7 +26,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.questions.accounts import ReadCode
-from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadBlock, ReadReceipts
+from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadEntries, ReadReceipts
 from quarkparsec.questions.changes import CHANGES_MAX, FindNonce, ReadChanges
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
@@ -153,7 +153,7 @@ class AccountSearch:
             for each in participating(block)
             if block.summaries[each.shard_id].transaction_count
         ]
-        bodies = await self._node.ask_all([ReadBlock(*each) for each in ids])
+        bodies = await self._node.ask_all([ReadEntries(*each) for each in ids])
         receipts = await self._node.ask_all([ReadReceipts(*each) for each in ids])
         self._items += transaction_count(block) + log_count(block)
         parts = zip(ids, bodies, receipts, strict=True)
@@ -215,10 +215,10 @@ class AccountSearch:
 
 
 def _mined(
-    block_id: BlockId, body: ShardBlock, receipts: Sequence[Receipt]
+    block_id: BlockId, body: Sequence[BodyEntry], receipts: Sequence[Receipt]
 ) -> Iterator[MinedTransaction]:
     logs = 0
-    for index, (entry, receipt) in enumerate(zip(body.entries, receipts, strict=True)):
+    for index, (entry, receipt) in enumerate(zip(body, receipts, strict=True)):
         yield MinedTransaction(block_id, index, logs, entry, receipt)
         logs += len(receipt.logs)
 

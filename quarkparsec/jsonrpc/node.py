@@ -24,6 +24,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, NamedTuple, Protocol, TypeVar
 
+from msgspec import Struct
+
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import Log, LogFilter
@@ -83,7 +85,7 @@ class CallFailed(Rejected):
 # --- requests and answers
 
 
-class Acknowledged(NamedTuple):
+class Acknowledged(Struct, frozen=True, gc=False):
     """The pool has accepted a transaction. It will be in `epoch` or a later one, unless a crash loses it."""
 
     transaction_hash: Hash32

@@ -16,6 +16,7 @@ from collections.abc import Iterable
 from typing import Any, Final, NamedTuple, Union
 
 import orjson
+from msgspec import Struct
 
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.jsonrpc.limits import RPC_DEPTH_MAX
@@ -28,7 +29,7 @@ _NOT_BRACKETS: Final = bytes(set(range(256)) - set(b"[]{}"))
 _AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 
 
-class Request(NamedTuple):
+class Request(Struct, frozen=True, gc=False):
     """A well-formed request."""
 
     id: Id

@@ -23,6 +23,9 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple, Union
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import read_arguments
 from quarkparsec.jsonrpc.limits import (
@@ -68,7 +71,7 @@ _SILENCE: Final = b""
 _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
 
-class _Call(NamedTuple):
+class _Call(Struct, frozen=True):
     id: Id
     is_notification: bool
     method: Method
@@ -149,8 +152,9 @@ class Service:
             client.add_bytes(sum(map(len, filter(None, quick[start:]))))
             _check_room(client)
         left = (call for call, answer in zip(calls, quick, strict=True) if answer is None)
-        units: list[_Unit] = [[call._replace(shortcut=None)] for call in left]
-        slow = iter(await self._answer_in_waves(units, client))
+        units: list[_Unit] = [[replace(call, shortcut=None)] for call in left]
+        spent_bytes = sum(map(len, filter(None, quick)))
+        slow = iter(await self._answer_in_waves(units, client, spent_bytes))
         return [next(slow) if answer is None else answer for answer in quick]
 
     async def _take_shortcut(self, calls: list[_Call]) -> Sequence[str | None]:
@@ -162,11 +166,13 @@ class Service:
                 self._expected(calls, error)
         return [None] * len(calls)
 
-    async def _answer_in_waves(self, units: list[_Unit], client: Client) -> list[bytes]:
+    async def _answer_in_waves(
+        self, units: list[_Unit], client: Client, spent_bytes: int = 0
+    ) -> list[bytes]:
         answers: list[bytes] = []
         for start in range(0, len(units), RPC_BATCH_PARALLEL_MAX):
             wave = units[start : start + RPC_BATCH_PARALLEL_MAX]
-            if sum(map(len, answers)) > RPC_BATCH_ANSWER_BYTES_MAX:
+            if spent_bytes + sum(map(len, answers)) > RPC_BATCH_ANSWER_BYTES_MAX:
                 wave = [_too_large(call) for unit in wave for call in _members(unit)]
             for some in await self._together([self._in_turn(unit, client) for unit in wave]):
                 answers += some

@@ -68,6 +68,19 @@ class ReadBlock(BlockQuestion[bytes, ShardBlock], frozen=True):
         return ShardBlock.decode(sent)
 
 
+class ReadEntries(BlockQuestion[list[BodyEntry], Sequence[BodyEntry]], frozen=True):
+    """Read only the block's transactions. Its legs can take much longer to decode."""
+
+    def answer(self, shard: Shard) -> list[BodyEntry]:
+        entries = shard.blocks().entries(self.epoch)
+        if entries is None:
+            raise Unavailable(f"shard {self.shard_id} has no block {self.epoch}")
+        return entries
+
+    def read(self, sent: list[BodyEntry]) -> Sequence[BodyEntry]:
+        return sent
+
+
 class ReadReceipts(BlockQuestion[list[bytes], Sequence[Receipt]], frozen=True):
     """Read the block's receipts, in the order of its transactions."""
 

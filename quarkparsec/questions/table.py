@@ -19,6 +19,7 @@ from quarkparsec.questions.accounts import (
 )
 from quarkparsec.questions.blocks import (
     ReadBlock,
+    ReadEntries,
     ReadOldestState,
     ReadReceipts,
     ReadSize,
@@ -38,6 +39,7 @@ QUESTIONS: Final = (
     Lend,
     Prove,
     ReadBlock,
+    ReadEntries,
     ReadReceipts,
     ReadTransaction,
     ReadSize,

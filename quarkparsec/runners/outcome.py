@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from msgspec import Struct
+
 from quarkparsec.chain.log import Log
 from quarkparsec.types import Gas, Recipient, Wei
 from quarkparsec.wire.borrowing import EntryCopy, Need, RowCredit
@@ -17,7 +19,7 @@ FAILURE: Final = 0
 SUCCESS: Final = 1
 
 
-class Done(NamedTuple):
+class Done(Struct, frozen=True, gc=False):
     """The facts of the receipt, and what other shards have to know."""
 
     status: int

@@ -13,7 +13,7 @@ other keys are the business of the contract rule (`evm/contract_rule.py`).
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from msgspec import Struct
 
 from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
 from quarkparsec.chain.fork import PRECOMPILES, Fork
@@ -43,7 +43,7 @@ class GasLimitReached(Rejected):
     """The block has no room for this transaction's gas limit; another block may."""
 
 
-class GasTerms(NamedTuple):
+class GasTerms(Struct, frozen=True, gc=False):
     """What a valid transaction has to pay."""
 
     intrinsic_gas: Gas

@@ -10,6 +10,9 @@ from __future__ import annotations
 from enum import Enum, IntEnum, auto
 from typing import NamedTuple
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.limits import HEAVY_GAS_MIN, PAYMENT_GAS_MAX
 from quarkparsec.types import Gas, Hash32, ShardKey
@@ -28,7 +31,7 @@ class Rehearsal(Enum):
     DONE = auto()
 
 
-class Candidate(NamedTuple):
+class Candidate(Struct, frozen=True, gc=False):
     """A transaction with what the shard knows about it."""
 
     transaction: Transaction
@@ -44,7 +47,8 @@ class Candidate(NamedTuple):
 
     def abandoned(self, gas_used: int, needs: tuple[Need, ...] | None = None) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""
-        return self._replace(
+        return replace(
+            self,
             needs=self.needs if needs is None else needs,
             abandoned_gas=Gas(self.abandoned_gas + gas_used),
         )

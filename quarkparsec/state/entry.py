@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec import Struct
+
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.state.account import Account
 from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei
@@ -81,7 +83,7 @@ class Entry:
         )
 
 
-class EntryChange(NamedTuple):
+class EntryChange(Struct, frozen=True, gc=False):
     """What an epoch changed about one account."""
 
     before: Account | None

@@ -84,7 +84,7 @@ def record(before: Mapping[bytes, bytes | None], epoch: Epoch) -> Batch:
     """
     values = (value or b"" for value in before.values())
     batch: Batch = dict(zip(diff_keys(before, epoch), values, strict=True))
-    batch[changed_key(epoch)] = rlp.encode(sorted(before))
+    batch[changed_key(epoch)] = rlp.wrap_list(b"".join(map(rlp.encode_bytes, sorted(before))))
     return batch
 
 

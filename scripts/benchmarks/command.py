@@ -110,7 +110,8 @@ def cluster(
     reports = []
     for batch in BATCHES:
         with console.status("starting a cluster"), running_cluster(flags) as local:
-            plan = LoadPlan(local.url, transactions, workload, batch)
+            local.wait_until_at_rest()
+            plan = LoadPlan(local.url, transactions, workload, batch, processes=local.processes)
             reports.append(run(plan, funded_wallets(TEST_MNEMONIC, ()), console))
     title = (
         f"{transactions:,} × {workload.name}, {shards} shards on {slaves} slaves; latency in ms"
@@ -143,14 +144,14 @@ def run_engine(size: ScenarioSize, console: Console) -> list[Comparison]:
 
 def _load_table(reports: list[LoadReport], title: str) -> Table:
     table = Table("sent", title=title, title_justify="left", title_style="bold")
-    for heading in ("accepted/s", "committed/s", "idle p50", "p99", "loaded p50", "p99"):
+    for heading in ("committed/s", "per CPU-second", "idle p50", "p99", "loaded p50", "p99"):
         table.add_column(heading, justify="right")
     for report in reports:
         how = f"{report.batch} per request"
         table.add_row(
             how,
-            f"{report.accepted_per_s:,.0f}",
             f"{report.committed_per_s:,.0f}",
+            f"{report.committed / sum(report.cpu_s.values()):,.0f}",
             *_milliseconds(report.idle),
             *_milliseconds(report.loaded),
             style=None if report.is_flawless else "red",

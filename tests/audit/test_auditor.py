@@ -8,6 +8,7 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
+from msgspec import structs
 
 from quarkparsec.audit.findings import Check
 from quarkparsec.chain.block import RootBlock
@@ -205,30 +206,33 @@ def _alter_transaction(
 def _alter_receipt(made: Books, change: Callable[[Receipt], Receipt]) -> None:
     _alter_transaction(
         made,
-        lambda stored: stored._replace(encoded_receipt=change(stored.receipt()).encode_stored()),
+        lambda stored: structs.replace(
+            stored, encoded_receipt=change(stored.receipt()).encode_stored()
+        ),
     )
 
 
 def another_sender(made: Books) -> None:
     sender = Recipient(b"\x05" * 20)
     _alter_transaction(
-        made, lambda stored: stored._replace(entry=stored.entry._replace(sender=sender))
+        made,
+        lambda stored: structs.replace(stored, entry=structs.replace(stored.entry, sender=sender)),
     )
 
 
 def another_status(made: Books) -> None:
-    _alter_receipt(made, lambda receipt: receipt._replace(status=1 - receipt.status))
+    _alter_receipt(made, lambda receipt: structs.replace(receipt, status=1 - receipt.status))
 
 
 def another_price(made: Books) -> None:
-    _alter_receipt(made, lambda receipt: receipt._replace(effective_gas_price=Wei(1)))
+    _alter_receipt(made, lambda receipt: structs.replace(receipt, effective_gas_price=Wei(1)))
 
 
 def no_index_of_transactions(made: Books) -> None:
     (key,) = (
         key
         for key, row in rows(made.shard, block_rows.INDEX)
-        if row == block_rows.place_row(TransactionPlace(made.head, 0))
+        if row == block_rows.place_row(*TransactionPlace(made.head, 0))
     )
     put(made.shard, key, None)
 
@@ -313,7 +317,7 @@ def test_a_finding_names_the_place_and_is_the_only_one() -> None:
 def test_a_change_that_no_root_covers_is_only_found_by_a_replay() -> None:
     made = books()
     contract = Recipient(b"\x05" * 20)
-    _alter_receipt(made, lambda receipt: receipt._replace(contract=contract))
+    _alter_receipt(made, lambda receipt: structs.replace(receipt, contract=contract))
     assert made.findings() == []
     assert {each.check for each in made.findings(0, made.head, replay=True)} == {"replay"}
 

@@ -223,6 +223,6 @@ def test_a_mismatch_is_found(name: str) -> None:
 
 def test_a_transfer_that_is_not_a_transaction_is_corrupt() -> None:
     blocks = fitting()
-    entry = blocks[ZERO].entries[0]._replace(raw=b"\x02garbage")
+    entry = structs.replace(blocks[ZERO].entries[0], raw=b"\x02garbage")
     with pytest.raises(Corrupt, match="not a transaction"):
         EpochLegs({ZERO: replace(blocks[ZERO], entries=(entry,))}, 2)

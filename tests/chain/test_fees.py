@@ -8,6 +8,7 @@ import pytest
 from eth.vm.forks.london.headers import calculate_expected_base_fee_per_gas
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas, next_base_fee
 from quarkparsec.chain.transaction import Transaction, decode_transaction
@@ -24,10 +25,10 @@ SLOTS = (Slot(bytes(32)), Slot(b"\x01" * 32))
     ("transaction", "gas"),
     [
         (PLAIN, 21_000),
-        (PLAIN._replace(data=b"\x00\x01\x00"), 21_000 + 4 + 16 + 4),
-        (PLAIN._replace(to=None), 53_000),
-        (PLAIN._replace(to=None, data=b"\x01" * 33), 53_000 + 33 * 16 + 2 * 2),
-        (PLAIN._replace(access_list=((SOMEBODY, ()), (SOMEBODY, SLOTS))), 21_000 + 4_800 + 3_800),
+        (replace(PLAIN, data=b"\x00\x01\x00"), 21_000 + 4 + 16 + 4),
+        (replace(PLAIN, to=None), 53_000),
+        (replace(PLAIN, to=None, data=b"\x01" * 33), 53_000 + 33 * 16 + 2 * 2),
+        (replace(PLAIN, access_list=((SOMEBODY, ()), (SOMEBODY, SLOTS))), 21_000 + 4_800 + 3_800),
         (SET_CODE, 46_000),
     ],
 )
@@ -40,14 +41,14 @@ def test_intrinsic_gas(transaction: Transaction, gas: int) -> None:
     [(b"", 21_000), (b"\x00", 21_010), (b"\x01", 21_040), (b"\x00\x01" * 500, 46_000)],
 )
 def test_the_floor_counts_tokens_since_prague(data: bytes, gas: int) -> None:
-    assert floor_gas(PLAIN._replace(data=data), "prague") == gas
-    assert floor_gas(PLAIN._replace(data=data), "cancun") == 0
+    assert floor_gas(replace(PLAIN, data=data), "prague") == gas
+    assert floor_gas(replace(PLAIN, data=data), "cancun") == 0
 
 
 @given(st.integers(0, 10**12), st.integers(0, 10**12), st.integers(0, 10**12))
 def test_the_price_is_base_fee_and_tip_up_to_the_cap(base_fee: int, tip: int, spare: int) -> None:
     cap = base_fee + spare
-    transaction = PLAIN._replace(max_fee_per_gas=cap, max_priority_fee_per_gas=tip)
+    transaction = replace(PLAIN, max_fee_per_gas=cap, max_priority_fee_per_gas=tip)
     price = effective_gas_price(transaction, Wei(base_fee))
     assert price == (base_fee + tip if tip <= spare else cap)
 

@@ -9,6 +9,7 @@ import pytest
 import rlp
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.transaction import (
@@ -77,7 +78,7 @@ def test_a_wallets_transaction_says_what_was_signed(kind: int) -> None:
 def test_a_trusted_sender_is_taken_as_it_is(kind: int) -> None:
     somebody = Recipient(b"\x11" * 20)
     transaction = decode_transaction(RAW[kind], somebody)
-    assert transaction == decode_transaction(RAW[kind])._replace(sender=somebody)
+    assert transaction == replace(decode_transaction(RAW[kind]), sender=somebody)
 
 
 def test_one_gas_price_is_tip_and_fee_cap() -> None:
@@ -188,7 +189,7 @@ def test_a_v_of_no_rule_is_refused(v: int) -> None:
 @KINDS
 def test_the_other_signature_of_the_same_transaction_is_refused(kind: int) -> None:
     transaction = decode_transaction(RAW[kind])
-    other = transaction._replace(parity=1 - transaction.parity, s=CURVE_ORDER - transaction.s)
+    other = replace(transaction, parity=1 - transaction.parity, s=CURVE_ORDER - transaction.s)
     for sender in (None, transaction.sender):
         with pytest.raises(InvalidInput):
             decode_transaction(encode(other), sender)

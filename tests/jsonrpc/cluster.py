@@ -44,6 +44,7 @@ from quarkparsec.jsonrpc.node import (
 )
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.jsonrpc.service import Service
+from quarkparsec.jsonrpc.shortcuts import Shortcut
 from quarkparsec.questions.blocks import BlockId, MinedTransaction
 from quarkparsec.questions.question import Question, Result
 from quarkparsec.questions.table import (
@@ -493,6 +494,9 @@ class _Blocks:
     def block(self, epoch: Epoch) -> ShardBlock:
         return self._cluster.blocks[BlockId(self._shard_id, epoch)]
 
+    def entries(self, epoch: Epoch) -> list[BodyEntry]:
+        return list(self.block(epoch).entries)
+
     def transactions(self, epoch: Epoch) -> list[StoredTransaction]:
         return [
             StoredTransaction(one.entry, one.receipt.encode_stored(), one.first_log_index)
@@ -519,6 +523,7 @@ class Door:
         cluster: MemoryCluster,
         key: ShardKey | None = None,
         methods: Mapping[str, Method] = METHODS,
+        **shortcuts: Shortcut,
     ) -> None:
         node = cluster if key is None else KeyNode(cluster, key)
         self.network_address = "192.0.2.1"
@@ -526,7 +531,9 @@ class Door:
         self.budget = 10**9
         self.room_bytes = 10**9
         self.subscriber: Subscriber | None = None
-        self.service = Service(node, methods, together=_together, report_fault=self._report_fault)
+        self.service = Service(
+            node, methods, together=_together, report_fault=self._report_fault, shortcuts=shortcuts
+        )
 
     def answer(self, body: bytes) -> bytes:
         """The answer to a body."""

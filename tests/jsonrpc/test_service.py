@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tracemalloc
+from collections.abc import Sequence
 
 import orjson
 import pytest
@@ -154,6 +155,16 @@ def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: Memor
     assert refused == list(range(16, 40))
     assert len(cluster.calls) == 16
     assert answers[-1]["error"] == {"code": -32003, "message": "response too large"}
+
+
+def test_answers_of_a_shortcut_count_towards_that_limit(cluster: MemoryCluster) -> None:
+    async def all_but_the_last(requests: Sequence[object]) -> list[str | None]:
+        return [*["0" * (RPC_BATCH_ANSWER_BYTES_MAX // 8)] * (len(requests) - 1), None]
+
+    door = Door(cluster, eth_call=all_but_the_last)
+    answers = door.request([message("eth_call", CALL, id=i) for i in range(9)])
+    assert [each["id"] for each in answers if "error" in each] == [8]
+    assert not cluster.calls
 
 
 def test_a_batch_without_room_is_given_up_whole(door: Door, cluster: MemoryCluster) -> None:

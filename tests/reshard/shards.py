@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from random import Random
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.rehearsal import rehearse
 from quarkparsec.chain.block import ShardBlock
@@ -249,7 +251,7 @@ class Shards:
             context.everywhere,
         )
         answer = rehearse(chain, self.stores[origin], self._lend, query, lambda: False)
-        return candidate._replace(needs=answer.needs, rehearsal=Rehearsal.DONE)
+        return replace(candidate, needs=answer.needs, rehearsal=Rehearsal.DONE)
 
     def _lend(self, question: Lend) -> EntryCopy:
         store = self.stores[shard_of(question.shard_key, self.count)]

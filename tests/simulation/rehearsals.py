@@ -50,7 +50,8 @@ class Rehearsals:
     def _needs(self, process: Process, effect: Rehearse) -> tuple[Need, ...]:
         if self._random.random() < LOST:
             return ()
-        (transaction, frame_key, *_), header = effect.candidate, effect.header
+        transaction, frame_key = effect.candidate.transaction, effect.candidate.frame_key
+        header = effect.header
         base_fee = header.base_fee.to_bytes(32, "big")
         upon = Surroundings(
             header.number, header.timestamp, base_fee, header.prevrandao, header.hash

@@ -7,6 +7,7 @@ default. It is an error if there is no default, or if there are more members tha
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import zip_longest
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
@@ -33,19 +34,12 @@ def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
         raise invalid_params("non-array args")
     if len(params) > len(arguments):
         raise invalid_params(f"too many arguments, want at most {len(arguments)}")
-    params.extend([None] * (len(arguments) - len(params)))
-    return [
-        _read(argument, index, value)
-        for index, (argument, value) in enumerate(zip(arguments, params, strict=True))
-    ]
-
-
-def _read(argument: Argument, index: int, value: object) -> Any:
-    if value is None:
-        if argument.default is REQUIRED:
-            raise invalid_params(f"missing value for required argument {index}")
-        return argument.default
-    try:
-        return argument.parse(value)
-    except InvalidInput as error:
-        raise invalid_params(f"invalid argument {index}: {error}") from None
+    values: list[Any] = []
+    for argument, value in zip_longest(arguments, params):
+        if value is None and argument.default is REQUIRED:
+            raise invalid_params(f"missing value for required argument {len(values)}")
+        try:
+            values.append(argument.default if value is None else argument.parse(value))
+        except InvalidInput as error:
+            raise invalid_params(f"invalid argument {len(values)}: {error}") from None
+    return values

@@ -14,7 +14,7 @@ from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.jsonrpc.views.raw import raw_block, raw_receipts
-from quarkparsec.questions.blocks import ReadBlock, ReadReceipts
+from quarkparsec.questions.blocks import ReadEntries, ReadReceipts
 from quarkparsec.types import Hash32
 
 _BLOCK: Final = Argument("block", parse_block)
@@ -28,8 +28,8 @@ async def get_raw_header(node: Node, which: BlockReference) -> str:
 async def get_raw_block(node: Node, which: BlockReference) -> str:
     """A block with its transactions, encoded like one of Ethereum."""
     block = await _block(node, which)
-    shard_blocks = await node.ask_all([ReadBlock(*each) for each in participating(block)])
-    entries = [entry for shard_block in shard_blocks for entry in shard_block.entries]
+    bodies = await node.ask_all([ReadEntries(*each) for each in participating(block)])
+    entries = [entry for body in bodies for entry in body]
     return await node.make(
         len(entries), lambda: data(raw_block(block.header, [entry.raw for entry in entries]))
     )

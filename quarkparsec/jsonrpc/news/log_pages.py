@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import compress
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.json_text import to_json
@@ -21,7 +21,7 @@ from quarkparsec.jsonrpc.news.log_index import LogIndex
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, log_count, mark, offsets
 from quarkparsec.jsonrpc.views.receipt import log_view
-from quarkparsec.questions.blocks import ReadBlock, ReadReceipts
+from quarkparsec.questions.blocks import ReadEntries, ReadReceipts
 
 _LOG_BYTES: Final = 650
 """What a notification of a log with a few topics and no data takes."""
@@ -63,7 +63,7 @@ async def find_pages(
     starts = [each for each in offsets(block) if block.summaries[each[0]].log_count]
     if not starts or not filters:
         return {}
-    blocks = await node.ask_all([ReadBlock(shard, block.number) for shard, _ in starts])
+    blocks = await node.ask_all([ReadEntries(shard, block.number) for shard, _ in starts])
     receipts = await node.ask_all([ReadReceipts(shard, block.number) for shard, _ in starts])
 
     def matching() -> dict[LogFilter, MatchingPages]:
@@ -87,10 +87,12 @@ class _PlacedLog(NamedTuple):
     log_index: int
 
 
-def _logs(start: Offsets, block: ShardBlock, receipts: Sequence[Receipt]) -> Iterator[_PlacedLog]:
+def _logs(
+    start: Offsets, body: Sequence[BodyEntry], receipts: Sequence[Receipt]
+) -> Iterator[_PlacedLog]:
     """The logs of a shard's block."""
     log_index = start.logs
-    pairs = zip(block.entries, receipts, strict=True)
+    pairs = zip(body, receipts, strict=True)
     for index, (entry, receipt) in enumerate(pairs, start.transactions):
         if receipt.logs:
             transaction_hash, position = data(keccak(entry.raw)), quantity(index)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from quarkparsec.chain.block import BodyEntry, RootBlock, ShardBlock
+from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, quantity
@@ -18,9 +18,11 @@ from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.jsonrpc.views.transaction import transaction_view
 
 
-def block_view(block: RootBlock, shard_blocks: Sequence[ShardBlock], full: bool) -> dict[str, Any]:
+def block_view(
+    block: RootBlock, bodies: Sequence[Sequence[BodyEntry]], full: bool
+) -> dict[str, Any]:
     """A root block with the transactions of all participating shards, or only with their hashes."""
-    entries = [entry for shard_block in shard_blocks for entry in shard_block.entries]
+    entries = [entry for body in bodies for entry in body]
     view = header_view(block.header)
     view["size"] = quantity(len(raw_block(block.header, [entry.raw for entry in entries])))
     view["transactions"] = (

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import quantity
@@ -56,7 +58,7 @@ def account_page_view(
         transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
         transactions.append(_shortened(transaction_view(transaction, block_mark, index)))
         receipt = mined_receipt_view(
-            mined._replace(receipt=mined.receipt._replace(logs=())), block
+            mined._replace(receipt=replace(mined.receipt, logs=())), block
         )
         receipts.append(receipt | {"logsBloom": None, "timestamp": block_mark.timestamp})
     return {

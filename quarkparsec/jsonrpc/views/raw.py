@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.receipt import Receipt
@@ -27,7 +29,7 @@ def raw_block(header: Header, raws: Iterable[bytes]) -> bytes:
 def raw_receipts(block: RootBlock, receipts_of_blocks: Sequence[Sequence[Receipt]]) -> list[bytes]:
     """The consensus encoding of all receipts. The gas counts from the beginning of the root block."""
     return [
-        receipt._replace(cumulative_gas_used=Gas(start.gas + receipt.cumulative_gas_used)).encode()
+        replace(receipt, cumulative_gas_used=Gas(start.gas + receipt.cumulative_gas_used)).encode()
         for (_, start), receipts in zip(offsets(block), receipts_of_blocks, strict=True)
         for receipt in receipts
     ]

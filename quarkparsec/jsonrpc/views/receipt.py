@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
@@ -53,16 +53,14 @@ def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, A
 
 def block_receipts_view(
     block: RootBlock,
-    shard_blocks: Sequence[ShardBlock],
+    bodies: Sequence[Sequence[BodyEntry]],
     receipts_of_blocks: Sequence[Sequence[Receipt]],
 ) -> list[dict[str, Any]]:
     """All receipts of a block, in the order of its transactions."""
     block_mark = mark(block)
     views: list[dict[str, Any]] = []
-    for (_, start), shard_block, receipts in zip(
-        offsets(block), shard_blocks, receipts_of_blocks, strict=True
-    ):
-        for entry, receipt in zip(shard_block.entries, receipts, strict=True):
+    for (_, start), body, receipts in zip(offsets(block), bodies, receipts_of_blocks, strict=True):
+        for entry, receipt in zip(body, receipts, strict=True):
             transaction = decode_transaction(entry.raw, entry.sender)
             views.append(receipt_view(transaction, receipt, block_mark, start))
             logs = start.logs + len(receipt.logs)

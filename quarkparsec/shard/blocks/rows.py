@@ -23,6 +23,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from msgspec import Struct
+
 from quarkparsec.chain.block import SWEPT, BodyEntry, decode_sweep
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Legs
@@ -60,7 +62,7 @@ class TransactionPlace(NamedTuple):
     """The position in its shard block, from 0."""
 
 
-class StoredTransaction(NamedTuple):
+class StoredTransaction(Struct, frozen=True, gc=False):
     """A transaction of a committed block."""
 
     entry: BodyEntry
@@ -102,7 +104,7 @@ def epoch_key(table: bytes, epoch: int) -> bytes:
 
 def entry_key(place: TransactionPlace) -> bytes:
     """The key of a transaction's row."""
-    return epoch_key(ENTRY, place.epoch) + place.position.to_bytes(POSITION_BYTES, "big")
+    return ENTRY + place_row(*place)
 
 
 def epoch_of(key: bytes, table: bytes) -> Epoch:
@@ -138,6 +140,15 @@ def decode_header_row(row: bytes) -> StoredHeader:
         raise Corrupt(f"header row: {error}") from error
 
 
+def transaction_count_in(row: bytes) -> int:
+    """Read only this field of a header's row. Raises Corrupt."""
+    try:
+        _, _, _, count, _ = rlp.split_list(row)
+        return rlp.scalar(rlp.decode(count), bits=32)
+    except (InvalidInput, ValueError) as error:
+        raise Corrupt(f"header row: {error}") from error
+
+
 def entry_row(stored: StoredTransaction) -> bytes:
     return rlp.wrap_list(
         rlp.encode_scalar(stored.logs_before)
@@ -159,8 +170,8 @@ def decode_entry_row(row: bytes) -> StoredTransaction:
         raise Corrupt(f"transaction row: {error}") from error
 
 
-def place_row(place: TransactionPlace) -> bytes:
-    return epoch_key(b"", place.epoch) + place.position.to_bytes(POSITION_BYTES, "big")
+def place_row(epoch: Epoch, position: int) -> bytes:
+    return epoch.to_bytes(EPOCH_BYTES, "big") + position.to_bytes(POSITION_BYTES, "big")
 
 
 def decode_place_row(row: bytes) -> TransactionPlace:
@@ -184,11 +195,9 @@ def block_batch(built: BuiltBlock) -> Batch:
     batch: Batch = {epoch_key(HEADER, epoch): header_row(stored)}
     logs = 0
     for position, (entry, receipt) in enumerate(zip(entries, built.receipts, strict=True)):
-        place = TransactionPlace(epoch, position)
-        batch[entry_key(place)] = entry_row(
-            StoredTransaction(entry, receipt.encode_stored(), logs)
-        )
-        batch[INDEX + keccak(entry.raw)] = place_row(place)
+        place = place_row(epoch, position)
+        batch[ENTRY + place] = entry_row(StoredTransaction(entry, receipt.encode_stored(), logs))
+        batch[INDEX + keccak(entry.raw)] = place
         logs += len(receipt.logs)
     if logs:
         batch[epoch_key(BLOOM, epoch)] = header.logs_bloom

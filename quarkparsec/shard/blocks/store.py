@@ -10,7 +10,7 @@ from bisect import bisect_left
 from collections.abc import Iterator
 from typing import Final
 
-from quarkparsec.chain.block import ShardBlock
+from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.errors import Corrupt, PrunedHistory
@@ -70,15 +70,20 @@ class BlockStore:
 
     def block(self, epoch: Epoch) -> ShardBlock | None:
         """A whole block. Raises Corrupt if some of its transactions are missing."""
-        stored = self._stored_header(epoch)
-        if stored is None:
+        stored, entries = self._stored_header(epoch), self.entries(epoch)
+        if stored is None or entries is None:
             return None
-        entries = tuple(transaction.entry for transaction in self.transactions(epoch))
-        if len(entries) != stored.transaction_count:
-            raise Corrupt(
-                f"the transaction count of block {epoch} is {len(entries)}, not {stored.transaction_count}"
-            )
-        return ShardBlock(stored.header, entries, stored.legs, stored.fees, stored.sweep)
+        return ShardBlock(stored.header, tuple(entries), stored.legs, stored.fees, stored.sweep)
+
+    def entries(self, epoch: Epoch) -> list[BodyEntry] | None:
+        """The entries of a block's body. Raises Corrupt if some are missing."""
+        row = self._header_row(epoch)
+        if row is None:
+            return None
+        entries = [transaction.entry for transaction in self.transactions(epoch)]
+        if len(entries) != (count := rows.transaction_count_in(row)):
+            raise Corrupt(f"the transaction count of block {epoch} is {len(entries)}, not {count}")
+        return entries
 
     def transactions(self, epoch: Epoch) -> Iterator[StoredTransaction]:
         """The transactions of a block, in order."""
@@ -149,9 +154,11 @@ class BlockStore:
         return int.from_bytes(self._reader.get(rows.INCARNATION) or b"", "big")
 
     def _stored_header(self, epoch: Epoch) -> StoredHeader | None:
-        key = rows.epoch_key(rows.HEADER, epoch)
-        row = self._reader.get(key) if self._shows(epoch) else None
+        row = self._header_row(epoch)
         return None if row is None else rows.decode_header_row(row)
+
+    def _header_row(self, epoch: Epoch) -> bytes | None:
+        return self._reader.get(rows.epoch_key(rows.HEADER, epoch)) if self._shows(epoch) else None
 
     def _shows(self, epoch: Epoch) -> bool:
         return epoch > self.born or self.born == 0

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
@@ -126,7 +128,7 @@ class BlockDraft:
         key = self.true_key(candidate.transaction, candidate.frame_key)
         if key == candidate.frame_key:
             return candidate
-        rerouted = candidate._replace(frame_key=key, runs_code=True)
+        rerouted = replace(candidate, frame_key=key, runs_code=True)
         self.learn(rerouted)
         return rerouted
 

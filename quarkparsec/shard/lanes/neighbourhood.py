@@ -37,6 +37,8 @@ class Neighbourhood(NamedTuple):
 
     def can_serve(self, candidate: Candidate) -> bool:
         """Whether all shards are present that the transaction is known to need."""
+        if len(self.present) == self.shard_count:
+            return True
         is_there = self.destination_of(candidate) in self.present
         return is_there and self.can_reach(self.needs_of(candidate))
 
@@ -70,6 +72,15 @@ class Neighbourhood(NamedTuple):
     def crosses(self, candidate: Candidate) -> bool:
         """Whether lane 3 can send the transaction's money to another shard."""
         return self.destination_of(candidate) != self.shard_id and self.is_transfer(candidate)
+
+    def may_follow_transfer(self, candidate: Candidate) -> bool:
+        """Whether lane 3 can take the transaction after a transfer of the same sender.
+
+        Within the shard, no destination checks the key of a credit. So only payments to a home account qualify.
+        """
+        transaction = candidate.transaction
+        is_for_home = transaction.to_key is None and not candidate.needs
+        return self.is_transfer(candidate) if is_for_home else self.crosses(candidate)
 
     def needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
         """What the transaction needs outside the shard that executes it, as far as this shard knows."""

@@ -11,6 +11,7 @@ during a job are kept for the next one.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from typing import Any, Final
 
 from quarkparsec.chain.legs import Intervention
@@ -22,6 +23,7 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.interventions import changed
 from quarkparsec.shard.lanes.legs import intervene, sweep
+from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.tickets import TicketLane, takes_tickets
 from quarkparsec.shard.lanes.transfers import TransferLane
@@ -172,14 +174,18 @@ def to_messages(
 
 
 def _wanted(open_round: OpenRound) -> set[int]:
-    crosses = open_round.neighbourhood.crosses
     rows = [row for row in open_round.draft.deferred.values() if row]
     wanted = {int(Lane.TRANSFERS)} if open_round.draft.sent_row_credits else set[int]()
-    if any(takes_tickets(row, crosses) for row in rows):
+    if any(takes_tickets(row, open_round.neighbourhood) for row in rows):
         wanted.add(Lane.TICKETS)
-    if any(crosses(row[-1]) for row in rows):
+    if any(_ends_with_transfers(row, open_round.neighbourhood) for row in rows):
         wanted.add(Lane.TRANSFERS)
     return wanted
+
+
+def _ends_with_transfers(row: Sequence[Candidate], neighbourhood: Neighbourhood) -> bool:
+    last = takewhile(neighbourhood.may_follow_transfer, reversed(row))
+    return any(map(neighbourhood.crosses, last))
 
 
 def _reached(open_round: OpenRound) -> set[ShardId]:

@@ -5,7 +5,7 @@ senders, the *participant* locks entries, and the *decider* executes transaction
 shards and returns messages for them. Messages from the shard to itself stay inside the step. There is no concurrency.
 
 Each sender has at most one live ticket, so its nonces stay in order. When the transaction has been executed, the next
-one gets a ticket. Transfers to other shards get one only if something else follows them; the others are left to lane
+one gets a ticket. Transfers to other shards get one only if a call follows them; the others are left to lane
 3, which needs no locks. If a transaction can't be executed, it and the later ones of its sender wait for another
 epoch.
 
@@ -16,8 +16,10 @@ opens.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
 from quarkparsec.broker.broker import Broker
@@ -122,7 +124,7 @@ class TicketLane:
     def _begin_next_of(self, sender: Recipient) -> list[Outgoing]:
         """Begin a ticket for the sender's next transaction, if it belongs to this lane."""
         row = self._draft.deferred[sender]
-        if not takes_tickets(row, self._neighbourhood.crosses):
+        if not takes_tickets(row, self._neighbourhood):
             return []
         candidate = row[0]
         needs = self._neighbourhood.first_needs_of(candidate)
@@ -175,21 +177,24 @@ class TicketLane:
         needs = {need.key: need for need in (*candidate.needs, *agent.needs)}
         known = candidate.abandoned(gas_used, tuple(needs.values()))
         if agent.ending is TicketEnding.UNREHEARSED:
-            known = known._replace(rehearsal=Rehearsal.WANTED)
+            known = replace(known, rehearsal=Rehearsal.WANTED)
         if agent.is_stuck:
             self._draft.stuck.add(candidate.transaction.hash)
         if agent.key_elsewhere is not None:
-            known = known._replace(frame_key=agent.key_elsewhere, runs_code=True)
+            known = replace(known, frame_key=agent.key_elsewhere, runs_code=True)
         if known != candidate:
             self._draft.learn(known)
 
 
-def takes_tickets(row: Sequence[Candidate], crosses: Callable[[Candidate], bool]) -> bool:
-    """Whether a sender's next transaction gets a ticket. If only transfers to other shards are left, lane 3 has them.
+def takes_tickets(row: Sequence[Candidate], neighbourhood: Neighbourhood) -> bool:
+    """Whether a sender's next transaction gets a ticket. If it is a transfer to another shard, and only transfers
+    follow it, lane 3 has them all.
 
     Lane 3 also has those that move money between two accounts of the same recipient, because code sees only one.
     """
-    if not row or all(map(crosses, row)):
+    if not row:
         return False
+    if not neighbourhood.crosses(row[0]):
+        return True
     first = row[0].transaction
-    return first.to != first.sender or not crosses(row[0])
+    return first.to != first.sender and not all(map(neighbourhood.may_follow_transfer, row))

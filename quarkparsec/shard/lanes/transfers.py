@@ -20,7 +20,10 @@ Nobody refuses them.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from quarkparsec.chain.legs import Credit
 from quarkparsec.errors import Rejected
@@ -45,7 +48,7 @@ from quarkparsec.wire.lanes import (
 )
 
 
-class _Planned(NamedTuple):
+class _Planned(Struct, frozen=True, gc=False):
     """A transfer and its credit."""
 
     credit: Credit
@@ -144,7 +147,7 @@ class TransferLane:
         if item.refused and source in self._awaited:
             for refusal in item.refused:
                 refused = self._plan[source][refusal.index].transfer
-                call = refused._replace(frame_key=refusal.shard_key, runs_code=True)
+                call = replace(refused, frame_key=refusal.shard_key, runs_code=True)
                 self._calls[call.transaction.hash] = call
             return self._make_plan(now_ms)
         self._awaited.discard(source)

@@ -7,7 +7,7 @@
 The account always loses its highest nonce, so no other transaction gets stuck.
 
 The order is a heap with lazy deletion: each change of an account adds its new rank, and outdated ranks are skipped
-when they reach the top. A change takes O(log n).
+when they reach the top. A change takes O(log n). Most pools are never full, so the heap is only built on demand.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _Rank = tuple[bool, int, int, Recipient, int]
 lowest rank is dropped first."""
 
 _STALE_ENTRIES_MAX: Final = 1_024
-"""The heap is rebuilt when it has more outdated ranks than this, plus one for each account."""
+"""The heap is dropped when it has more outdated ranks than this, plus one for each account."""
 
 
 class EvictionOrder:
@@ -37,13 +37,15 @@ class EvictionOrder:
     def changed(self, recipient: Recipient, queue: AccountQueue) -> None:
         """Update the rank of an account that still has transactions."""
         if len(self._heap) > 2 * len(self._accounts) + _STALE_ENTRIES_MAX:
-            self._heap = [_rank(who, what) for who, what in self._accounts.items()]
-            heapify(self._heap)
-        else:
+            self._heap = []
+        elif self._heap:
             heappush(self._heap, _rank(recipient, queue))
 
     def first(self) -> Recipient | None:
         """The account that loses its last transaction next; None if the pool is empty."""
+        if not self._heap:
+            self._heap = [_rank(who, what) for who, what in self._accounts.items()]
+            heapify(self._heap)
         while self._heap:
             recipient, version = self._heap[0][3:]
             queue = self._accounts.get(recipient)

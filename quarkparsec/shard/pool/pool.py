@@ -241,7 +241,7 @@ class Pool:
         item = self._by_hash.get(transaction_hash)
         if item is not None:
             known = item.candidate
-            self._learn(known._replace(needs=needs or known.needs, rehearsal=Rehearsal.DONE))
+            self._learn(replace(known, needs=needs or known.needs, rehearsal=Rehearsal.DONE))
         return item
 
     def drop(self, transaction_hash: Hash32) -> None:
@@ -273,7 +273,7 @@ class Pool:
         other_half.sort(key=lambda item: item.transaction.nonce)
         for item in reversed(other_half):  # highest nonces first, so none is moved to queued
             self._remove(item)
-        return tuple(item.candidate._replace(rehearsal=Rehearsal.NONE) for item in other_half)
+        return tuple(replace(item.candidate, rehearsal=Rehearsal.NONE) for item in other_half)
 
     # --- bookkeeping
 

@@ -119,7 +119,7 @@ def _time(
 
 def _run_alone(draft: BlockDraft, candidates: Candidates) -> None:
     for candidate in candidates:
-        transaction, to_key, *_ = candidate.candidate
+        transaction, to_key = candidate.transaction, candidate.candidate.frame_key
         done = execute(draft.journal, transaction, to_key, draft.context, draft.gas_left)
         if isinstance(done, Done):
             draft.include(transaction, to_key, done)

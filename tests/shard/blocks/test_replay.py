@@ -8,6 +8,7 @@ import sys
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.effects import JobDone, Run, Stopwatch
@@ -129,7 +130,7 @@ def test_another_seed_is_noticed() -> None:
 
 def test_garbage_in_a_body_is_corrupt() -> None:
     block = committed_block()
-    entries = (block.entries[0]._replace(raw=b"\x02garbage"),)
+    entries = (structs.replace(block.entries[0], raw=b"\x02garbage"),)
     with pytest.raises(Corrupt):
         replay(fresh(), replace(block, entries=entries), opening(block))
 

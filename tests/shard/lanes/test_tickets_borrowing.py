@@ -7,6 +7,7 @@ from random import Random
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.shard.candidate import Candidate, Rehearsal
@@ -299,7 +300,7 @@ def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_rehearsal() 
     callees = [contract_at(key % 4, key) for key in range(4, 12)]
     shards = Neighbours(relay(*callees))
     call, after = sign(ALICE, 0, callees[0]), sign(ALICE, 1, BOB.recipient, value=1)
-    first = shards.candidate(call)._replace(rehearsal=Rehearsal.NONE)
+    first = replace(shards.candidate(call), rehearsal=Rehearsal.NONE)
     settled = shards.run(first, after)
     assert settled.places(call) == settled.places(after) == []
     (waiting,) = settled.learned
@@ -308,7 +309,7 @@ def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_rehearsal() 
     settled = shards.run(waiting, after)
     assert settled.places(call) == settled.places(after) == []
     assert settled.learned == [], "it hasn't run"
-    settled = shards.run(waiting._replace(rehearsal=Rehearsal.DONE), after)
+    settled = shards.run(replace(waiting, rehearsal=Rehearsal.DONE), after)
     assert settled.done(call).receipt.status == settled.done(after).receipt.status == 1
     assert shards.slot(callees[-1], 0) == 1
 
@@ -317,7 +318,7 @@ def test_all_accounts_that_a_call_looks_at_are_found_in_one_run() -> None:
     people = [wallet.recipient for wallet in (*PEOPLE[1], *PEOPLE[2], *PEOPLE[3])]
     shards = Neighbours({NEAR: watching(*people)})
     call = sign(ALICE, 0, NEAR)
-    settled = shards.run(shards.candidate(call)._replace(rehearsal=Rehearsal.NONE))
+    settled = shards.run(replace(shards.candidate(call), rehearsal=Rehearsal.NONE))
     assert settled.done(call).receipt.status == 1
     assert [shards.slot(NEAR, slot) for slot in range(1, 10)] == [ETHER] * 9
 

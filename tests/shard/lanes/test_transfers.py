@@ -77,14 +77,14 @@ def test_a_senders_transfers_to_several_shards_keep_their_order() -> None:
     assert shards.nonce(ALICE.recipient) == 4
 
 
-def test_transfers_before_one_within_the_shard_take_tickets() -> None:
+def test_a_transfer_within_the_shard_follows_one_that_leaves_without_any_ticket() -> None:
     shards = Neighbours()
     people = (DORA, BOB, EVE)
     sent = [transfer(nonce, who.recipient, 1 + nonce) for nonce, who in enumerate(people)]
     settled = shards.run(*sent)
-    assert [settled.done(each).shard_id for each in sent] == [1, 0, 0]
+    assert [settled.done(each).shard_id for each in sent] == [0, 0, 0]
     assert [settled.done(each).receipt.gas_used for each in sent] == [21_000] * 3
-    assert settled.block(0).legs.transfer_count == 1
+    assert settled.block(0).legs.transfer_count == 3
     assert [shards.balance(who.recipient) - ETHER for who in people] == [1, 2, 3]
 
 

@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.jsonrpc.views.receipt import block_receipts_view
-from quarkparsec.questions.blocks import ReadBlock, ReadReceipts
+from quarkparsec.questions.blocks import ReadEntries, ReadReceipts
 
 _HASH: Final = Argument("block hash", parse_hash)
 _HEIGHT: Final = Argument("block", parse_height)
@@ -31,8 +31,8 @@ async def get_block(node: Node, which: BlockReference, full: bool) -> dict[str, 
     block = await find_block(node, which)
     if block is None:
         return None
-    shard_blocks = await node.ask_all([ReadBlock(*each) for each in participating(block)])
-    return await node.make(transaction_count(block), lambda: block_view(block, shard_blocks, full))
+    bodies = await node.ask_all([ReadEntries(*each) for each in participating(block)])
+    return await node.make(transaction_count(block), lambda: block_view(block, bodies, full))
 
 
 async def get_block_receipts(node: Node, which: BlockReference) -> list[dict[str, Any]] | None:
@@ -41,11 +41,11 @@ async def get_block_receipts(node: Node, which: BlockReference) -> list[dict[str
     if block is None:
         return None
     joined = participating(block)
-    shard_blocks = await node.ask_all([ReadBlock(*each) for each in joined])
+    bodies = await node.ask_all([ReadEntries(*each) for each in joined])
     receipts = await node.ask_all([ReadReceipts(*each) for each in joined])
     return await node.make(
         transaction_count(block) + log_count(block),
-        lambda: block_receipts_view(block, shard_blocks, receipts),
+        lambda: block_receipts_view(block, bodies, receipts),
     )
 
 
