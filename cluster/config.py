@@ -13,6 +13,7 @@
         "origins": ["localhost"],           web pages that may use it, such as "https://app.example"; "*" is all,
                                             and "localhost" all that this machine serves
         "hosts": ["localhost"],             names by which clients may call it, beside IP addresses; "*" is all
+        "page": true,                       whether browsers get the live page; it needs "qp" among the "apis"
         "apis": null,                       the namespaces that it serves, such as ["eth", "net"]; null is all
         "budget": null                      what a client may spend each second (quarkparsec/jsonrpc/README.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
@@ -94,11 +95,17 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     hosts: tuple[str, ...] = (LOCALHOST,)
     apis: tuple[str, ...] | None = None
     budget: int | None = None
+    page: bool = True
 
     @property
     def url(self) -> str:
         """The URL for wallets."""
         return Endpoint(self.host, self.port).url
+
+    @property
+    def has_page(self) -> bool:
+        """Whether it serves the live page."""
+        return self.page and (self.apis is None or "qp" in self.apis)
 
     @property
     def door(self) -> Door:

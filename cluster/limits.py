@@ -207,6 +207,36 @@ WATCH_MS_MIN: Final = 10
 WATCH_MS_MAX: Final = 500
 """How often it looks if nothing happens."""
 
+ACTIVITY_PAUSE_MS: Final = 50
+"""The least time between two reports of activity. No eye follows more."""
+
+QUESTION_PAUSE_MS: Final = 10
+"""The pause for each question that a shard is asked for those who watch: 30 times as long as a small one takes."""
+
+ACTIVITY_GLANCED_BLOCKS: Final = 4
+"""The latest blocks of a report, about which the shards are asked. Only a busy chain has more."""
+
+HISTORY_GLANCED_BLOCKS: Final = 12
+"""The same for a page that has just been opened: as many as it has rows."""
+
+GLANCE_TIMEOUT_MS: Final = 1_000
+"""After this time, blocks are reported without what a shard has to say about them."""
+
+CENSUS_PAUSE_MS: Final = 100
+"""The pause after a shard has summed as many balances as it does at once: about 20 times as long as that takes."""
+
+CENSUS_TURN_MS: Final = 1_000
+"""A census begins at most this often, and a long one looks this often whether anybody still watches."""
+
+SOURCES_MAX: Final = 2_000
+"""Contracts whose sources a gateway keeps. It looks at all their sizes before it adds one."""
+
+SOURCES_BYTES_MAX: Final = 64 * 2**20
+"""What they may take together. Anybody can add sources, and must not fill the disk."""
+
+SOURCE_TEXTS_MAX: Final = 2_000
+"""Files among which a contract's sources are looked for: a large project with its libraries."""
+
 NEWS_RETRY_MS: Final = 100
 """If a shard is away, its news wait. This is how often a gateway tries again."""
 

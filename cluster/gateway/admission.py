@@ -100,6 +100,10 @@ class Admission:
         entrance.start_batch()
         return [await verdict for verdict in verdicts]
 
+    def admitted_ms(self, transaction_hash: Hash32) -> int | None:
+        """When a transaction was admitted, if that was here and not long ago."""
+        return self._offers.admitted_ms(transaction_hash)
+
     def withdraw(self, transaction_hash: Hash32) -> None:
         """Don't offer a transaction to its shard again."""
         self._offers.forget(transaction_hash)

@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from cluster.driver import now_ms
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.quick_reads import QuickReads
@@ -131,6 +132,17 @@ class ClusterNode:
     async def until_news(self) -> None:
         """Wait until the head, or anything else, has changed."""
         await self._router.news.wait()
+
+    def age_ms(self, epoch: Epoch) -> int | None:
+        heard_ms = self._router.root.heard_ms.get(epoch)
+        return None if heard_ms is None else now_ms() - heard_ms
+
+    def receipt_ms(self, transaction_hash: Hash32, epoch: Epoch) -> int | None:
+        heard_ms = self._router.root.heard_ms.get(epoch)
+        admitted_ms = self._admission.admitted_ms(transaction_hash)
+        if heard_ms is None or admitted_ms is None:
+            return None
+        return max(0, heard_ms - admitted_ms)  # they come over different connections
 
     def cluster_view(self) -> ClusterView:
         root, slaves = self._router.root, self._router.slaves

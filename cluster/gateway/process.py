@@ -17,7 +17,10 @@ from typing import Any
 from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.gateway.port.admin import TokenGuard
+from cluster.gateway.page.files import PageFiles
+from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
+from cluster.gateway.page.playground import split_token
+from cluster.gateway.port.admin import SPLIT_PATH, TokenGuard
 from cluster.gateway.port.http_server import Answer, HttpServer
 from cluster.gateway.port.news import News
 from cluster.gateway.router import Router
@@ -32,7 +35,7 @@ from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS, methods_of
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
-from quarkparsec.jsonrpc.policy import Door, is_loopback
+from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.shortcuts import shortcuts_of
 from quarkparsec.types import ShardKey
@@ -60,7 +63,8 @@ async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) 
     """Serve JSON-RPC and the admin methods until `stop`. Raises Unavailable if a port isn't available."""
     async with open_node(identity, config.name) as node:
         news = News(node)
-        public, admin = _public_server(config, node, news), _admin_server(identity, node)
+        public = _public_server(identity, config, node, news)
+        admin = _admin_server(identity, config, node)
         try:
             await public.start(config.host, config.port)
             # This is last: if it accepts this directory's token, the other port belongs to this cluster, too.
@@ -83,12 +87,17 @@ async def run_gateway(identity: Identity, name: str, stop: asyncio.Event) -> Non
     await serve(identity, config, stop)
 
 
-def _public_server(config: GatewayConfig, node: ClusterNode, news: News) -> HttpServer:
+def _public_server(
+    identity: Identity, config: GatewayConfig, node: ClusterNode, news: News
+) -> HttpServer:
     """The server for wallets and tools, and for the owner of a development chain. Raises InvalidInput."""
     methods = METHODS if config.apis is None else methods_of(config.apis)
     if node.is_development:
         check_private(config.host)
         methods = {**methods, **DEVELOPMENT_METHODS}
+    if config.has_page:
+        shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
+        methods = {**methods, **page_methods(node, shelf)}
 
     def at_key(key: ShardKey) -> Answer:
         return _answer(KeyNode(node, key), methods, node)
@@ -101,6 +110,7 @@ def _public_server(config: GatewayConfig, node: ClusterNode, news: News) -> Http
         show_page=partial(page, node),
         budget=config.client_budget,
         news=news,
+        find_file=PageFiles(identity, config) if config.has_page else lambda _: None,
     )
 
 
@@ -113,11 +123,18 @@ def check_private(host: str) -> None:
         )
 
 
-def _admin_server(identity: Identity, node: ClusterNode) -> HttpServer:
+def _admin_server(identity: Identity, config: GatewayConfig, node: ClusterNode) -> HttpServer:
     """The server for operators. Each request needs a token."""
-    guard = TokenGuard(identity.folder / identity.config.token)
+    token = split_token(identity, config)
+    guard = TokenGuard(identity.folder / identity.config.token, token)
     answer = _answer(node, ADMIN_METHODS, node)
-    return HttpServer(answer, Door(), guard, connections_max=ADMIN_CONNECTIONS_MAX)
+    door, at_path = Door(), {}
+    if token is not None:
+        door = Door(origins=frozenset({LOCALHOST}), headers="Content-Type, Authorization")
+        at_path[SPLIT_PATH] = _answer(
+            node, {"admin_reshard": ADMIN_METHODS["admin_reshard"]}, node
+        )
+    return HttpServer(answer, door, guard, connections_max=ADMIN_CONNECTIONS_MAX, at_path=at_path)
 
 
 def _answer(node: Node, methods: Mapping[str, Method], cluster: ClusterNode) -> Answer:

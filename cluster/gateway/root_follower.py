@@ -19,7 +19,7 @@ from typing import Final
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.masters import LeadingMaster
 from cluster.config import MasterConfig
-from cluster.driver import awake_or_asleep_ms
+from cluster.driver import awake_or_asleep_ms, now_ms
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
@@ -89,6 +89,8 @@ class RootFollower:
         self._head: RootBlock | None = None
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
+        self.heard_ms: Final[Cache[Epoch, int]] = Cache(ROOT_BLOCK_CACHE_MAX)
+        """When the latest blocks arrived. The first one is left out, because it may be old."""
 
     async def run(self) -> None:
         """Stay connected to the leading master until the task is cancelled."""
@@ -225,6 +227,8 @@ class RootFollower:
     def _take(self, block: RootBlock) -> None:
         self._keep(block)
         if self._head is None or block.number > self._head.number:
+            if self._head is not None:
+                self.heard_ms.put(block.number, now_ms())
             self._head = block
             self._on_block(block)
 

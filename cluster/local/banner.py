@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from cluster.config import ClusterConfig
+from cluster.gateway.page.playground import page_link
+from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.types import home_key, shard_of
@@ -26,6 +28,8 @@ def banner(
     shard_count = int(cluster["shardCount"], 16)
     for gateway in config.gateways:
         yield f"JSON-RPC   {gateway.url}"
+    if config.gateways[0].has_page:
+        yield f"live page  {page_link(load_identity(directory.config), config.gateways[0])}"
     yield f"admin RPC  {config.gateways[0].admin.url} (token in {directory.token})"
     if len(config.masters) > 1:
         yield f"masters    {len(config.masters)}: {cluster['master']} leads"

@@ -26,6 +26,7 @@ class ClientRules(NamedTuple):
     hosts: tuple[str, ...] | None = None
     apis: tuple[str, ...] | None = None
     budget: int | None = None
+    page: bool | None = None
 
 
 def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
@@ -96,6 +97,12 @@ _OPTIONS: Final = (
         callback=_check_apis,
         help="Namespaces that the JSON-RPC server has.",
         show_default="as before, or all",
+    ),
+    click.option(
+        "--page/--no-page",
+        default=None,
+        help="Whether browsers get the live page at the JSON-RPC server's URL.",
+        show_default="as before, or they do",
     ),
     click.option(
         "--client-budget",

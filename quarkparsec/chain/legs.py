@@ -200,6 +200,37 @@ class Legs(NamedTuple):
 
 NO_LEGS: Final = Legs()
 
+_SKIMMED_TICKETS_MAX: Final = 64
+"""Each takes 5 us, and a block may have thousands."""
+
+
+class Crossings(NamedTuple):
+    """What connects a block with other shards, without the accounts and amounts."""
+
+    credited: list[tuple[ShardId, int]]
+    """How many credits each shard has sent."""
+    executed: list[int]
+    """The tickets of the first calls."""
+    written: list[int]
+    """The tickets of the first write sets."""
+
+    @classmethod
+    def skim(cls, encoded_legs: bytes) -> Crossings:
+        """Read only this much of encoded legs. Raises InvalidInput, ValueError."""
+        tickets, _, credits_, _ = rlp.split_list(encoded_legs)
+        legs = map(rlp.split_list, rlp.split_list(tickets)[:_SKIMMED_TICKETS_MAX])
+        kinds = [(_number(kind), _number(ticket)) for kind, _, ticket, _ in legs]
+        sent = map(rlp.split_list, rlp.split_list(credits_))
+        return cls(
+            [(ShardId(_number(source)), len(rlp.split_list(some))) for source, some in sent],
+            [ticket for kind, ticket in kinds if kind == _Kind.CALL],
+            [ticket for kind, ticket in kinds if kind == _Kind.WRITE_SET],
+        )
+
+
+def _number(encoded: bytes) -> int:
+    return rlp.scalar(rlp.decode(encoded))
+
 
 def _encode_credit(credit: Credit | RowCredit) -> bytes:
     """A row credit is rlp([recipient, slot, amount]). Its slot tells it from money: shard keys are shorter."""

@@ -23,6 +23,8 @@ class _Offer(Struct, frozen=True, gc=False):
     shard_count: int
     """The number of shards at that time."""
     since_ms: int
+    first_ms: int
+    """Earlier than that if it has been offered again."""
 
 
 class Offers:
@@ -40,12 +42,19 @@ class Offers:
         shard_count: int,
     ) -> None:
         """A shard has accepted a transaction."""
-        self._offers[transaction_hash] = _Offer(raw, shard_id, shard_count, now_ms)
+        earlier = self._offers.get(transaction_hash)
+        first_ms = now_ms if earlier is None else earlier.first_ms
+        self._offers[transaction_hash] = _Offer(raw, shard_id, shard_count, now_ms, first_ms)
         self._offers.move_to_end(transaction_hash)
         oldest = next(iter(self._offers.values()))
         while len(self._offers) > OFFERS_MAX or now_ms - oldest.since_ms > OFFERS_MS:
             self._offers.popitem(last=False)
             oldest = next(iter(self._offers.values()))
+
+    def admitted_ms(self, transaction_hash: Hash32) -> int | None:
+        """When a shard first accepted a transaction; None if it isn't among these."""
+        offer = self._offers.get(transaction_hash)
+        return None if offer is None else offer.first_ms
 
     def forget(self, transaction_hash: Hash32) -> None:
         """Forget one transaction."""

@@ -11,7 +11,8 @@ The danger is the operator's own browser, because any web page can send requests
   stands for all pages that this machine itself serves, at any port. An unlisted origin alone is no reason to refuse a
   request, because browser wallets send one, too, and don't need the headers.
 
-A page can open a WebSocket to any host, and no preflight request stops it. So there, an unlisted origin is refused.
+A page can open a WebSocket to any host, and no preflight request stops it. So there, an unlisted origin is refused,
+unless it is this server itself, which serves the live page.
 
 Requests are never decompressed, and the size of a body is checked before it is read.
 """
@@ -46,6 +47,8 @@ class Door(NamedTuple):
     """Names that the Host header may have."""
     origins: frozenset[str] = frozenset()
     """Origins of pages that may send requests and read answers."""
+    headers: str = "Content-Type"
+    """The headers that these pages may send."""
 
 
 class RequestHead(NamedTuple):
@@ -88,7 +91,8 @@ def refuse_socket(host: str | None, origin: str | None, door: Door) -> HttpRefus
     """The reason to refuse a WebSocket, or None. Only browsers send an origin."""
     if not is_host_allowed(host, door.hosts):
         return HttpRefusal(403, "invalid host specified")
-    if origin is not None and not is_origin_allowed(origin, door.origins):
+    is_own = bool(host) and origin in (f"http://{host}", f"https://{host}")
+    if origin is not None and not is_own and not is_origin_allowed(origin, door.origins):
         return HttpRefusal(403, "origin not allowed")
     return None
 
@@ -121,7 +125,7 @@ def preflight_headers(origin: str | None, door: Door) -> dict[str, str]:
         return {}
     return headers | {
         "Access-Control-Allow-Methods": "POST",
-        "Access-Control-Allow-Headers": "Content-Type",
+        "Access-Control-Allow-Headers": door.headers,
         "Access-Control-Max-Age": _PREFLIGHT_SECONDS,
     }
 

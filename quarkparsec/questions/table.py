@@ -17,6 +17,7 @@ from quarkparsec.questions.accounts import (
     ReadPurses,
     ReadStorage,
 )
+from quarkparsec.questions.activity import ReadGlances, SumBalances
 from quarkparsec.questions.blocks import (
     ReadBlock,
     ReadEntries,
@@ -44,6 +45,8 @@ QUESTIONS: Final = (
     ReadTransaction,
     ReadSize,
     ReadOldestState,
+    ReadGlances,
+    SumBalances,
     ReadPoolSize,
     ReadWaiting,
     ReadChanges,

@@ -20,6 +20,7 @@ from quarkparsec.limits import PRUNED_EPOCHS_MAX
 from quarkparsec.state.stored import decode_flat_keys, read_oldest
 from quarkparsec.state.tables import (
     CHANGED,
+    DIFF,
     EPOCH_BYTES,
     OLDEST_KEY,
     changed_key,
@@ -61,6 +62,15 @@ def table_as_of(reader: Reader, table: bytes, epoch: Epoch) -> Iterator[tuple[by
     gone = sorted((key, value) for key, value in then.items() if value is not None)
     same = (row for row in reader.scan(table, prefix_stop(table)) if row[0] not in then)
     return merge(same, gone)
+
+
+def changed_keys(reader: Reader, start: bytes, stop: bytes) -> Iterator[bytes]:
+    """The flat keys from `start` to `stop` that have diffs, in order. Each takes one seek, however many it has."""
+    position = DIFF + start
+    while row := next(iter(reader.scan(position, DIFF + stop)), None):
+        key = row[0][len(DIFF) : -EPOCH_BYTES]
+        yield key
+        _, position = diff_range(key, Epoch(0))
 
 
 def changes_exceed(reader: Reader, epoch: Epoch, size_bytes: int) -> bool:

@@ -6,11 +6,12 @@ shards, whatever the epoch.
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Final
 
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.state.account import Account
-from quarkparsec.state.history import first_changes, last_changes, value_as_of
+from quarkparsec.state.history import changed_keys, first_changes, last_changes, value_as_of
 from quarkparsec.state.stored import (
     decode_account,
     decode_word,
@@ -19,9 +20,9 @@ from quarkparsec.state.stored import (
     read_oldest,
     read_place,
 )
-from quarkparsec.state.tables import account_key, storage_key
+from quarkparsec.state.tables import ACCOUNT, account_key, storage_key
 from quarkparsec.state.visibility import seen_in
-from quarkparsec.store import Reader
+from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, Recipient, Slot
 
 
@@ -53,6 +54,15 @@ class StateView:
         if encoded is None:
             return None
         return seen_in(self.place, decode_account(encoded), self.code)
+
+    def recipients(self, after: bytes, count: int) -> list[Recipient]:
+        """The next recipients that may have an account, in order. Those deleted since are only in the diffs."""
+        start = prefix_stop(ACCOUNT + after) if after else ACCOUNT
+        stop = prefix_stop(ACCOUNT)
+        keys = {key for key, _ in islice(self._snapshot.scan(start, stop), count)}
+        if not self._is_head:
+            keys.update(islice(changed_keys(self._snapshot, start, stop), count))
+        return [Recipient(key.removeprefix(ACCOUNT)) for key in sorted(keys)[:count]]
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         return decode_word(self._value(storage_key(recipient, slot)))

@@ -38,6 +38,7 @@ from benchmarks.options import (
     shards_option,
     slaves_option,
 )
+from benchmarks.page.command import page, picture
 from benchmarks.replication.command import replication
 from benchmarks.reshard.command import reshard
 from benchmarks.results import print_machine, save
@@ -171,6 +172,8 @@ main.add_command(door)
 main.add_command(gas)
 main.add_command(growth)
 main.add_command(lua)
+main.add_command(page)
+main.add_command(picture)
 main.add_command(replication)
 main.add_command(reshard)
 main.add_command(scale)

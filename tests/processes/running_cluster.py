@@ -77,6 +77,11 @@ class RunningCluster:
         finally:
             self._launcher.send_signal(signal.SIGCONT)
 
+    @property
+    def launcher_pid(self) -> int:
+        assert self._launcher is not None
+        return self._launcher.pid
+
     def kill_launcher(self) -> None:
         """kill -9 only the launcher."""
         if self._launcher is not None:

@@ -2,10 +2,13 @@
 
 Each request needs a JSON Web Token. It is signed with the secret in `jwt.hex`, as between an Ethereum node and its
 consensus client. No other port has the admin methods.
+
+The live page may have a token of its own (cluster/gateway/page/playground.py). It only opens a path with one method.
 """
 
 from __future__ import annotations
 
+import hmac
 import re
 import time
 from pathlib import Path
@@ -16,6 +19,8 @@ from aiohttp import web
 from quarkparsec.crypto.json_web_token import check_token
 from quarkparsec.errors import InvalidInput
 
+SPLIT_PATH: Final = "/split"
+
 _BEARER: Final = "Bearer "
 _SECRET: Final = re.compile("[0-9A-Fa-f]{64}")
 
@@ -23,7 +28,8 @@ _SECRET: Final = re.compile("[0-9A-Fa-f]{64}")
 class TokenGuard:
     """Accepts requests with a fresh token."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, split_token: str | None = None) -> None:
+        self._split_token: Final = split_token
         self._secret: Final = load_token_secret(path)
 
     def __call__(self, request: web.BaseRequest) -> str | None:
@@ -31,6 +37,11 @@ class TokenGuard:
         header = request.headers.get("Authorization", "")
         if not header.startswith(_BEARER):
             return "missing token"
+        if self._split_token and request.path == SPLIT_PATH:
+            is_right = header.isascii() and hmac.compare_digest(
+                header, _BEARER + self._split_token
+            )
+            return None if is_right else "the token is not that of this chain"
         try:
             check_token(header[len(_BEARER) :], self._secret, int(time.time()))
         except InvalidInput as error:

@@ -16,7 +16,7 @@ import contextlib
 import ctypes
 import gc
 import logging
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from functools import partial
 from typing import Final, cast
 
@@ -77,6 +77,9 @@ Guard = Callable[[web.BaseRequest], str | None]
 ShowPage = Callable[[str, str], Page]
 """Returns the page for a path and the Host header."""
 
+FindFile = Callable[[web.BaseRequest], web.Response | None]
+"""Returns the file of the live page that a request asks for, if any."""
+
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 """Returns unused memory to the system, which takes milliseconds. After many large answers, glibc kept 90 of 160 MB.
 Other C libraries don't have this function, and keep less."""
@@ -95,13 +98,17 @@ class HttpServer:
         show_page: ShowPage | None = None,
         budget: int = RPC_BUDGET_PER_SECOND,
         news: News | None = None,
+        find_file: FindFile = lambda _: None,
+        at_path: Mapping[str, Answer] | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit.
 
-        Without `show_page`, there are no pages, and without `news`, no WebSockets.
+        Without `show_page`, there are no pages, and without `news`, no WebSockets. `at_path` has further paths.
         """
         self._answer: Final = answer
         self._at_key: Final = at_key
+        self._at_path: Final = at_path or {}
+        self._find_file: Final = find_file
         self._door: Final = door
         self._guard: Final = guard
         self._show_page: Final = show_page
@@ -183,9 +190,11 @@ class HttpServer:
             origin = request.headers.get("Origin")
             return web.Response(headers=preflight_headers(origin, self._door))
         if request.method != "POST":
-            return self._page(request)
+            file = self._find_file(request)
+            return self._page(request) if file is None else file
         if self._guard is not None and (words := self._guard(request)) is not None:
-            return web.Response(status=401, text=words)
+            headers = cors_headers(request.headers.get("Origin"), self._door)
+            return web.Response(status=401, text=words, headers=headers)
         try:
             answer_at = self._find(request.path)
         except InvalidInput as error:
@@ -289,6 +298,8 @@ class HttpServer:
 
     def _find(self, path: str) -> Answer:
         """The `Answer` for a path. Raises InvalidInput if there is none."""
+        if path in self._at_path:
+            return self._at_path[path]
         key = parse_path(path)
         if key is None:
             return self._answer

@@ -12,9 +12,10 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from typing import Final, Protocol, TypeVar
+from typing import Final, TypeVar
 
 from cluster.gateway.port.log_feeds import LogFeeds, OwedLogs
+from cluster.gateway.port.observation import ActivityWatch, LiveNode, SupplyWatch
 from cluster.gateway.port.outbox import NewsPace, Outbox
 from cluster.limits import (
     ARRIVALS_POLL_MS,
@@ -36,16 +37,18 @@ from quarkparsec.jsonrpc.news.reports import (
     incoming_views,
 )
 from quarkparsec.jsonrpc.news.subjects import (
+    Activity,
     Cluster,
     Course,
     Heads,
     Incoming,
     Logs,
     Subject,
+    Supply,
     Syncing,
 )
 from quarkparsec.jsonrpc.news.subscriptions import Subscription, Subscriptions
-from quarkparsec.jsonrpc.node import NewArrivals, Node
+from quarkparsec.jsonrpc.node import NewArrivals
 from quarkparsec.jsonrpc.views.offsets import log_count
 from quarkparsec.types import Epoch
 
@@ -54,13 +57,6 @@ log = logging.getLogger("news")
 Result = TypeVar("Result")
 
 _NOT_SYNCING: Final = b"false"
-
-
-class LiveNode(Node, Protocol):
-    """A node that tells when there is a new block."""
-
-    async def until_news(self) -> None:
-        """Wait until the head may have changed."""
 
 
 class News:
@@ -100,6 +96,10 @@ class News:
             self._start(subject, lambda: self._watch(subject, look))
         elif isinstance(subject, Cluster):
             self._start(subject, lambda: self._watch(subject, partial(cluster_report, self._node)))
+        elif isinstance(subject, Activity):
+            self._start(subject, lambda: self._tell_activity(ActivityWatch(self._node, since)))
+        elif isinstance(subject, Supply):
+            self._start(subject, lambda: self._watch(subject, SupplyWatch(self._node).look))
 
     def unsubscribe(self, outbox: Outbox, subscription_id: str) -> bool:
         """End a subscription. Returns False if this client has none with this id."""
@@ -172,6 +172,10 @@ class News:
             for subscription in self._audience(Logs(wanted), block.number)
         ]
         self._feeds.add(owed, log_count(block))
+
+    async def _tell_activity(self, watch: ActivityWatch) -> None:
+        while self._subscriptions.of(Activity()):
+            await self._tell(Activity(), [await _patiently(watch.next_report)])
 
     async def _tell_incoming(self, place: Mapping[str, int]) -> None:
         """Tell about every transaction that the pools accept after this place."""

@@ -86,6 +86,18 @@ class Cluster(Subject, frozen=True):
     namespace: ClassVar[Namespace] = "qp"
 
 
+class Activity(Subject, frozen=True):
+    """What the shards did in each new block, in short (`activity`)."""
+
+    namespace: ClassVar[Namespace] = "qp"
+
+
+class Supply(Subject, frozen=True):
+    """The sum of all balances, whenever it has been counted (`census`)."""
+
+    namespace: ClassVar[Namespace] = "qp"
+
+
 def new_id(entropy: bytes) -> str:
     """An id for a subscription or a filter: 128 unpredictable bits as a number, because web3.js reads it as one."""
     return quantity(int.from_bytes(entropy[:_ID_BYTES], "big"))
@@ -120,6 +132,4 @@ def _read_qp(name: str, option: object) -> Subject | None:
         if option is None:
             raise invalid_params("missing value for required argument 1")
         return Course(parse_hash(option))
-    if name == "cluster":
-        return Cluster()
-    return None
+    return {"cluster": Cluster(), "activity": Activity(), "supply": Supply()}.get(name)

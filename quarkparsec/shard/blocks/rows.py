@@ -27,7 +27,7 @@ from msgspec import Struct
 
 from quarkparsec.chain.block import SWEPT, BodyEntry, decode_sweep
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import NO_LEGS, Legs
+from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
@@ -145,6 +145,15 @@ def transaction_count_in(row: bytes) -> int:
     try:
         _, _, _, count, _ = rlp.split_list(row)
         return rlp.scalar(rlp.decode(count), bits=32)
+    except (InvalidInput, ValueError) as error:
+        raise Corrupt(f"header row: {error}") from error
+
+
+def crossings_in(row: bytes) -> Crossings:
+    """Skim the legs in a header's row. Raises Corrupt."""
+    try:
+        _, legs, _, _, _ = rlp.split_list(row)
+        return Crossings.skim(legs)
     except (InvalidInput, ValueError) as error:
         raise Corrupt(f"header row: {error}") from error
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.header import Header
+from quarkparsec.chain.legs import Crossings
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.shard.blocks import rows
@@ -84,6 +85,11 @@ class BlockStore:
         if len(entries) != (count := rows.transaction_count_in(row)):
             raise Corrupt(f"the transaction count of block {epoch} is {len(entries)}, not {count}")
         return entries
+
+    def crossings(self, epoch: Epoch) -> Crossings | None:
+        """What connects a block with other shards."""
+        row = self._header_row(epoch)
+        return None if row is None else rows.crossings_in(row)
 
     def transactions(self, epoch: Epoch) -> Iterator[StoredTransaction]:
         """The transactions of a block, in order."""

@@ -19,7 +19,7 @@ from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.policy import Door
 from quarkparsec.jsonrpc.service import Service
-from quarkparsec.types import ShardKey
+from quarkparsec.types import Epoch, Hash32, ShardKey
 from tests.cluster.free_port import free_port
 from tests.jsonrpc.cluster import Did, MemoryCluster
 
@@ -39,6 +39,12 @@ class LiveCluster(MemoryCluster):
 
     def entropy(self) -> bytes:
         return os.urandom(32)
+
+    def age_ms(self, epoch: Epoch) -> int | None:
+        return None
+
+    def receipt_ms(self, transaction_hash: Hash32, epoch: Epoch) -> int | None:
+        return None
 
     async def until_news(self) -> None:
         await self._sealed.wait()

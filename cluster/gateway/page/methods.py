@@ -1,0 +1,108 @@
+"""page_*: what only the page asks for: the recent past, and the sources of contracts.
+
+Anybody may add sources, because only those that the code names are accepted
+(quarkparsec/codec/solidity_metadata.py). They are no part of the chain: a gateway keeps them in a folder, under the
+hash of their metadata, so they also show for other contracts with the same code.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import orjson
+
+from cluster.gateway.port.observation import LiveNode, read_activity
+from cluster.limits import HISTORY_GLANCED_BLOCKS, SOURCE_TEXTS_MAX, SOURCES_BYTES_MAX, SOURCES_MAX
+from quarkparsec.codec.solidity_metadata import find_sources, metadata_hash
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_text
+from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.questions.accounts import ReadCode
+from quarkparsec.types import Recipient
+
+SOURCES_FOLDER: Final = "sources"
+"""In the data directory. The gateways of one host share it."""
+
+
+class SourceShelf:
+    """The sources that one gateway keeps. Any thread may use it."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder: Final = folder
+        self._turn: Final = threading.Lock()
+
+    def read(self, named: bytes) -> Any:
+        """The sources for the hash of some metadata. None if they are missing or damaged."""
+        try:
+            return orjson.loads(self._path(named).read_bytes())
+        except (OSError, orjson.JSONDecodeError):
+            return None
+
+    def add(self, named: bytes, texts: list[str]) -> None:
+        """Keep those texts that the hash names. Raises Rejected, Unavailable."""
+        encoded = msgspec.json.encode(find_sources(named, texts))
+        try:
+            with self._turn:
+                if self.read(named) is None:
+                    self._write(self._path(named), encoded)
+        except OSError as error:
+            raise Unavailable(f"the sources can't be stored: {error.strerror}") from error
+
+    def _write(self, path: Path, encoded: bytes) -> None:
+        self._folder.mkdir(parents=True, exist_ok=True)
+        sizes = [each.stat().st_size for each in self._folder.iterdir()]
+        if len(sizes) >= SOURCES_MAX or sum(sizes) + len(encoded) > SOURCES_BYTES_MAX:
+            raise Rejected(
+                "this gateway has no room for more sources; its operator can delete some"
+            )
+        path.write_bytes(encoded)
+
+    def _path(self, named: bytes) -> Path:
+        return self._folder / f"{named.hex()}.json"
+
+
+def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
+    """The methods, by name."""
+    turn = asyncio.Lock()  # strangers get one thread, because a master may need the others
+
+    async def get_history(_: Node) -> list[dict[str, Any]]:
+        return await read_activity(cluster, -1, HISTORY_GLANCED_BLOCKS)
+
+    async def get_sources(node: Node, contract: Recipient) -> Any:
+        named = await _named_by(node, contract)
+        async with turn:
+            return await asyncio.to_thread(shelf.read, named)
+
+    async def add_sources(node: Node, contract: Recipient, texts: list[str]) -> None:
+        named = await _named_by(node, contract)
+        async with turn:
+            await asyncio.to_thread(shelf.add, named, texts)
+
+    address, texts = Argument("address", parse_recipient), Argument("texts", _parse_texts)
+    methods = (
+        Method("page_getHistory", get_history, (), Cost.TRACE),
+        Method("page_getSources", get_sources, (address,), Cost.SEARCH),
+        Method("page_addSources", add_sources, (address, texts), Cost.TRACE),
+    )
+    return {method.name: method for method in methods}
+
+
+async def _named_by(node: Node, contract: Recipient) -> bytes:
+    named = metadata_hash(await node.ask(ReadCode(contract, node.head().number)))
+    if named is None:
+        raise Rejected(
+            "the code doesn't end with a hash of solc's metadata, so it names no sources"
+        )
+    return named
+
+
+def _parse_texts(value: object) -> list[str]:
+    if not isinstance(value, list) or len(value) > SOURCE_TEXTS_MAX:
+        raise InvalidInput(f"expected a list of at most {SOURCE_TEXTS_MAX} texts")
+    return list(map(parse_text, value))

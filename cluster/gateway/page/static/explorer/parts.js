@@ -1,0 +1,81 @@
+// What the explorer's views are made of.
+
+import { element, fill } from "../dom.js";
+import { ether, number, sentence, shortened } from "../words.js";
+
+export const PAGE_SIZE = 25;
+
+export const code = (text) => element("code", {}, text);
+
+export const paragraph = (...children) => element("p.quiet", {}, children);
+
+export const failure = (error) => element("p.bad", { role: "alert" }, sentence(error.message));
+
+export const bytes = (text) => element("pre.bytes", { tabindex: 0 }, text);
+
+/** Text that a stranger chose. It can't turn its neighbours around, or paint over them. */
+export const foreign = (text) => element("bdi", {}, text);
+
+export const link = (kind, id, text = shortened(id)) => element("a", { href: `#/${kind}/${id}` }, code(text));
+
+export const fullLink = (kind, id) => link(kind, id, id);
+
+export const blockLink = (height) => element("a", { href: `#/block/${Number(height)}` }, number(height));
+
+export const shardName = (id) => element("span.shard.hued", { "--shard": Number(id) }, `shard ${Number(id)}`);
+
+export const moment = (timestamp) => new Date(timestamp * 1000).toLocaleString();
+
+/** Names and their values. Those without a value are left out. */
+export function facts(values) {
+  const known = Object.entries(values).filter(([, value]) => value);
+  return element("dl", {}, known.map(([name, value]) => [element("dt", {}, name), element("dd", {}, value)]));
+}
+
+/** Something that is still being loaded. If that fails, the rest of the view stays. */
+export function later(content) {
+  const place = element("div", {}, paragraph("Loading…"));
+  Promise.resolve(content).catch(failure).then((loaded) => fill(place, loaded));
+  return place;
+}
+
+export const section = (title, content) => element("section", {}, element("h3", {}, title), later(content));
+
+/** A table that grows by pages. `next` returns the cells of further rows, and whether there are more. */
+export async function table(headings, next) {
+  const row = (tag, cells) => element("tr", {}, cells.map((cell) => element(tag, {}, cell)));
+  const body = element("tbody", {});
+  const more = form(null, "Show more", grow);
+  async function grow() {
+    const { rows, hasMore } = await next();
+    body.append(...rows.map((cells) => row("td", cells)));
+    if (!hasMore) more.remove();
+    return hasMore && [];
+  }
+  const hasMore = await grow();
+  if (!hasMore && !body.hasChildNodes()) return paragraph("None.");
+  return [element("div.table", {}, element("table", {}, element("thead", {}, row("th", headings)), body)), hasMore && more];
+}
+
+/** The hash, sender, target and value of a transaction. */
+export function transactionCells({ hash, from, to, value }, receipt) {
+  const outcome = Number(receipt.status) ? ether(value, 6) : element("span.bad", {}, "failed");
+  return [link("tx", hash), link("address", from), to ? link("address", to) : "new contract", outcome];
+}
+
+export function addressField() {
+  const form = { pattern: "\\s*0x[0-9a-fA-F]{40}\\s*", title: "0x and 40 hex digits", required: "" };
+  return element("input", { ...form, placeholder: "0x…", "aria-label": "Address", spellcheck: false });
+}
+
+/** A button, perhaps after a field. Below them is what `act` returns or throws. */
+export function form(field, label, act) {
+  const [button, output] = [element("button.primary", {}, label), element("output", {})];
+  async function submit(event) {
+    event.preventDefault();
+    button.disabled = true;
+    fill(output, await act().catch(failure));
+    button.disabled = false;
+  }
+  return element("form", { submit }, field, button, output);
+}

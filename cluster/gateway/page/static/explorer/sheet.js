@@ -1,0 +1,113 @@
+// Shows what the URL's fragment names, in a sheet over the live page. So every view has a link, and Back works.
+
+import { faucetView, splitView, walletView } from "../actions.js";
+import { chain } from "../chain.js";
+import { fill, find, write } from "../dom.js";
+import { call } from "../node.js";
+import { accountView } from "./account.js";
+import { blockView, blocksView } from "./block.js";
+import { failure, paragraph } from "./parts.js";
+import { supplyView } from "./supply.js";
+import { transactionView } from "./transaction.js";
+
+/** A view gets the parts of the path. It returns its content, or { title, content }. */
+const ROUTES = [
+  { path: /^block\/(latest|\d+|0x[\da-f]{64})$/i, title: "Block", view: blockView },
+  { path: /^blocks\/(\d{1,15})\/(\d{1,15})$/, title: "Blocks", view: blocksView },
+  { path: /^tx\/(0x[\da-f]{64})$/i, title: "Transaction", view: transactionView },
+  { path: /^(?:address|token)\/(0x[\da-f]{40})([\da-f]{8})?$/i, title: "Account", view: accountView },
+  { path: /^search\/(.*)$/, title: "Search", view: search, isSmall: true },
+  { path: /^supply$/, title: "Supply", view: supplyView, isSmall: true },
+  { path: /^faucet$/, title: "Faucet", view: faucetView, isSmall: true },
+  { path: /^wallet$/, title: "Add to wallet", view: walletView, isSmall: true },
+  { path: /^split$/, title: "Split the shards", view: splitView, isSmall: true },
+  { path: /./, title: "Not found", view: () => paragraph("This link leads nowhere."), isSmall: true },
+];
+
+const sheet = find("#sheet");
+let turn = 0;
+let isComplete = true;
+
+export function followLinks() {
+  const field = find("#search input");
+  addEventListener("hashchange", open);
+  addEventListener("keydown", (event) => {
+    if (event.key !== "/" || event.target.matches("input")) return;
+    event.preventDefault();
+    sheet.close();
+    field.focus();
+  });
+  find("#search").addEventListener("submit", (event) => {
+    event.preventDefault();
+    location.hash = `#/search/${encodeURIComponent(field.value.replace(/[\s,#]/g, ""))}`;
+    field.value = "";
+  });
+  sheet.addEventListener("close", () => !sheet.open && currentPath() && (location.hash = "#/"));
+  sheet.addEventListener("pointerdown", ({ clientX: x, clientY: y }) => {
+    const { left, right, top, bottom } = sheet.getBoundingClientRect();
+    if (x < left || x > right || y < top || y > bottom) sheet.close();
+  });
+  find("#sheet button").addEventListener("click", () => sheet.close());
+  open();
+}
+
+/** There is a new connection. Load the sheet again if it has failed, or has been waiting for that. */
+export function retrySheet() {
+  if (!isComplete) open();
+}
+
+function currentPath() {
+  return location.hash.replace(/^#\/?/, "");
+}
+
+/** The launcher's link has a token. It leaves the address bar at once, so that nobody shares it by mistake. */
+function keepToken() {
+  const [, token] = location.hash.match(/^#token=([\da-f]+)$/) ?? [];
+  if (!token) return;
+  localStorage.splitToken = token;
+  history.replaceState(null, "", location.pathname);
+}
+
+async function open() {
+  keepToken();
+  const mine = ++turn;
+  const route = ROUTES.find((each) => each.path.test(currentPath()));
+  isComplete = !route;
+  document.title = "QuarkParsec";
+  if (!route) return sheet.close();
+  sheet.classList.toggle("small", route.isSmall ?? false);
+  show(route.title, paragraph("Loading…"));
+  if (!sheet.open) sheet.showModal();
+  find("#sheet-title").focus();
+  if (!chain.settings) return;
+  try {
+    const made = await route.view(...currentPath().toLowerCase().match(route.path).slice(1));
+    if (mine !== turn) return;
+    show(made.title || route.title, made.content ?? made);
+    isComplete = true;
+  } catch (error) {
+    if (mine === turn) show(route.title, failure(error));
+  }
+}
+
+function show(title, content) {
+  document.title = `${title} · QuarkParsec`;
+  write(find("#sheet-title"), title);
+  fill(find("#sheet article"), content);
+}
+
+async function search(text) {
+  location.replace(`#/${await pathOf(text)}`);
+  return [];
+}
+
+async function pathOf(text) {
+  if (text === "latest") return "block/latest";
+  if (/^(\d{1,15}|0x[\da-f]{1,12})$/.test(text)) return `block/${Number(text)}`;
+  const bytes = `0x${text.replace(/^0x/, "")}`;
+  if (/^0x[\da-f]{40}([\da-f]{8})?$/.test(bytes)) return `address/${bytes}`;
+  if (!/^0x[\da-f]{64}$/.test(bytes)) {
+    throw new Error("that is not a block number, an address (40 hex digits) or a hash (64 hex digits)");
+  }
+  return `${(await call("eth_getBlockTransactionCountByHash", bytes)) ? "block" : "tx"}/${bytes}`;
+}

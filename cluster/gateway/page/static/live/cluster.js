@@ -1,0 +1,92 @@
+// Who holds which shard, who leads, and who is away: one line at the top of the page, and the details at its end.
+//
+// A process that dies may be restarted within a second. So the line goes on naming it for a while after it is back.
+
+import { element, fill, find, write } from "../dom.js";
+import { counted, listed, sentence, timeOfDay } from "../words.js";
+
+const REMEMBERED_MS = 20_000;
+const USUAL_LAG_MAX = 100; // replicas report once a second, and a chain makes up to 50 blocks meanwhile
+
+/** When each process was last seen to be away. */
+const absences = new Map();
+
+export function showOffline(reason) {
+  document.body.classList.add("offline");
+  say("bad", `${sentence(reason)} Trying again…`);
+}
+
+/** Show an answer of `qp_getCluster`. */
+export function showCluster(cluster) {
+  const missing = [...cluster.slaves.filter((each) => !each.connected), ...cluster.processes.filter((each) => each.awaySince)];
+  const away = [...new Set(missing.map((each) => each.name))];
+  for (const name of away) absences.set(name, Date.now());
+  for (const [name, seenMs] of absences) if (Date.now() - seenMs > REMEMBERED_MS) absences.delete(name);
+  document.body.classList.toggle("offline", false);
+  say(...verdict(cluster, away));
+
+  const replicas = Number(cluster.replicaCount);
+  const legend = replicas > 1 ? `${replicas} replicas of each shard; the filled one leads` : "the shards of each slave";
+  write(find("#cluster header span"), legend);
+  const details = element("div", {}, [
+    element("ul.slaves", {}, cluster.slaves.map(({ name }) => slave(name, cluster.shards, away.includes(name)))),
+    element("ul.processes", {}, cluster.processes.filter((each) => each.kind !== "slave").map(process)),
+    troubles(cluster).map((words) => element("p.bad", {}, words)),
+  ]);
+  if (!details.isEqualNode(find("#cluster > div"))) find("#cluster > div").replaceWith(details);
+}
+
+function say(mood, words) {
+  if (find("#status").textContent === words) return;
+  fill(find("#status"), element("span", { title: words }, words)).className = mood;
+}
+
+function verdict(cluster, away) {
+  const waiting = cluster.shards.filter((each) => !each.available);
+  const who = away.length ? `${listed(away)} ${are(away)} away. ` : "";
+  if (cluster.trouble) return ["bad", who + sentence(cluster.trouble)];
+  if (waiting.length) return ["bad", who ? `${who}${named(waiting)} ${are(waiting)} waiting.` : troubles(cluster)[0]];
+  if (who) return ["warn", `${who}All shards go on.`];
+  const back = [...absences.keys()];
+  if (back.length) return ["warn", `${listed(back)} ${are(back)} back, after being away. All shards are working.`];
+  const swept = Number(cluster.sweptPercent);
+  const sweep = swept < 100 ? `, and ${swept} % swept after the split` : "";
+  return ["good", `${counted(cluster.shards.length, "shard")} on ${counted(cluster.slaves.length, "slave")}, all working${sweep}`];
+}
+
+function are(some) {
+  return some.length > 1 ? "are" : "is";
+}
+
+function named(shards) {
+  return `${shards.length > 1 ? "Shards" : "Shard"} ${listed(shards.map((each) => Number(each.shardId)))}`;
+}
+
+function troubles({ trouble, shards }) {
+  const byReason = Map.groupBy(shards.filter((each) => each.trouble), (each) => each.trouble);
+  const lines = [...byReason].map(([reason, some]) => `${named(some)}: ${reason}`);
+  return [trouble, ...lines].filter(Boolean).map(sentence);
+}
+
+function slave(name, shards, isAway) {
+  const held = shards.flatMap((shard) =>
+    shard.replicas.filter((each) => each.name === name).map((each) => replica(shard, each, isAway)),
+  );
+  const led = shards.filter((shard) => shard.slave === name).length;
+  const note = isAway ? element("small.bad", {}, "away") : element("small", {}, `leads ${counted(led, "shard")}`);
+  return element("li", {}, element("h3", {}, name, note), element("ul.replicas", {}, held));
+}
+
+function replica(shard, { name, state, lag, reason }, isAway) {
+  const shardId = Number(shard.shardId);
+  const role = shard.slave === name ? "leading" : "following";
+  const isWorking = !isAway && [null, "leading", "following"].includes(state);
+  const note = isWorking ? Number(lag) > USUAL_LAG_MAX && `${Number(lag)} behind` : !isAway && state;
+  const title = `Shard ${shardId}: ${isAway ? "away" : (reason ?? state ?? role)}`;
+  return element(`li.hued.${isWorking ? role : "bad"}`, { "--shard": shardId, title }, shardId, note && ` ${note}`);
+}
+
+function process({ name, leads, awaySince }) {
+  if (awaySince) return element("li.bad", {}, `${name} away since ${timeOfDay(awaySince)}`);
+  return element("li", {}, name, leads && element("span.good", {}, " leads"));
+}

@@ -1,0 +1,88 @@
+// The WebSocket to the node. It connects again by itself, and is closed while nobody can see the page.
+
+const RETRY_MS_MIN = 250;
+const RETRY_MS_MAX = 3_000;
+const ANSWER_TIMEOUT_MS = 30_000;
+const SILENCE_MS_MAX = 10_000; // the page asks something every two seconds, so such a connection is dead
+const REQUEST_BYTES_MAX = 2 ** 20; // the node hangs up on more
+
+export const nodeUrl = new URL(".", location.href).href;
+
+const requests = new Map();
+const subscriptions = new Map();
+let socket = null;
+let lastId = 0;
+
+/** The result of a request. Without a connection, it waits for the next one. Throws the node's error. */
+export function call(method, ...params) {
+  const id = ++lastId;
+  const text = JSON.stringify({ jsonrpc: "2.0", id, method, params });
+  let timer;
+  return new Promise((resolve, reject) => {
+    if (new TextEncoder().encode(text).length >= REQUEST_BYTES_MAX) throw new Error("that is more than 1 MB");
+    timer = setTimeout(() => reject(new Error("the node doesn't answer")), ANSWER_TIMEOUT_MS);
+    requests.set(id, { text, resolve, reject });
+    if (socket?.readyState === WebSocket.OPEN) socket.send(text);
+  }).finally(() => {
+    clearTimeout(timer);
+    requests.delete(id);
+  });
+}
+
+/** Listen to a subject for as long as this connection lasts. */
+export async function subscribe(subject, listener) {
+  subscriptions.set(await call("qp_subscribe", subject), listener);
+}
+
+/** Stay connected. `begin` runs for each new connection; if it fails, that counts as lost, too. */
+export function stayConnected(begin, lost) {
+  let retryMs = RETRY_MS_MIN;
+  let timer;
+
+  function after(delayMs, action) {
+    clearTimeout(timer);
+    timer = setTimeout(action, delayMs);
+  }
+
+  function connect() {
+    const mine = (socket = new WebSocket(nodeUrl.replace(/^http/, "ws")));
+    const fail = (reason) => {
+      if (socket !== mine) return;
+      hangUp();
+      lost(reason);
+      after(retryMs, connect);
+      retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
+    };
+    const expectNews = () => after(SILENCE_MS_MAX, () => fail("the node doesn't answer"));
+    expectNews();
+    mine.onclose = () => fail("the node can't be reached");
+    mine.onmessage = ({ data }) => {
+      expectNews();
+      take(JSON.parse(data));
+    };
+    mine.onopen = () => {
+      for (const { text } of requests.values()) mine.send(text);
+      begin().then(() => (retryMs = RETRY_MS_MIN), (error) => fail(error.message));
+    };
+  }
+
+  document.addEventListener("visibilitychange", () => {
+    clearTimeout(timer);
+    if (socket) hangUp();
+    if (!document.hidden) connect();
+  });
+  if (!document.hidden) connect();
+}
+
+function hangUp() {
+  socket.close();
+  socket = null;
+  subscriptions.clear();
+  for (const { reject } of requests.values()) reject(new Error("the connection to the node was lost"));
+}
+
+function take({ id, params, result, error }) {
+  if (params) subscriptions.get(params.subscription)?.(params.result);
+  else if (error) requests.get(id)?.reject(new Error(error.message));
+  else requests.get(id)?.resolve(result);
+}

@@ -1,0 +1,126 @@
+"""Asks the shards what the subscribers of "activity" and "supply" want to know, at a pace that they hardly feel.
+
+It is done once for all subscribers, and only while there are any. A shard that doesn't answer holds up nothing: those
+who watch want to see the others go on.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any, Final, Protocol
+
+import orjson
+
+from cluster.driver import now_ms
+from cluster.limits import (
+    ACTIVITY_GLANCED_BLOCKS,
+    ACTIVITY_PAUSE_MS,
+    CENSUS_PAUSE_MS,
+    CENSUS_TURN_MS,
+    GLANCE_TIMEOUT_MS,
+    QUESTION_PAUSE_MS,
+)
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.jsonrpc.news.activity import (
+    SHARDS_ASKED_MAX,
+    Timekeeper,
+    activity_views,
+    glances_at,
+    reported_epochs,
+)
+from quarkparsec.jsonrpc.news.bookmarks import Bookmark
+from quarkparsec.jsonrpc.news.census import Census
+from quarkparsec.jsonrpc.news.reports import Report
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.questions.activity import SUMMED_ACCOUNTS_MAX, Glance, ReadGlances
+
+
+class LiveNode(Node, Timekeeper, Protocol):
+    """A node that tells when there is a new block."""
+
+    async def until_news(self) -> None:
+        """Wait until the head may have changed."""
+
+
+async def read_activity(node: LiveNode, after: int, glanced: int) -> list[dict[str, Any]]:
+    """The blocks after this one. The shards are asked about the last `glanced`. Raises Unavailable."""
+    blocks = await node.root_blocks(reported_epochs(after, node.heard()))
+    questions = glances_at(blocks, glanced)
+    answers = await asyncio.gather(*(_glance(node, each) for each in questions))
+    shard_ids = (each.shard_id for each in questions)
+    return activity_views(blocks, dict(zip(shard_ids, answers, strict=True)), node)
+
+
+async def _glance(node: Node, question: ReadGlances) -> Sequence[Glance]:
+    try:
+        async with asyncio.timeout(GLANCE_TIMEOUT_MS / 1000):
+            return await node.ask(question)
+    except (QuarkparsecError, TimeoutError):
+        return ()
+
+
+class ActivityWatch:
+    """Reports new blocks at once, or several together if they come quickly."""
+
+    def __init__(self, node: LiveNode, since: Bookmark) -> None:
+        self._node: Final = node
+        self._told = since
+        self._pause_ms = 0
+
+    async def next_report(self) -> bytes:
+        """Wait until the chain has another end. Raises Unavailable."""
+        node = self._node
+        await asyncio.sleep(self._pause_ms / 1000)
+        while (end := node.bookmarks.at(node.heard().number)) == self._told:
+            await node.until_news()
+        kept = node.bookmarks.find(self._told)
+        blocks = await read_activity(node, kept, ACTIVITY_GLANCED_BLOCKS)
+        report = orjson.dumps(
+            {"blocks": blocks, "wentBack": end.ways_back != self._told.ways_back}
+        )
+        working = max((len(block["shards"]) for block in blocks), default=0)
+        self._pause_ms = ACTIVITY_PAUSE_MS + min(working, SHARDS_ASKED_MAX) * QUESTION_PAUSE_MS
+        self._told = end
+        return report
+
+
+class SupplyWatch:
+    """Takes one census after the other."""
+
+    def __init__(self, node: Node) -> None:
+        self._node: Final = node
+        self._running: tuple[Census, Bookmark] | None = None
+        self._trusted: Census | None = None
+        """The last one, if it was exact."""
+        self._result: dict[str, Any] | None = None
+        self._obstacle: str | None = None
+        self._turn_ends_ms = 0
+
+    async def look(self) -> Report:
+        """Count for one turn, unless the last one was short. Returns the latest result."""
+        if now_ms() >= self._turn_ends_ms:
+            self._turn_ends_ms = now_ms() + CENSUS_TURN_MS
+            try:
+                await self._count()
+                self._obstacle = None
+            except QuarkparsecError as error:
+                self._running, self._obstacle = None, str(error)
+        return Report(orjson.dumps({"census": self._result, "obstacle": self._obstacle}))
+
+    async def _count(self) -> None:
+        if self._running is None:
+            head = self._node.heard()
+            self._running = Census(head, self._trusted), self._node.bookmarks.at(head.number)
+        census, begun = self._running
+        while (question := census.question()) is not None:
+            if now_ms() >= self._turn_ends_ms:
+                return
+            answer = await self._node.ask(question)
+            census.take(answer)
+            share = 1 if answer.last else answer.accounts / SUMMED_ACCOUNTS_MAX
+            await asyncio.sleep((QUESTION_PAUSE_MS + share * CENSUS_PAUSE_MS) / 1000)
+        self._running = None
+        if self._node.bookmarks.find(begun) == begun.epoch:  # else it was reverted
+            self._result = census.view()
+            self._trusted = census if census.is_exact else None

@@ -1,0 +1,95 @@
+"""The live page in a real browser, and what its port and its token allow."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from http.client import HTTPConnection
+from pathlib import Path
+
+import orjson
+import pytest
+
+from tests.clients import test_browser
+from tests.clients.test_browser import CHROMIUM
+from tests.clients.toolbox import KEYS, Toolbox
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.running_cluster import RunningCluster
+
+pytestmark = test_browser.pytestmark
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
+    """One of its own, because it is split. It allows no web page, so the live page must do without."""
+    folder = tmp_path_factory.mktemp("page")
+    with RunningCluster(folder / "data", "--http.corsdomain", "") as running:
+        yield running
+
+
+def printed_link(cluster: RunningCluster) -> str:
+    log = cluster.data_dir.parent / "launcher.log"
+    return wait_for(lambda: re.search(r"live page +(\S+)", log.read_text()), "no link")[1]
+
+
+def ask(port: int, path: str, method: str = "", **headers: str) -> str:
+    """The whole answer to a GET, or to the call of a method."""
+    connection = HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
+    body = orjson.dumps({"jsonrpc": "2.0", "id": 1, "method": method}) if method else None
+    connection.request(
+        "POST" if method else "GET", path, body, {"Content-Type": "application/json", **headers}
+    )
+    answer = connection.getresponse()
+    text = f"{answer.status}\n{answer.headers}{answer.read().decode()}"
+    connection.close()
+    return text
+
+
+def test_a_visitor_watches_explores_and_splits(cluster: RunningCluster, toolbox: Toolbox) -> None:
+    toolbox.run(
+        cluster,
+        "live_page",
+        KEYS[0],
+        CHROMIUM=str(CHROMIUM),
+        KEY_IN_SHARD_0="0x" + KEYS[1].hex(),
+        PAGE_LINK=printed_link(cluster),
+        DATA_DIR=str(cluster.data_dir),
+        LAUNCHER_PID=str(cluster.launcher_pid),
+    )
+
+
+def test_only_browsers_get_the_page_and_only_its_own_files(cluster: RunningCluster) -> None:
+    assert "This is a JSON-RPC server" in ask(cluster.port, "/", Accept="*/*")
+    assert "default-src 'none'" in ask(cluster.port, "/", Accept="text/html")
+    assert ask(cluster.port, "/page/../files.py").startswith("404")
+    assert ask(cluster.port, "/page/settings.json", Host="evil.example").startswith("403")
+
+
+def test_the_token_is_secret_and_allows_only_a_split(cluster: RunningCluster) -> None:
+    _, token = printed_link(cluster).split("#token=")
+    admin, bearer = cluster.admin_port, f"Bearer {token}"
+    assert token not in ask(cluster.port, "/page/settings.json")
+    assert "-32602" in ask(admin, "/split", "admin_reshard", Authorization=bearer)
+    assert "-32601" in ask(admin, "/split", "admin_removeSlave", Authorization=bearer)
+    assert "-32601" in ask(cluster.port, "/", "admin_reshard", Authorization=bearer)
+    assert ask(admin, "/", "admin_status", Authorization=bearer).startswith("401")
+    for wrong in ("", "Bearer ", "Bearer é", bearer[:-1]):
+        refusal = ask(
+            admin, "/split", "admin_reshard", Authorization=wrong, Origin="https://evil.example"
+        )
+        assert refusal.startswith("401")
+        assert "Access-Control" not in refusal
+
+
+def test_the_page_follows_a_development_chain_back(tmp_path: Path, toolbox: Toolbox) -> None:
+    with RunningCluster(tmp_path / "data", "--dev", "--http.corsdomain", "*") as cluster:
+        settings = ask(cluster.port, "/page/settings.json", Origin="https://evil.example")
+        assert "Access-Control" not in settings
+        toolbox.run(cluster, "live_page_development", KEYS[0], CHROMIUM=str(CHROMIUM))
+
+
+def test_a_flag_turns_the_page_off(tmp_path: Path) -> None:
+    with RunningCluster(tmp_path / "data", "--no-page", "--slaves", "1") as cluster:
+        assert "This is a JSON-RPC server" in ask(cluster.port, "/", Accept="text/html")
+        assert ask(cluster.port, "/page/main.js").startswith("404")
+        assert "-32601" in ask(cluster.port, "/", "page_getHistory")

@@ -1,0 +1,44 @@
+"""Strangers can neither put other sources on the shelf nor fill the disk. solc's own files are tried in Chromium."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import orjson
+import pytest
+
+from cluster.gateway.page import methods
+from cluster.gateway.page.methods import SourceShelf
+from quarkparsec.codec.solidity_metadata import ipfs_hash
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Rejected
+
+
+def build(source: str, copies: int = 1) -> tuple[bytes, list[str]]:
+    entry = {"keccak256": "0x" + keccak(source.encode()).hex()}
+    sources = {f"../{number}.sol": entry for number in range(copies)}
+    metadata = orjson.dumps({"compiler": {"version": "0.8"}, "sources": sources})
+    return ipfs_hash(metadata), [metadata.decode(), source, "a private note"]
+
+
+def test_only_what_the_hash_names_is_kept(tmp_path: Path) -> None:
+    shelf, (named, texts) = SourceShelf(tmp_path), build("honest")
+    with pytest.raises(Rejected, match="none of these files"):
+        shelf.add(named, build("forged")[1])
+    with pytest.raises(Rejected, match="isn't solc's metadata"):
+        shelf.add(ipfs_hash(b"[]"), ["[]"])
+    assert shelf.read(named) is None
+    shelf.add(named, texts)
+    assert shelf.read(named) == {"compiler": "0.8", "files": {"../0.sol": "honest"}}
+
+
+def test_the_shelf_and_each_contract_have_a_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(methods, "SOURCES_BYTES_MAX", 1_500)
+    shelf = SourceShelf(tmp_path)
+    with pytest.raises(Rejected, match="larger than"):
+        shelf.add(*build("a" * 100_000, copies=1_000))
+    shelf.add(*build("a" * 1_000))
+    with pytest.raises(Rejected, match="no room"):
+        shelf.add(*build("b" * 1_000))
