@@ -13,6 +13,7 @@ from typing import Any, Final, Protocol
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.jsonrpc.views.offsets import transaction_count
 from quarkparsec.jsonrpc.views.transaction import optional_recipient
 from quarkparsec.questions.activity import Glance, ReadGlances, Specimen
 from quarkparsec.shard.blocks.rows import TransactionPlace
@@ -48,10 +49,10 @@ def reported_epochs(after: int, head: RootBlock) -> list[Epoch]:
 
 
 def glances_at(blocks: Sequence[RootBlock], count: int) -> list[ReadGlances]:
-    """The questions about the last `count` blocks in which shards took part. Their hashes choose the sample."""
+    """The questions about the last `count` blocks with transactions. Their hashes choose the sample."""
     places: dict[ShardId, list[TransactionPlace]] = {}
     lot = 0
-    for block in [each for each in blocks if each.participants][-count:]:
+    for block in [each for each in blocks if transaction_count(each)][-count:]:
         lot = int.from_bytes(block.hash)
         for shard_id in block.participants:
             position = lot % max(1, block.summaries[shard_id].transaction_count)
@@ -74,11 +75,12 @@ def activity_views(
 def _block_view(
     block: RootBlock, glances: Mapping[ShardId, Glance], clock: Timekeeper
 ) -> dict[str, Any]:
+    working = block.participants if transaction_count(block) else ()  # else it is a heartbeat
     return {
         "number": block.number,
         "ageMs": clock.age_ms(block.number),
         "shardCount": block.shard_count,
-        "shards": [[each, block.summaries[each].transaction_count] for each in block.participants],
+        "shards": [[each, block.summaries[each].transaction_count] for each in working],
         "flows": [[*ends, count] for ends, count in _flows(glances).most_common(FLOWS_MAX)],
         "samples": [
             _specimen_view(shard_id, one, clock.receipt_ms(one.hash, block.number))

@@ -1,15 +1,15 @@
 """A census counts all money of a running chain at one root block, a few accounts at a time.
 
 The supply in a root block comes from bookkeeping: that of genesis, less what was burned. The census reads every
-balance from the shards' databases instead. With the pending fees, they must be the supply, to the wei. A shard that
-has made no block since the last census isn't counted again, so an idle chain costs nothing.
+balance from the shards' databases instead. With the pending fees, they must be the supply, to the wei. A shard whose
+state root is that of the last census isn't counted again, so an idle chain costs nothing.
 """
 
 from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.questions.activity import Subtotal, SumBalances
 from quarkparsec.types import ShardId
@@ -29,7 +29,7 @@ class Census:
         self._sums: Final[dict[ShardId, _ShardSum]] = {}
         if earlier is not None and earlier.block.shard_count == block.shard_count:
             for then, now in zip(earlier.block.summaries, block.summaries, strict=True):
-                if then.header == now.header:
+                if _has_same_state(then, now):
                     self._sums[now.shard_id] = earlier._sums[now.shard_id]
         self._left: Final = [
             one.shard_id for one in block.summaries if one.shard_id not in self._sums
@@ -69,3 +69,9 @@ class Census:
     @property
     def _balances(self) -> int:
         return sum(each.balances for each in self._sums.values())
+
+
+def _has_same_state(then: ShardSummary, now: ShardSummary) -> bool:
+    if then.header == now.header:
+        return True
+    return then.shard_header().state_root == now.shard_header().state_root

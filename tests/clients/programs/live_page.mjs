@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { Interface, concat, parseEther, toBeHex, toUtf8Bytes } from "ethers";
+import { Interface, Wallet, concat, parseEther, toBeHex, toUtf8Bytes } from "ethers";
 import solc from "solc";
 import { complaints, livingIn, page, provider, sees, send, visit, wallet } from "./visitor.mjs";
 import { url } from "./world.mjs";
@@ -42,7 +42,9 @@ test("an idle chain has four columns, and nothing moves", async () => {
   await sees("#supply", "exact");
   await sees("#status", "4 shards on 2 slaves, all working");
   assert.equal(await page.locator(".column").count(), 4);
-  await page.waitForFunction(() => document.getAnimations().length === 0);
+  await supplyIsExactAfter((await provider.getBlockNumber()) + 1);
+  assert.equal(await page.locator("#rows li").count(), 1);
+  assert.equal(await page.evaluate(() => document.getAnimations().length), 0);
 });
 
 test("a payment across shards appears as an arc, with its time to receipt, and moves nothing else", async () => {
@@ -87,7 +89,7 @@ test("the keyboard alone searches by number, hash and address", async () => {
 
 test("a call from another shard shows its ticket's legs", async () => {
   contract = (await send({ data: `0x${output.contracts["Trap.sol"].Trap.evm.bytecode.object}` })).contractAddress;
-  const caller = new wallet.constructor(process.env.KEY_IN_SHARD_0, provider);
+  const caller = new Wallet(process.env.KEY_IN_SHARD_0, provider);
   const { hash } = await (await caller.sendTransaction({ to: contract, data: trap.encodeFunctionData("mint") })).wait();
   await sees('[data-flow="0>2"]');
   await visit(`tx/${hash}`);

@@ -35,14 +35,15 @@ def test_credits_flow_to_their_target_and_tickets_to_their_executor() -> None:
 
 
 def test_no_shard_is_asked_about_empty_blocks() -> None:
-    assert glances_at([LiveCluster().seal({})], 4) == []
+    assert glances_at([LiveCluster().seal({0: []})], 4) == []
 
 
 def test_many_shards_take_turns_and_fewer_blocks_are_reported() -> None:
     cluster, everybody = LiveCluster(), tuple(map(ShardId, range(256)))
+    payment = Did(sign())
     asked: set[ShardId] = set()
     for _ in range(200):
-        block = cluster.seal({})
+        block = cluster.seal({0: [payment]})
         block = replace(
             block, summaries=block.summaries * 64, participants=everybody, shard_count=256
         )

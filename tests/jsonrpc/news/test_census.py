@@ -51,12 +51,15 @@ def test_accounts_count_as_they_were_even_if_later_blocks_delete_them() -> None:
     assert census.view()["accounts"] == len(OWNERS)
 
 
-def test_only_shards_with_a_new_block_are_counted_again() -> None:
-    earlier, cluster = counted(first_stores(GENESIS)), MemoryCluster()
-    assert Census(cluster.seal({}), earlier).question() is None
-    assert Census(cluster.seal({2: []}), earlier).question() == SumBalances(
-        ShardId(2), Epoch(2), 4, b""
-    )
+def test_only_shards_with_another_state_are_counted_again() -> None:
+    earlier, (first, *others) = counted(first_stores(GENESIS)), BLOCK.summaries
+    header = first.shard_header()
+    for changed, question in (
+        (replace(header, number=Epoch(1)), None),
+        (replace(header, state_root=header.hash), SumBalances(ShardId(0), Epoch(0), 4, b"")),
+    ):
+        block = replace(BLOCK, summaries=(first._replace(header=changed.encode()), *others))
+        assert Census(block, earlier).question() == question
 
 
 def test_a_census_does_not_go_on_after_a_split() -> None:

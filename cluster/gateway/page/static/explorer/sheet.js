@@ -25,6 +25,7 @@ const ROUTES = [
 ];
 
 const sheet = find("#sheet");
+let shownPath = "";
 let turn = 0;
 let isComplete = true;
 
@@ -34,7 +35,7 @@ export function followLinks() {
   addEventListener("keydown", (event) => {
     if (event.key !== "/" || event.target.matches("input")) return;
     event.preventDefault();
-    sheet.close();
+    leave();
     field.focus();
   });
   find("#search").addEventListener("submit", (event) => {
@@ -42,18 +43,24 @@ export function followLinks() {
     location.hash = `#/search/${encodeURIComponent(field.value.replace(/[\s,#]/g, ""))}`;
     field.value = "";
   });
-  sheet.addEventListener("close", () => !sheet.open && currentPath() && (location.hash = "#/"));
+  // This event comes late, perhaps after the next link was followed.
+  sheet.addEventListener("close", () => !sheet.open && shownPath === currentPath() && leave());
   sheet.addEventListener("pointerdown", ({ clientX: x, clientY: y }) => {
     const { left, right, top, bottom } = sheet.getBoundingClientRect();
-    if (x < left || x > right || y < top || y > bottom) sheet.close();
+    if (x < left || x > right || y < top || y > bottom) leave();
   });
-  find("#sheet button").addEventListener("click", () => sheet.close());
+  find("#sheet button").addEventListener("click", leave);
   open();
 }
 
 /** There is a new connection. Load the sheet again if it has failed, or has been waiting for that. */
 export function retrySheet() {
   if (!isComplete) open();
+}
+
+function leave() {
+  if (currentPath()) location.hash = "#/";
+  sheet.close();
 }
 
 function currentPath() {
@@ -71,6 +78,7 @@ function keepToken() {
 async function open() {
   keepToken();
   const mine = ++turn;
+  shownPath = currentPath();
   const route = ROUTES.find((each) => each.path.test(currentPath()));
   isComplete = !route;
   document.title = "QuarkParsec";

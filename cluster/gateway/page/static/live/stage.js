@@ -20,10 +20,14 @@ let shards = [];
 let newFlows = new Map();
 let hasNewWork = false;
 
+const linkTo = (first, last) => (first === last ? `#/block/${first}` : `#/blocks/${first}/${last}`);
+
 class Row {
   /** The transactions of each shard that took part. */
   work = new Map();
   flows = new Map();
+  /** For each shard: the first and last block in which it took part. */
+  #spans = new Map();
   #tiles = new Map();
   #label = element("a", {});
   #body = element("div", {});
@@ -42,12 +46,15 @@ class Row {
 
   takes(block) {
     if (this.isEmpty) return block.shards.length === 0 && block.number === this.last.number + 1;
-    return !this.isSplit && block.heardMs - this.first.heardMs < ROW_MS && block.shards.length > 0;
+    return !this.isSplit && block.heardMs - this.first.heardMs < ROW_MS;
   }
 
   add(block) {
     this.last = block;
-    for (const [shardId, count] of block.shards) this.work.set(shardId, (this.work.get(shardId) ?? 0) + count);
+    for (const [shardId, count] of block.shards) {
+      this.work.set(shardId, (this.work.get(shardId) ?? 0) + count);
+      this.#spans.set(shardId, [this.#spans.get(shardId)?.[0] ?? block.number, block.number]);
+    }
     addFlows(this.flows, block.flows);
   }
 
@@ -56,9 +63,9 @@ class Row {
     this.#drawn = this.last;
     const [first, last] = [this.first.number, this.last.number];
     const blocks = counted(last - first + 1, this.isEmpty ? "empty block" : "block");
-    this.#label.href = first === last ? `#/block/${first}` : `#/blocks/${first}/${last}`;
+    this.#label.href = linkTo(first, last);
     this.#label.ariaLabel = `${number(first)}: ${blocks}, ${counted(sum([...this.work.values()]), "transaction")}`;
-    fill(this.#label, number(first), last > first && element("small", {}, ` +${last - first}`));
+    fill(this.#label, number(first), last > first && !this.isEmpty && element("small", {}, ` +${last - first}`));
     if (this.isSplit) write(this.#body, `split into ${this.last.shardCount} shards`);
     else if (last === 0) write(this.#body, "genesis");
     else if (this.isEmpty) write(this.#body, blocks);
@@ -71,7 +78,7 @@ class Row {
       this.#body.append(this.#tiles.get(shardId));
     }
     const tile = this.#tiles.get(shardId);
-    tile.href = this.#label.hash;
+    tile.href = linkTo(...this.#spans.get(shardId));
     tile.title = `Shard ${shardId}: ${count ? counted(count, "transaction") : "no transaction of its own"}`;
     tile.style.setProperty("--load", (count / fullest).toFixed(2));
     write(tile, count ? number(count) : "");
@@ -100,7 +107,7 @@ export function draw() {
     sendSparks(newFlows);
   }
   [newFlows, hasNewWork] = [new Map(), false];
-  write(find("#calm"), rows.every((row) => row.last.number === 0 || row.isEmpty) ? "All is quiet.\nSend a transaction, and watch it land." : "");
+  write(find("#calm"), rows.every((row) => row.isEmpty) ? "All is quiet.\nSend a transaction, and watch it land." : "");
 }
 
 /** Show the shards of `qp_getCluster` as columns. After a split, the old ones make room. */
