@@ -1,79 +1,11 @@
 #!/usr/bin/env python3
 """Check a contract in Lua, and print its ABI and bytecode. See `--help`."""
 
-from __future__ import annotations
-
-from collections.abc import Iterable, Iterator
-from pathlib import Path
-from typing import Any
-
 from environment import ensure
 
 ensure()
 
-import click  # noqa: E402 - the environment comes first
-import orjson  # noqa: E402
-
-from cluster.command import Command  # noqa: E402
-from cluster.options import UserPath  # noqa: E402
-from quarkparsec.codec.quantities import data  # noqa: E402
-from quarkparsec.errors import InvalidInput, Rejected  # noqa: E402
-from quarkparsec.runners.lua import check, deployable  # noqa: E402
-from quarkparsec.runners.lua.abi import AbiType  # noqa: E402
-from quarkparsec.runners.lua.interface import Interface, Signature  # noqa: E402
-
-
-@click.command(cls=Command)
-@click.argument("file", type=UserPath())
-def main(file: Path) -> None:
-    """Check a contract in Lua, and print its ABI and bytecode.
-
-    The output is JSON, as from a compiler: {"abi": [...], "bytecode": "0x..."}. Tools for Ethereum can deploy it.
-    """
-    source = file.read_bytes()
-    try:
-        interface = check(source)
-    except InvalidInput as mistake:
-        raise Rejected(f"{file}: {mistake}") from mistake
-    click.echo(orjson.dumps({"abi": list(_abi(interface)), "bytecode": data(deployable(source))}))
-
-
-def _abi(interface: Interface) -> Iterator[dict[str, Any]]:
-    """The interface as Solidity's compiler writes it."""
-    for signature in (
-        *interface.special.values(),
-        *interface.functions.values(),
-        *interface.events.values(),
-        *interface.errors.values(),
-    ):
-        yield _entry(signature)
-
-
-def _entry(signature: Signature) -> dict[str, Any]:
-    kind, count = signature.kind, len(signature.inputs)
-    entry: dict[str, Any] = {"type": kind}
-    if kind in ("function", "event", "error"):
-        entry["name"] = signature.name
-    if kind not in ("receive", "fallback"):
-        entry["inputs"] = _parameters(signature.inputs, signature.names[:count])
-    if kind == "function":
-        entry["outputs"] = _parameters(signature.outputs, signature.names[count:])
-    if kind == "event":
-        for parameter, is_indexed in zip(entry["inputs"], signature.indexed, strict=True):
-            parameter["indexed"] = is_indexed
-        return {**entry, "anonymous": False}
-    return entry if kind == "error" else {**entry, "stateMutability": _mutability(signature)}
-
-
-def _parameters(types: Iterable[AbiType], names: Iterable[str]) -> list[dict[str, Any]]:
-    return [{"name": name, "type": kind.name} for kind, name in zip(types, names, strict=True)]
-
-
-def _mutability(signature: Signature) -> str:
-    if signature.is_payable:
-        return "payable"
-    return "view" if signature.is_view else "nonpayable"
-
+from cluster.commands.compile_lua import main  # noqa: E402 - the environment comes first
 
 if __name__ == "__main__":
     main()

@@ -1,83 +1,11 @@
 #!/usr/bin/env python3
 """Create a genesis file for a chain of your own. See `--help`."""
 
-from pathlib import Path
-
-from environment import ROOT, ensure
+from environment import ensure
 
 ensure()
 
-import click  # noqa: E402 - the environment comes first
-import orjson  # noqa: E402
-
-from cluster.command import Command  # noqa: E402
-from cluster.genesis_file import read_genesis  # noqa: E402
-from cluster.options import UserPath  # noqa: E402
-from quarkparsec.chain.genesis import parse_genesis  # noqa: E402
-
-WEI_PER_ETHER = 10**18
-
-
-@click.command(cls=Command)
-@click.option("--chain-id", type=int, required=True, help="Chain id, which wallets sign.")
-@click.option("--shards", type=int, default=4, help="Number of shards, a power of two.")
-@click.option(
-    "--fund",
-    multiple=True,
-    metavar="RECIPIENT=ETHER",
-    help="Give an account some ether. Can be repeated.",
-)
-@click.option(
-    "--coinbase",
-    help="Account that receives the priority fees.",
-    show_default="from the base file",
-)
-@click.option(
-    "--base",
-    type=UserPath(),
-    default=ROOT / "genesis" / "testnet.json",
-    help="Genesis file to copy all other fields from.",
-)
-@click.option("--output", type=UserPath(), required=True, help="File to create.")
-def main(
-    chain_id: int,
-    shards: int,
-    fund: tuple[str, ...],
-    coinbase: str | None,
-    base: Path,
-    output: Path,
-) -> None:
-    """Create a genesis file for a chain of your own."""
-    changes = {"chain_id": chain_id, "shard_count": shards, "alloc": dict(map(_account, fund))}
-    changes |= {"coinbase": coinbase} if coinbase else {}
-    held = read_genesis(base)
-    parse_genesis(held)
-    text = orjson.dumps(orjson.loads(held) | changes, option=orjson.OPT_INDENT_2) + b"\n"
-    genesis = parse_genesis(text)
-    _write_new(output, text)
-    ether = genesis.supply / WEI_PER_ETHER
-    print(
-        f"{output}: chain {genesis.chain_id}, {shards} shards, {ether:,} ether, hash {genesis.hash.hex()}"
-    )
-
-
-def _write_new(path: Path, text: bytes) -> None:
-    """Create a file. If it cannot be written completely, it is deleted again."""
-    with path.open("xb") as file:
-        try:
-            file.write(text)
-            file.flush()
-        except OSError:
-            path.unlink()
-            raise
-
-
-def _account(text: str) -> tuple[str, dict[str, str]]:
-    recipient, _, ether = text.partition("=")
-    if not ether.isascii() or not ether.isdecimal():
-        raise click.BadParameter(f"{text} is not RECIPIENT=ETHER, with a whole number of ether")
-    return recipient.lower(), {"balance": hex(int(ether) * WEI_PER_ETHER)}
-
+from cluster.commands.new_genesis import main  # noqa: E402 - the environment comes first
 
 if __name__ == "__main__":
     main()

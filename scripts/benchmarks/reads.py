@@ -18,7 +18,7 @@ import aiohttp
 
 from benchmarks import token
 from benchmarks.cpu_time import cpu_times_s
-from benchmarks.load.fees import ask_base_fee, choose_fees
+from benchmarks.load.fees import choose_fees
 from benchmarks.load.funding import contract_gas, fund, set_up
 from benchmarks.load.payments import issue
 from benchmarks.load.placement import Funder
@@ -26,6 +26,7 @@ from benchmarks.load.preparation import BALANCE_SHARE, ask_chain
 from benchmarks.load.report import Latency, measure_latency
 from benchmarks.load.workload import TRANSFER_GAS, CommonFields
 from benchmarks.signing import Wallet, wallets
+from cluster.commands.sending.asking import ask_base_fee
 from cluster.local.rpc_client import Call, RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

@@ -16,8 +16,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
-from auditing.opening import opened
 
+from cluster.commands.auditing.opening import opened
 from quarkparsec.audit.auditor import Auditor
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch

@@ -15,6 +15,7 @@ from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.replication.standing import read_standing
 from quarkparsec.types import ShardId
+from tests.cluster.commands.auditing.test_command import a_wei_more, audit, with_store
 from tests.faults.test_kill import check_books
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
@@ -24,7 +25,6 @@ from tests.processes.payers import Payers, pay
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.succession import leader, paused
 from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, send
-from tests.scripts.test_audit import a_wei_more, audit, with_store
 
 pytestmark = pytest.mark.processes
 

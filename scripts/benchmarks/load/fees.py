@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from cluster.local.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 
 CAP_OVER_BASE_FEE: Final = 1_000
@@ -23,15 +22,6 @@ class Fees(NamedTuple):
 
     tip: int
     cap: int
-
-
-async def ask_base_fee(client: RpcClient) -> int:
-    """The base fee of the latest block, in wei per gas; the gas price where there is none."""
-    try:
-        block = await client.call("eth_getBlockByNumber", "latest", False)
-        return int(block["baseFeePerGas"], 16)
-    except (Rejected, KeyError, TypeError):
-        return int(await client.call("eth_gasPrice"), 16)
 
 
 def choose_fees(base_fee: int, gas: int, budget: int) -> Fees:

@@ -12,8 +12,8 @@ import itertools
 import time
 from typing import Any
 
-from benchmarks.load.probing import wait_for_receipt
 from benchmarks.load.progress import Tally
+from cluster.commands.sending.asking import wait_for_receipt
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 

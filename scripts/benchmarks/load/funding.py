@@ -9,9 +9,9 @@ from collections.abc import Mapping, Sequence
 from itertools import count
 from typing import TypeVar
 
-from benchmarks.load.probing import wait_for_receipt
 from benchmarks.load.workload import TRANSFER_GAS, Action, CommonFields, Contract, unsigned
 from benchmarks.signing import CREATION, Signed, Wallet, created_address
+from cluster.commands.sending.asking import wait_for_receipt
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

@@ -13,7 +13,7 @@ from rich.progress import Progress
 
 from benchmarks.load import placement
 from benchmarks.load.casting import Cast, cast_senders
-from benchmarks.load.fees import Fees, ask_base_fee, choose_fees
+from benchmarks.load.fees import Fees, choose_fees
 from benchmarks.load.funding import contract_gas, fund, set_up
 from benchmarks.load.placement import Funder
 from benchmarks.load.plan import LoadPlan
@@ -26,6 +26,7 @@ from benchmarks.load.workload import (
     sign_streams,
 )
 from benchmarks.signing import Signed, Wallet
+from cluster.commands.sending.asking import ask_base_fee
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

@@ -6,15 +6,13 @@ poll at most.
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Callable, Iterable
-from typing import Any
 
 from benchmarks.signing import Signed
+from cluster.commands.sending.asking import wait_for_receipt
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Unavailable
 
 PROBE_TIMEOUT_S = 30.0
 
@@ -35,17 +33,3 @@ async def probe(
         await wait_for_receipt(client, transaction.hash, poll_s, PROBE_TIMEOUT_S)
         elapsed_ms.append((time.perf_counter() - start) * 1_000)
     return elapsed_ms
-
-
-async def wait_for_receipt(
-    client: RpcClient, transaction_hash: bytes, poll_s: float, timeout_s: float
-) -> dict[str, Any]:
-    """The receipt, once the transaction has one. Raises Unavailable after `timeout_s`."""
-    deadline = time.perf_counter() + timeout_s
-    while True:
-        receipt = await client.call("eth_getTransactionReceipt", data(transaction_hash))
-        if isinstance(receipt, dict):
-            return receipt
-        if time.perf_counter() > deadline:
-            raise Unavailable(f"no receipt for {data(transaction_hash)} after {timeout_s:g} s")
-        await asyncio.sleep(poll_s)

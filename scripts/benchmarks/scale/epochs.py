@@ -24,10 +24,10 @@ from benchmarks.cpu_time import cpu_times_s
 from benchmarks.funded_chain import funders, write_funded_genesis
 from benchmarks.load.fees import CAP_OVER_BASE_FEE, TIP, Fees
 from benchmarks.load.placement import receivers
-from benchmarks.load.probing import wait_for_receipt
 from benchmarks.load.workload import TRANSFER_GAS, VALUE, Action, CommonFields, unsigned
 from benchmarks.local_cluster import HOST, LocalCluster, free_port, running_cluster
 from benchmarks.signing import Signed
+from cluster.commands.sending.asking import wait_for_receipt
 from cluster.config import Endpoint, GatewayConfig, save_config
 from cluster.local.layout import DataDirectory, Options
 from cluster.local.rpc_client import RpcClient

@@ -12,10 +12,10 @@ import orjson
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
-from auditing.opening import opened
-from auditing.report import as_json, render
 from cluster import exit_status
 from cluster.command import Command
+from cluster.commands.auditing.opening import opened
+from cluster.commands.auditing.report import as_json, render
 from cluster.options import data_dir_option
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.types import Epoch

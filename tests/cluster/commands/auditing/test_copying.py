@@ -8,8 +8,8 @@ import threading
 from pathlib import Path
 
 import pytest
-from auditing.copying import copy_database, still
 
+from cluster.commands.auditing.copying import copy_database, still
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import InvalidInput
 

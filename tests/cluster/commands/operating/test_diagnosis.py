@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Any, Final
 
 import pytest
-from operating.diagnosis import diagnose, since
-from operating.overview import overview
 from rich.console import Console
+
+from cluster.commands.operating.diagnosis import diagnose, since
+from cluster.commands.operating.overview import overview
 
 NOW_S: Final = 1_700_000_000
 SLAVES: Final = ("slave-0", "slave-1", "slave-2")

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from cluster import ROOT
 from quarkparsec.chain.genesis import parse_genesis
 
-SCRIPT = Path(__file__).parent.parent.parent / "scripts" / "new_genesis.py"
+SCRIPT = ROOT / "scripts" / "new_genesis.py"
 RICH = "0x" + "11" * 20
 
 

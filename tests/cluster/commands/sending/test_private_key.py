@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from sending.private_key import VARIABLE, read_private_key
 
+from cluster.commands.sending.private_key import VARIABLE, read_private_key
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import InvalidInput
 

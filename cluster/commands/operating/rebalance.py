@@ -12,11 +12,11 @@ from rich.console import Console
 from rich.table import Table
 
 from cluster.command import Command
+from cluster.commands.operating.burden import look
+from cluster.commands.operating.moving import do_moves, drain
 from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
 from cluster.options import data_dir_option
-from operating.burden import look
-from operating.moving import do_moves, drain
 from quarkparsec.errors import Rejected
 from quarkparsec.moving.plan import carried, level
 from quarkparsec.root.topology import Move, Topology

@@ -15,8 +15,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from auditing.copying import copy_database, is_database, still
-from auditing.locating import candidates
+from cluster.commands.auditing.copying import copy_database, is_database, still
+from cluster.commands.auditing.locating import candidates
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity

@@ -18,13 +18,13 @@ from rich.live import Live
 
 from cluster import exit_status
 from cluster.command import Command
+from cluster.commands.operating.diagnosis import diagnose
+from cluster.commands.operating.overview import overview
 from cluster.config import load_config
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.layout import DataDirectory
 from cluster.local.rpc_client import RpcClient
 from cluster.options import data_dir_option
-from operating.diagnosis import diagnose
-from operating.overview import overview
 from quarkparsec.errors import QuarkparsecError, Unavailable
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3

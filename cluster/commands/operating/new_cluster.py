@@ -70,7 +70,7 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     if config.etcd is not None:
         _write_etcd(directory.path, config.etcd)
     save_config(directory.config, config)
-    print(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
+    click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:

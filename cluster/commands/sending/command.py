@@ -10,20 +10,20 @@ from typing import Any, Final
 
 import aiohttp
 import click
-from benchmarks.load.probing import wait_for_receipt
 from rich.console import Console
 from rich.table import Table
 
 from cluster import exit_status
 from cluster.command import Command, NotTried
+from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
+from cluster.commands.sending.asking import wait_for_receipt
+from cluster.commands.sending.order import Order, SignedOrder, sign_order
+from cluster.commands.sending.private_key import VARIABLE, read_private_key
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import ShardKey, shard_of
-from sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
-from sending.order import Order, SignedOrder, sign_order
-from sending.private_key import VARIABLE, read_private_key
 
 POLL_S: Final = 0.05
 STATUS_INTERVAL_S: Final = 0.5

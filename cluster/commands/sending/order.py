@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from benchmarks.load.fees import ask_base_fee
-
+from cluster.commands.sending.arguments import Destination
+from cluster.commands.sending.asking import ask_base_fee
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.chain.chain_ids import is_cluster_chain_id, split_chain_id
 from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee, sign_native
@@ -18,7 +18,6 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Address, Recipient, ShardKey, home_key
-from sending.arguments import Destination
 
 FEE_CAP_OVER_BASE_FEE: Final = 2
 """Enough for five full blocks in a row."""

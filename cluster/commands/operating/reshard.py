@@ -12,11 +12,11 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeElapsedColumn
 
 from cluster.command import Command
+from cluster.commands.operating.burden import look
+from cluster.commands.operating.moving import do_moves
 from cluster.local.admin_port import admin_client
 from cluster.local.rpc_client import RpcClient
 from cluster.options import data_dir_option
-from operating.burden import look
-from operating.moving import do_moves
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.moving.plan import level
 from quarkparsec.types import is_shard_count

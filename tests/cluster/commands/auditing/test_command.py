@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import pytest
-from auditing.command import main
 from click.testing import CliRunner, Result
 
+from cluster.commands.auditing.command import main
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.shard.blocks import rows as block_rows

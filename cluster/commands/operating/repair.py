@@ -15,11 +15,11 @@ from typing import Final
 
 import click
 import plyvel
-from auditing.copying import copy_database, is_database, still
 from rich.console import Console
 from rich.progress import track
 
 from cluster.command import Command
+from cluster.commands.auditing.copying import copy_database, is_database, still
 from cluster.disk.durable import sync_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 
+from cluster import ROOT
 from quarkparsec.runners.lua import deployable
 
-SCRIPT = Path(__file__).parent.parent.parent / "scripts" / "compile_lua.py"
+SCRIPT = ROOT / "scripts" / "compile_lua.py"
 SOURCE = """contract {
   "constructor(uint) payable",
   "receive() payable",

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 import pytest
-from sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 
+from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from quarkparsec.types import Recipient, ShardKey
 
 SOMEBODY = Recipient(b"\x11" * 20)

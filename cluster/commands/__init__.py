@@ -1,0 +1,1 @@
+"""The commands for operators and developers. The files in scripts/ only start them."""

@@ -1,0 +1,75 @@
+"""Create a genesis file for a chain of your own."""
+
+from pathlib import Path
+
+import click
+import orjson
+
+from cluster import ROOT
+from cluster.command import Command
+from cluster.genesis_file import read_genesis
+from cluster.options import UserPath
+from quarkparsec.chain.genesis import parse_genesis
+
+WEI_PER_ETHER = 10**18
+
+
+@click.command(cls=Command)
+@click.option("--chain-id", type=int, required=True, help="Chain id, which wallets sign.")
+@click.option("--shards", type=int, default=4, help="Number of shards, a power of two.")
+@click.option(
+    "--fund",
+    multiple=True,
+    metavar="RECIPIENT=ETHER",
+    help="Give an account some ether. Can be repeated.",
+)
+@click.option(
+    "--coinbase",
+    help="Account that receives the priority fees.",
+    show_default="from the base file",
+)
+@click.option(
+    "--base",
+    type=UserPath(),
+    default=ROOT / "genesis" / "testnet.json",
+    help="Genesis file to copy all other fields from.",
+)
+@click.option("--output", type=UserPath(), required=True, help="File to create.")
+def main(
+    chain_id: int,
+    shards: int,
+    fund: tuple[str, ...],
+    coinbase: str | None,
+    base: Path,
+    output: Path,
+) -> None:
+    """Create a genesis file for a chain of your own."""
+    changes = {"chain_id": chain_id, "shard_count": shards, "alloc": dict(map(_account, fund))}
+    changes |= {"coinbase": coinbase} if coinbase else {}
+    held = read_genesis(base)
+    parse_genesis(held)
+    text = orjson.dumps(orjson.loads(held) | changes, option=orjson.OPT_INDENT_2) + b"\n"
+    genesis = parse_genesis(text)
+    _write_new(output, text)
+    ether = genesis.supply / WEI_PER_ETHER
+    click.echo(
+        f"{output}: chain {genesis.chain_id}, {shards} shards, {ether:,} ether, hash {genesis.hash.hex()}"
+    )
+
+
+def _write_new(path: Path, text: bytes) -> None:
+    """Create a file. If it cannot be written completely, it is deleted again."""
+    with path.open("xb") as file:
+        try:
+            file.write(text)
+            file.flush()
+        except OSError:
+            path.unlink()
+            raise
+
+
+def _account(text: str) -> tuple[str, dict[str, str]]:
+    recipient, _, ether = text.partition("=")
+    if not ether.isascii() or not ether.isdecimal():
+        raise click.BadParameter(f"{text} is not RECIPIENT=ETHER, with a whole number of ether")
+    return recipient.lower(), {"balance": hex(int(ether) * WEI_PER_ETHER)}

@@ -1,0 +1,34 @@
+"""What a sender asks any Ethereum node: the base fee before sending, and the receipt afterwards."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import Any
+
+from cluster.local.rpc_client import RpcClient
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected, Unavailable
+
+
+async def ask_base_fee(client: RpcClient) -> int:
+    """The base fee of the latest block, in wei per gas; the gas price where there is none."""
+    try:
+        block = await client.call("eth_getBlockByNumber", "latest", False)
+        return int(block["baseFeePerGas"], 16)
+    except (Rejected, KeyError, TypeError):
+        return int(await client.call("eth_gasPrice"), 16)
+
+
+async def wait_for_receipt(
+    client: RpcClient, transaction_hash: bytes, poll_s: float, timeout_s: float
+) -> dict[str, Any]:
+    """The receipt, once the transaction has one. Raises Unavailable after `timeout_s`."""
+    deadline = time.perf_counter() + timeout_s
+    while True:
+        receipt = await client.call("eth_getTransactionReceipt", data(transaction_hash))
+        if isinstance(receipt, dict):
+            return receipt
+        if time.perf_counter() > deadline:
+            raise Unavailable(f"no receipt for {data(transaction_hash)} after {timeout_s:g} s")
+        await asyncio.sleep(poll_s)
