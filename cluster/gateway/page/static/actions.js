@@ -110,7 +110,6 @@ async function keepPaying(account) {
   const below = (bound) => Math.floor(Math.random() * bound);
   while (Date.now() < trafficEndsMs) {
     const to = `0xde${below(TRAFFIC_RECIPIENTS).toString(16).padStart(38, "0")}`;
-    // While one shard is away, the others go on.
     await pay(account, to, BigInt(1 + below(99)) * 10n ** 14n, PAYMENT_GAS).catch((error) => {
       trafficButton.title = sentence(`a payment has failed: ${error.message}`);
     });

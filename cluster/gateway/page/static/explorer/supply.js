@@ -14,7 +14,7 @@ export async function supplyView() {
       With the fees that are on their way to the coinbase, that must be the money of genesis, less what was burned.`),
     census ? sums(census) : paragraph("The first count isn't complete yet."),
     obstacle && element("p.warn", {}, sentence(`the next count is waiting: ${obstacle}`)),
-    paragraph(`So no wei was lost or doubled between shards. On a development chain, the supply also follows the balances
+    paragraph(`A wei that was lost or doubled would show here. On a development chain, the supply also follows the balances
       that its owner sets. Hashes and roots aren't checked here; an audit does that.`),
   ];
 }

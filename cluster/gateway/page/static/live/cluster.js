@@ -48,7 +48,7 @@ function verdict(cluster, away) {
   if (waiting.length) return ["bad", who ? `${who}${named(waiting)} ${are(waiting)} waiting.` : troubles(cluster)[0]];
   if (who) return ["warn", `${who}All shards go on.`];
   const back = [...absences.keys()];
-  if (back.length) return ["warn", `${listed(back)} ${are(back)} back after an absence. All shards work.`];
+  if (back.length) return ["warn", `${listed(back)} ${are(back)} back. All shards are working.`];
   const swept = Number(cluster.sweptPercent);
   const sweep = swept < 100 ? `, and ${swept} % swept after the split` : "";
   return ["good", `${counted(cluster.shards.length, "shard")} on ${counted(cluster.slaves.length, "slave")}, all working${sweep}`];

@@ -10,7 +10,7 @@ import { addFlows, drawArcs, sendSparks } from "./sky.js";
 
 const ROWS_MAX = 12; // the last two are on their way out
 const ROW_MS = 500;
-const NAMED_COLUMN_PX = 58;
+const NAMED_COLUMN_PX = 54;
 const NUMBERED_COLUMN_PX = 28;
 const FADING = 0.7; // what the arcs of a row weigh, compared with those of the next newer one
 
@@ -65,7 +65,7 @@ class Row {
     const blocks = counted(last - first + 1, this.isEmpty ? "empty block" : "block");
     this.#label.href = linkTo(first, last);
     this.#label.ariaLabel = `${number(first)}: ${blocks}, ${counted(sum([...this.work.values()]), "transaction")}`;
-    fill(this.#label, number(first), last > first && !this.isEmpty && element("small", {}, ` +${last - first}`));
+    fill(this.#label, number(this.isEmpty ? last : first), last > first && !this.isEmpty && element("small", {}, ` +${last - first}`));
     if (this.isSplit) write(this.#body, `split into ${this.last.shardCount} shards`);
     else if (last === 0) write(this.#body, "genesis");
     else if (this.isEmpty) write(this.#body, blocks);
@@ -125,7 +125,7 @@ export function showShards(views) {
 function dropRows() {
   const list = find("#rows");
   for (const old of [...list.children]) if (!rows.some((row) => row.element === old)) old.remove();
-  rows.forEach((row, place) => row.element.style.setProperty("--place", place));
+  rows.forEach((row, place) => (row.element.style.transform = `translateY(${100 * place}%)`));
   const fresh = rows.map((row) => row.element).filter((each) => !each.isConnected);
   list.prepend(...fresh);
   for (const row of rows.slice(ROWS_MAX - 2)) row.element.inert = true;
