@@ -1,0 +1,173 @@
+# What an operator must not miss. Every gateway reports the whole cluster, so `max without (instance)` counts it once.
+groups:
+  - name: quarkparsec
+    rules:
+      - alert: GatewayUnreachable
+        expr: up{job=~"quarkparsec.*"} == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "The gateway at {{ $labels.instance }} doesn't answer"
+          description: >-
+            Wallets can't use it, and with a single master the chain has stopped. Check its host and its log, and
+            restart it. If wallets do reach it, check --no-metrics and --http.vhosts.
+
+      - alert: ChainDown
+        expr: max without (instance) (quarkparsec_chain_up) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "No master leads, or it accepts no new work"
+          description: >-
+            `quarkparsec status` says why. Start the masters and the members of etcd that are away, or make room on
+            the master's disk.
+
+      - alert: ChainStalled
+        expr: >-
+          max without (instance) (min_over_time(quarkparsec_shards_with_work[1m])) > 0
+          and max without (instance) (changes(quarkparsec_block_number[1m])) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Transactions wait, but no block is committed"
+          description: >-
+            Read the leading master's log, and check whether its disk hangs. Then restart it.
+
+      - alert: ShardDown
+        expr: max by (job, shard) (quarkparsec_shard_up) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} takes no part in the epochs"
+          description: >-
+            Its accounts can't be used. `quarkparsec status` names its slave, and says whether that needs a restart,
+            room, or `quarkparsec repair`.
+
+      - alert: ProcessDown
+        expr: max without (instance) (quarkparsec_process_up) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.process }} doesn't answer"
+          description: >-
+            Check its host, read logs/{{ $labels.process }}.log in the data directory, and restart it. If it hangs,
+            kill it, and its launcher starts it again.
+
+      - alert: ProcessRestarted
+        expr: max without (instance) (changes(quarkparsec_process_start_time_seconds[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.process }} was restarted"
+          description: >-
+            If you didn't do that, read the output of its launcher. A process that was killed has usually run out of
+            memory.
+
+      - alert: SlaveDisconnected
+        expr: sum by (job, slave) (max without (instance) (increase(quarkparsec_slave_disconnects_total[10m]))) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The master has lost {{ $labels.slave }}, at least for a moment"
+          description: >-
+            Unless it was restarted, it hung or lost its network. Check its host for swapping, overload and packet
+            loss.
+
+      - alert: NetworkCut
+        expr: min without (instance) (quarkparsec_process_up) < max without (instance) (quarkparsec_process_up)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only some gateways reach {{ $labels.process }}"
+          description: >-
+            Check the network and the firewalls between the hosts. Meanwhile, send wallets to a gateway whose
+            /health is ok.
+
+      - alert: ReplicaDown
+        expr: max without (instance) (quarkparsec_replica_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica of shard {{ $labels.shard }} on {{ $labels.slave }} doesn't work"
+          description: >-
+            The next failure may stop the shard. `quarkparsec status` shows whether it is being copied. If its slave
+            is lost for good, add another one, and remove this one with `quarkparsec rebalance --remove`.
+
+      - alert: ReplicaLags
+        expr: max without (instance) (quarkparsec_replica_lag_blocks) > 100
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica of shard {{ $labels.shard }} on {{ $labels.slave }} lags"
+          description: >-
+            It can't take over. Check the disk, the load and the network of its host.
+
+      - alert: StandbyLags
+        expr: max without (instance) (quarkparsec_standby_lag_blocks) > 100
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.process }} lags behind the leading master"
+          description: >-
+            It would be slow to take over. Check its disk, and its connection to etcd.
+
+      - alert: DiskNearlyFull
+        expr: max without (instance) (quarkparsec_disk_free_bytes) < 2^30
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.process }} has {{ $value | humanize1024 }}B left"
+          description: >-
+            Make room now. At 128 MB, the process refuses new transactions.
+
+      - alert: DiskFillsUp
+        expr: max without (instance) (predict_linear(quarkparsec_disk_free_bytes[1h], 86400)) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.process }} will be full within a day"
+          description: >-
+            Enlarge the disk, or move shards to another host with admin_moveShard.
+
+      - alert: PoolNearlyFull
+        expr: max by (job, shard) (quarkparsec_pool_full_ratio) > 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool of shard {{ $labels.shard }} is nearly full"
+          description: >-
+            Transactions that pay little will be refused. If most are pending, spread the load with `quarkparsec
+            reshard` and `quarkparsec rebalance`. If most are queued, txpool_content shows whose they are.
+
+      - alert: EpochsSlow
+        expr: >-
+          histogram_quantile(0.9, sum by (job, le) (max without (instance) (rate(quarkparsec_epoch_seconds_bucket[5m])))) > 2.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Epochs take {{ $value | humanizeDuration }}"
+          description: >-
+            See which phase is slow on the dashboard. For commit, check the disks of the master and of etcd. For the
+            others, give the busiest shards more cores with `quarkparsec rebalance`.
+
+      - alert: EpochsAborted
+        expr: sum by (job) (max without (instance) (increase(quarkparsec_epochs_aborted_total[10m]))) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "Epochs are aborted again and again"
+          description: >-
+            The leading master's log names the shard that drops out. Read the log of its slave.
+
+      - alert: FilesRunOut
+        expr: max without (instance) (quarkparsec_process_open_fds / quarkparsec_process_max_fds) > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.process }} is close to its limit of open files"
+          description: >-
+            Raise the limit (`ulimit -n`, or LimitNOFILE for systemd), and restart it.
+
+      - alert: InternalErrors
+        expr: max without (instance) (increase(quarkparsec_rpc_errors_total{code="-32603"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.process }} has answered with an internal error"
+          description: >-
+            This is a bug. Please report it with the traceback from the log.
