@@ -20,13 +20,12 @@ from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
 from cluster.lifeline import end_with_parent
+from cluster.logs import LogOptions, start_logging
 from cluster.open_files import allow_open_files
-from cluster.options import log_level_option
+from cluster.options import log_options
 from cluster.stop_signal import stop_signal
 from cluster.system_errors import explain
 from quarkparsec.errors import QuarkparsecError
-
-LOG_FORMAT: Final = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
 SWITCH_INTERVAL_S: Final = 0.0005
 """How long another thread can hold the interpreter while the event loop waits. Python's default, 5 ms, would delay
@@ -60,47 +59,47 @@ def main() -> None:
 
 @main.command()
 @config_option
-@log_level_option
+@log_options
 @name_option
-def master(config: Path, log_level: str, name: str) -> None:
+def master(config: Path, logs: LogOptions, name: str) -> None:
     """Coordinate the epochs. A single master also serves JSON-RPC."""
     from cluster.master.process import run_master
 
-    _run(config, log_level, name, run_master, lock=LOCK_FILE)
+    _run(config, logs, name, run_master, lock=LOCK_FILE)
 
 
 @main.command()
 @config_option
-@log_level_option
+@log_options
 @name_option
-def slave(config: Path, log_level: str, name: str) -> None:
+def slave(config: Path, logs: LogOptions, name: str) -> None:
     """Hold shards and execute their transactions."""
     from cluster.slave.process import run_slave
 
-    _run(config, log_level, name, run_slave, lock=slave_lock(name))
+    _run(config, logs, name, run_slave, lock=slave_lock(name))
 
 
 @main.command()
 @config_option
-@log_level_option
+@log_options
 @name_option
-def gateway(config: Path, log_level: str, name: str) -> None:
+def gateway(config: Path, logs: LogOptions, name: str) -> None:
     """Serve JSON-RPC. A cluster can have any number of gateways."""
     from cluster.gateway.process import run_gateway
 
-    _run(config, log_level, name, run_gateway, lock=None)
+    _run(config, logs, name, run_gateway, lock=None)
 
 
 @main.command()
 @config_option
-@log_level_option
+@log_options
 @name_option
-def etcd(config: Path, log_level: str, name: str) -> None:
+def etcd(config: Path, logs: LogOptions, name: str) -> None:
     """Run a member of the etcd cluster that the launcher set up on this machine."""
     from cluster.local.etcd_member import run_member
 
-    with _reasons(config, log_level):
-        run_member(config, name, log_level)
+    with _reasons(config, logs, name):
+        run_member(config, name, logs.level)
 
 
 @main.group()
@@ -110,15 +109,15 @@ def log() -> None:
 
 @log.command()
 @config_option
-@log_level_option
+@log_options
 @name_option
-def refill(config: Path, log_level: str, name: str) -> None:
+def refill(config: Path, logs: LogOptions, name: str) -> None:
     """Continue the log in an etcd that has lost it. Name the master with the newest data."""
     from cluster.master.log_tools import refill_log
 
     _run(
         config,
-        log_level,
+        logs,
         name,
         lambda identity, name, _: refill_log(identity, name),
         lock=LOCK_FILE,
@@ -127,15 +126,15 @@ def refill(config: Path, log_level: str, name: str) -> None:
 
 @log.command()
 @config_option
-@log_level_option
+@log_options
 @name_option
-def leave(config: Path, log_level: str, name: str) -> None:
+def leave(config: Path, logs: LogOptions, name: str) -> None:
     """Let one master go on without etcd. Afterwards, remove etcd and the others from the configuration."""
     from cluster.master.log_tools import leave_log
 
     _run(
         config,
-        log_level,
+        logs,
         name,
         lambda identity, name, _: leave_log(identity, name),
         lock=LOCK_FILE,
@@ -146,7 +145,7 @@ Work = Callable[[Identity, str, asyncio.Event], Coroutine[Any, Any, None]]
 """What a process does: for a cluster, under a name, until an event."""
 
 
-def _run(config: Path, log_level: str, name: str, work: Work, *, lock: str | None) -> None:
+def _run(config: Path, logs: LogOptions, name: str, work: Work, *, lock: str | None) -> None:
     """Set up the process, and run `work` until a stop signal.
 
     `lock`: the lock file of this process in the data directory; None if it stores nothing.
@@ -156,16 +155,16 @@ def _run(config: Path, log_level: str, name: str, work: Work, *, lock: str | Non
     allow_open_files()
     gc.freeze()
     gc.set_threshold(*GARBAGE_THRESHOLDS)
-    with _reasons(config, log_level), ExitStack() as held:
+    with _reasons(config, logs, name), ExitStack() as held:
         if lock is not None:
             held.enter_context(DataLock(config.parent, lock)).share()
         uvloop.run(_until_signal(load_identity(config), name, work))
 
 
 @contextmanager
-def _reasons(config: Path, log_level: str) -> Iterator[None]:
+def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
     """Log what happens, and exit after an error with a status and a reason that the launcher understands."""
-    logging.basicConfig(level=log_level.upper(), format=LOG_FORMAT, stream=sys.stderr)
+    start_logging(name, logs)
     try:
         end_with_parent()
         yield
@@ -173,15 +172,15 @@ def _reasons(config: Path, log_level: str) -> Iterator[None]:
         events.info("%s", removed)
         sys.exit(exit_status.REMOVED)
     except QuarkparsecError as error:
-        events.error("%s: %s", type(error).__name__, error)
         _end(str(error))
     except OSError as error:
-        events.exception("system error")
+        events.info("system error", exc_info=error)
         _end(explain(error, config.parent))
 
 
 def _end(reason: str) -> NoReturn:
     """Tell the launcher why this process exits."""
+    events.error("%s; this process can't run until that is fixed", reason)
     sys.stdout.write(f"{reason}\n")
     sys.exit(exit_status.FAILED)
 

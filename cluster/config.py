@@ -14,6 +14,7 @@
                                             and "localhost" all that this machine serves
         "hosts": ["localhost"],             names by which clients may call it, beside IP addresses; "*" is all
         "apis": null,                       the namespaces that it serves, such as ["eth", "net"]; null is all
+        "metrics": true,                    whether it answers GET /metrics
         "budget": null                      what a client may spend each second (quarkparsec/jsonrpc/README.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
       }, …],
@@ -94,6 +95,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     hosts: tuple[str, ...] = (LOCALHOST,)
     apis: tuple[str, ...] | None = None
     budget: int | None = None
+    metrics: bool = True
 
     @property
     def url(self) -> str:

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import Executor
 from typing import Any, Final, TypeVar
 
+from cluster.logs import REPORT_BUG
 from quarkparsec.effects import (
     JobDone,
     Machine,
@@ -26,7 +27,7 @@ from quarkparsec.effects import (
     Tick,
     WakeAt,
 )
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.store import Store
 
 log = logging.getLogger("driver")
@@ -84,6 +85,8 @@ class Driver:
         self._announce: Final = announce
         self._stepped: Final = stepped
         self._timer: asyncio.TimerHandle | None = None
+        self.worked_ms = 0.0
+        """The CPU time of all jobs so far."""
         self._broken = False
         self._queued = 0
         """Pieces of work that the thread has been given, and whose end the machine hasn't heard of."""
@@ -125,8 +128,11 @@ class Driver:
         """Stop the machine because of `error`. Code that reads its store also calls this when it finds damage."""
         if self.failed.done():  # work that was queued fails, too
             return
-        trace = None if isinstance(error, Unavailable) else error
-        log.critical("%s has stopped: %s", self._name, error, exc_info=trace)
+        if isinstance(error, Unavailable | Corrupt | OSError):  # its owner says what to do
+            trace = None if isinstance(error, Unavailable) else error
+            log.info("%s has stopped: %s", self._name, error, exc_info=trace)
+        else:
+            log.critical("%s has stopped: %s; %s", self._name, error, REPORT_BUG, exc_info=error)
         self.failed.set_exception(error)
         self.failed.exception()  # otherwise asyncio complains if nothing awaits it
 
@@ -152,7 +158,10 @@ class Driver:
             self._announce(effect)
 
     def _run(self, effect: Run) -> JobDone:
-        return JobDone(effect.job_id, effect.job(_start_stopwatch()))
+        stopwatch = _start_stopwatch()
+        result = effect.job(stopwatch)
+        self.worked_ms += stopwatch.worked_ms()
+        return JobDone(effect.job_id, result)
 
     def _persist(self, effect: Persist) -> Persisted:
         self._store.write(effect.batch, sync=effect.sync)

@@ -260,6 +260,24 @@ MAKE_READY_MS: Final = 2_000
 REPORT_MS: Final = 1_000
 """How often each process reports to the leading master. Operators notice an absence within a few seconds."""
 
+SCRAPE_WAIT_MS: Final = 1_000
+"""A process that hasn't sent its metrics by then is shown as down. That usually takes a millisecond."""
+
+SCRAPE_RELAY_MS: Final = SCRAPE_WAIT_MS // 2
+"""How long the master waits for the metrics of others. Its own answer must still be in time."""
+
+SCRAPE_KEPT_MS: Final = 1_000
+"""Scrapes get the same answer for this long, so no number of them is a load for the cluster."""
+
+LOG_FILE_BYTES_MAX: Final = 8 * 2**20
+"""A log file, and as much again for the one before it: 100,000 lines in all."""
+
+LOG_POLL_MS: Final = 250
+"""How often the launcher looks for new lines in the logs of its processes."""
+
+LOG_READ_BYTES_MAX: Final = 2**18
+"""What it reads of one log each time. Nobody could follow more on a console."""
+
 # --- replicas
 
 APPOINTMENT_POLL_MS: Final = 100

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
+from functools import wraps
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
 from cluster.limits import START_TIMEOUT_MS
+from cluster.logs import LEVELS, LogOptions
 
 
 class UserPath(click.Path):
@@ -30,11 +33,29 @@ data_dir_option: Final = click.option(
     help="Data directory of the cluster.",
 )
 
-log_level_option: Final = click.option(
+_log_level_option: Final = click.option(
     "--log-level",
-    type=click.Choice(["debug", "info", "warning", "error"]),
+    type=click.Choice(LEVELS[:-1]),
     default="info",
     help="Log messages of this level and above.",
+)
+
+_log_format_option: Final = click.option(
+    "--log-format",
+    "--log.format",
+    "log_format",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    envvar="QUARKPARSEC_LOG_FORMAT",
+    show_envvar=True,
+    help="Lines for people, or one JSON object per line.",
+)
+
+console_level_option: Final = click.option(
+    "--console-level",
+    type=click.Choice([*LEVELS[:-1], "off"]),
+    default="warning",
+    help="Also print the processes' log messages of this level and above.",
 )
 
 start_timeout_option: Final = click.option(
@@ -43,3 +64,15 @@ start_timeout_option: Final = click.option(
     default=START_TIMEOUT_MS / 1000,
     help="Seconds to wait for the start. A genesis file with a million accounts takes minutes.",
 )
+
+
+def log_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options for logs to a command. It gets them as `logs`, with `--console-level` if it has that."""
+
+    @wraps(command)
+    def with_logs(
+        log_level: str, log_format: str, console_level: str = "off", **others: Any
+    ) -> None:
+        command(logs=LogOptions(log_level, log_format, console_level), **others)
+
+    return _log_level_option(_log_format_option(with_logs))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -21,8 +22,11 @@ from cluster.gateway.port.admin import TokenGuard
 from cluster.gateway.port.http_server import Answer, HttpServer
 from cluster.gateway.port.news import News
 from cluster.gateway.router import Router
+from cluster.gateway.scrapes import Scrapes
 from cluster.identity import Identity
 from cluster.limits import ADMIN_CONNECTIONS_MAX, HTTP_CONNECTIONS_MAX
+from cluster.logs import REPORT_BUG
+from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.open_files import allow_open_files
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.key_node import KeyNode
@@ -42,9 +46,8 @@ log = logging.getLogger("gateway")
 
 
 @asynccontextmanager
-async def open_node(identity: Identity, name: str) -> AsyncIterator[ClusterNode]:
+async def open_node(identity: Identity, router: Router) -> AsyncIterator[ClusterNode]:
     """A node that is connected to the master and to every slave while the context lasts."""
-    router = Router(identity, identity.credentials(Role.GATEWAY, name))
     admission = Admission(router, impersonates=identity.genesis.development)
     links = asyncio.create_task(router.run())
     node = ClusterNode(identity, router, admission, _version())
@@ -58,9 +61,13 @@ async def open_node(identity: Identity, name: str) -> AsyncIterator[ClusterNode]
 
 async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) -> None:
     """Serve JSON-RPC and the admin methods until `stop`. Raises Unavailable if a port isn't available."""
-    async with open_node(identity, config.name) as node:
+    router = Router(identity, identity.credentials(Role.GATEWAY, config.name))
+    meter = GatewayMeter(config.name, is_in_master=config == identity.config.gateway_in_master)
+    router.root.measure = meter.measure
+    async with open_node(identity, router) as node:
         news = News(node)
-        public, admin = _public_server(config, node, news), _admin_server(identity, node)
+        public = _public_server(config, node, news, meter, Scrapes(router, meter))
+        admin = _admin_server(identity, node)
         try:
             await public.start(config.host, config.port)
             # This is last: if it accepts this directory's token, the other port belongs to this cluster, too.
@@ -83,7 +90,9 @@ async def run_gateway(identity: Identity, name: str, stop: asyncio.Event) -> Non
     await serve(identity, config, stop)
 
 
-def _public_server(config: GatewayConfig, node: ClusterNode, news: News) -> HttpServer:
+def _public_server(
+    config: GatewayConfig, node: ClusterNode, news: News, meter: GatewayMeter, scrapes: Scrapes
+) -> HttpServer:
     """The server for wallets and tools, and for the owner of a development chain. Raises InvalidInput."""
     methods = METHODS if config.apis is None else methods_of(config.apis)
     if node.is_development:
@@ -91,16 +100,17 @@ def _public_server(config: GatewayConfig, node: ClusterNode, news: News) -> Http
         methods = {**methods, **DEVELOPMENT_METHODS}
 
     def at_key(key: ShardKey) -> Answer:
-        return _answer(KeyNode(node, key), methods, node)
+        return _answer(KeyNode(node, key), methods, node, meter)
 
     return HttpServer(
-        _answer(node, methods, node),
+        _answer(node, methods, node, meter),
         config.door,
         at_key=at_key,
         connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
         show_page=partial(page, node),
         budget=config.client_budget,
         news=news,
+        scrape=scrapes.answer if config.metrics else None,
     )
 
 
@@ -120,15 +130,30 @@ def _admin_server(identity: Identity, node: ClusterNode) -> HttpServer:
     return HttpServer(answer, Door(), guard, connections_max=ADMIN_CONNECTIONS_MAX)
 
 
-def _answer(node: Node, methods: Mapping[str, Method], cluster: ClusterNode) -> Answer:
+def _answer(
+    node: Node,
+    methods: Mapping[str, Method],
+    cluster: ClusterNode,
+    meter: GatewayMeter | None = None,
+) -> Answer:
     shortcuts = shortcuts_of(cluster.quick_reads) if node is cluster else {}  # not under a key
     service = Service(
-        node, methods, together=_together, report_fault=_report_fault, shortcuts=shortcuts
+        node,
+        methods,
+        together=_together,
+        report_fault=_report_fault,
+        shortcuts=shortcuts,
+        counts=meter.requests if meter else None,
     )
 
     async def answer(body: bytes, client: Client) -> bytes:
-        await cluster.until_led()
-        return await service.answer(body, client)
+        began_s = time.monotonic()
+        try:
+            await cluster.until_led()
+            return await service.answer(body, client)
+        finally:
+            if meter is not None:
+                meter.answers.add(time.monotonic() - began_s)
 
     return answer
 
@@ -138,7 +163,7 @@ async def _together(work: Sequence[Coroutine[Any, Any, list[bytes]]]) -> Sequenc
 
 
 def _report_fault(method: str, fault: Exception) -> None:
-    log.error("%s failed", method, exc_info=fault)
+    log.error("%s failed; %s", method, REPORT_BUG, exc_info=fault)
 
 
 def _version() -> str:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
 from cluster.bus.connection import Connection, Credentials
@@ -29,7 +29,7 @@ from quarkparsec.limits import SUCCESSOR_POLL_MS
 from quarkparsec.root.attendance import NOBODY
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, Hash32, ShardId
-from quarkparsec.wire.attendance import Attendance
+from quarkparsec.wire.attendance import Attendance, Measurement, Measurements, ReadMeasurements
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import (
@@ -81,6 +81,8 @@ class RootFollower:
         """The shards that are away, if the master has said so since it was connected."""
         self.attendance = NOBODY
         """Who is there, according to the master's last report."""
+        self.measure: Callable[[], Iterable[Measurement]] = tuple
+        """The metrics of this gateway, which the master passes on to the others."""
         self._is_connected: Final = asyncio.Event()
         self._led_until_ms = 0
         """Until then, no other master than the connected one can lead."""
@@ -167,7 +169,9 @@ class RootFollower:
         self._following = asyncio.get_running_loop().create_task(self._follow(master))
 
     async def answer(self, connection: Connection, message: Message) -> Message:
-        raise InvalidInput(f"a gateway answers no requests, but got {type(message).__name__}")
+        if isinstance(message, ReadMeasurements):
+            return Measurements(list(self.measure()))
+        raise InvalidInput(f"a gateway doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, RootCommitted):

@@ -26,6 +26,7 @@ class ClientRules(NamedTuple):
     hosts: tuple[str, ...] | None = None
     apis: tuple[str, ...] | None = None
     budget: int | None = None
+    metrics: bool | None = None
 
 
 def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
@@ -103,6 +104,12 @@ _OPTIONS: Final = (
         type=click.IntRange(0),
         help="What one client may spend each second; 0 is no limit.",
         show_default="as before, or 0 on a loopback address, else 100000",
+    ),
+    click.option(
+        "--metrics/--no-metrics",
+        default=None,
+        help="Whether the JSON-RPC server answers GET /metrics, for Prometheus.",
+        show_default="as before, or yes",
     ),
 )
 

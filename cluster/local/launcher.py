@@ -30,12 +30,20 @@ from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.layout import DataDirectory, Options, check_options
 from cluster.local.leaving import leave_log, leaves_log
+from cluster.local.log_files import open_console
 from cluster.local.ports import check_ports
 from cluster.local.readiness import Readiness
 from cluster.local.rpc_client import RpcClient
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
-from cluster.options import UserPath, data_dir_option, log_level_option, start_timeout_option
+from cluster.logs import LogOptions
+from cluster.options import (
+    UserPath,
+    console_level_option,
+    data_dir_option,
+    log_options,
+    start_timeout_option,
+)
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected, Unavailable
@@ -95,7 +103,8 @@ from quarkparsec.errors import Rejected, Unavailable
     help="Minimum time between two blocks.",
     show_default="from the genesis file",
 )
-@log_level_option
+@log_options
+@console_level_option
 @start_timeout_option
 @click.option("--quiet", "--silent", "-q", is_flag=True, help="Print no line for each block.")
 @click.option("--clean", is_flag=True, help="Delete the contents of the data directory first.")
@@ -103,7 +112,7 @@ def main(
     data_dir: Path,
     clean: bool,
     quiet: bool,
-    log_level: str,
+    logs: LogOptions,
     start_timeout_s: float,
     **options: Any,
 ) -> None:
@@ -111,7 +120,7 @@ def main(
 
     The first start creates the chain in the data directory; later starts continue it.
     """
-    console = Console()
+    console = open_console(logs)
     rules = rules_of(options)
     wanted = Options(**options, rules=rules)
     check_options(wanted)
@@ -123,7 +132,7 @@ def main(
             directory.clear()
         if leaves_log(directory, wanted):
             lock.share()
-            asyncio.run(leave_log(console, directory, log_level))
+            asyncio.run(leave_log(console, directory, logs))
             lock.take_alone()
         if (wanted.replicas or 1) > 1:  # before anything is written
             check_installed()
@@ -132,7 +141,7 @@ def main(
         if config.etcd is not None:
             check_installed()
         lock.share()
-        asyncio.run(run(console, directory, config, log_level, start_timeout_s, quiet=quiet))
+        asyncio.run(run(console, directory, config, logs, start_timeout_s, quiet=quiet))
 
 
 def _without_running_slaves(
@@ -164,7 +173,7 @@ async def run(
     console: Console,
     directory: DataDirectory,
     config: ClusterConfig,
-    log_level: str,
+    logs: LogOptions,
     start_timeout_s: float,
     *,
     quiet: bool = False,
@@ -176,7 +185,7 @@ async def run(
     stop = stop_signal()
     children = processes(config)
     reports: list[asyncio.Task[None]] = []
-    async with Watchdog(console, directory, children, log_level):
+    async with Watchdog(console, directory, children, logs):
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(_announce(console, directory, config, start_timeout_s))
         await asyncio.wait((stopped, announced), return_when=asyncio.FIRST_COMPLETED)
@@ -243,7 +252,7 @@ async def watch(console: Console, directory: DataDirectory, *, has_others: bool)
                     return view
             except (Rejected, Unavailable, TimeoutError) as error:
                 words = shortage(directory.path) or (str(error) if has_others else "")
-                return {"trouble": words, "shards": []} if words else None
+                return {"trouble": words, "shards": [], "processes": []} if words else None
 
         await Troubles(console, directory.path).follow(look)
 

@@ -15,6 +15,7 @@ from cluster.config import ClusterConfig, load_config
 from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.layout import DataDirectory, Options
 from cluster.local.watchdog import Child, Watchdog
+from cluster.logs import LogOptions
 from quarkparsec.errors import Rejected
 
 
@@ -27,7 +28,7 @@ def leaves_log(directory: DataDirectory, options: Options) -> bool:
     )
 
 
-async def leave_log(console: Console, directory: DataDirectory, log_level: str) -> None:
+async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions) -> None:
     """Let the first master go on alone. Raises Rejected if it can't; then nothing has changed."""
     check_installed()
     config = load_config(directory.config)
@@ -36,7 +37,7 @@ async def leave_log(console: Console, directory: DataDirectory, log_level: str) 
         f"{name} copies the last blocks from etcd before it goes on alone…", highlight=False
     )
     members = [Child(member, ("etcd", "--name", member)) for member in member_names(config)]
-    async with Watchdog(console, directory, members, log_level) as watchdog:
+    async with Watchdog(console, directory, members, logs) as watchdog:
         ended = await watchdog.run(Child(name, ("log", "leave", "--name", name)))
     if ended.status:
         raise Rejected(f"{name} {ended.describe()}")

@@ -21,6 +21,8 @@ from quarkparsec.shard.setback import REPAIR_SCRIPT
 
 View = dict[str, Any]
 
+_SILENT: Final = "it doesn't answer; read its log and restart it"
+
 
 class Troubles:
     """The problems that were printed, and are not over."""
@@ -60,6 +62,6 @@ class Troubles:
 def troubles_of(view: View) -> dict[str, str]:
     """The problems in an answer of `qp_getCluster`: where, and what."""
     shards = {f"shard {int(one['shardId'], 16)}": one["trouble"] for one in view["shards"]}
-    away = {one["name"]: "it doesn't answer" for one in view["processes"] if one["awaySince"]}
+    away = {one["name"]: _SILENT for one in view["processes"] if one["awaySince"]}
     troubles = {"the chain": view["trouble"], **shards, **away}
     return {where: words for where, words in troubles.items() if words}

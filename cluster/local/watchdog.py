@@ -18,8 +18,10 @@ from rich.console import Console
 from cluster import ROOT, exit_status
 from cluster.exit_status import ProcessExit
 from cluster.lifeline import tied_environment
-from cluster.limits import STOP_TIMEOUT_MS
+from cluster.limits import LOG_POLL_MS, STOP_TIMEOUT_MS
 from cluster.local.layout import DataDirectory
+from cluster.local.log_files import LogFile, print_record
+from cluster.logs import LogOptions
 from cluster.system_errors import explain
 from quarkparsec.restarts import Restarts
 
@@ -35,15 +37,17 @@ class Watchdog:
     """The processes of one cluster, as an async context."""
 
     def __init__(
-        self, console: Console, directory: DataDirectory, children: list[Child], log_level: str
+        self, console: Console, directory: DataDirectory, children: list[Child], logs: LogOptions
     ) -> None:
         self._console: Final = console
         self._directory: Final = directory
         self._children: Final = children
-        self._log_level: Final = log_level
+        self._logs: Final = logs
         self._tasks: list[asyncio.Task[None]] = []
 
     async def __aenter__(self) -> Self:
+        files = [LogFile(self._log(child), self._logs) for child in self._children]
+        self._following = asyncio.create_task(self._follow(files))
         self._tasks = [asyncio.create_task(self._keep(child)) for child in self._children]
         return self
 
@@ -53,6 +57,7 @@ class Watchdog:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
+        self._following.cancel()  # it is no news that the processes lose each other now
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -60,6 +65,13 @@ class Watchdog:
     async def over(self) -> None:
         """Wait until every child has exited for good."""
         await asyncio.gather(*self._tasks)
+
+    async def _follow(self, files: list[LogFile]) -> None:
+        while True:
+            await asyncio.sleep(LOG_POLL_MS / 1000)
+            for file in files:
+                for line in file.follow():
+                    print_record(self._console, line)
 
     async def _keep(self, child: Child) -> None:
         restarts = Restarts()
@@ -111,7 +123,8 @@ class Watchdog:
         return ProcessExit(await process.wait(), reason.decode(errors="replace").strip())
 
     def _command(self, child: Child) -> list[str]:
-        options = ["--config", str(self._directory.config), "--log-level", self._log_level]
+        options = ["--config", str(self._directory.config), "--log-level", self._logs.level]
+        options += ["--log-format", self._logs.format]
         return [sys.executable, "-m", "cluster", *child.arguments, *options]
 
     def _log(self, child: Child) -> Path:

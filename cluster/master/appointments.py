@@ -101,7 +101,12 @@ class Appointments:
                 await self._hand_over(shard_id, slave)
         except (QuarkparsecError, TimeoutError) as failure:
             words = str(failure) or "the handover took too long"
-            log.warning("%s can't lead shard %d yet: %s", slave, shard_id, words)
+            log.warning(
+                "%s can't lead shard %d yet: %s; if this repeats, read its log",
+                slave,
+                shard_id,
+                words,
+            )
             self._absences.disturb(now_ms())
             with contextlib.suppress(QuarkparsecError):
                 self._driver.run(lambda: self._machine.release(now_ms(), shard_id))
@@ -112,7 +117,10 @@ class Appointments:
             if self._moves.fill_up(self._replicas):
                 self._absences.disturb(now_ms(), FILL_UP_PAUSE_MS)
         except QuarkparsecError as failure:
-            log.warning("a shard has the wrong number of replicas: %s", failure)
+            log.warning(
+                "a shard has the wrong number of replicas: %s; start the slaves that are away, or add one",
+                failure,
+            )
             self._absences.disturb(now_ms())
 
     async def _hand_over(self, shard_id: ShardId, slave: str) -> None:
@@ -152,7 +160,7 @@ class Appointments:
             log.info("%s can't lead shard %d yet: %s", leader, shard_id, refusal)
         else:
             self._absences.appoint(now_ms(), shard_id)
-            log.warning("%s leads shard %d now, instead of %s", leader, shard_id, group.leader)
+            log.info("%s leads shard %d now, instead of %s", leader, shard_id, group.leader)
 
     async def _ask_all(self, shard_id: ShardId, group: ShardGroup) -> dict[str, ReplicaState]:
         """What the replicas have that answer soon."""

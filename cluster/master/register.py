@@ -7,6 +7,7 @@ the gateways that follow this master, and the answers of etcd's members, which a
 from __future__ import annotations
 
 import asyncio
+import logging
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
@@ -14,15 +15,23 @@ from typing import Final
 from cluster.bus.connection import Connection
 from cluster.config import ClusterConfig
 from cluster.driver import now_ms
-from cluster.limits import REPORT_MS
+from cluster.limits import REPORT_MS, SCRAPE_RELAY_MS
 from cluster.master.etcd import Access, Etcd
+from cluster.metrics.measuring import measure_peer
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.attendance import NOBODY, ProcessId, RollCall
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch
-from quarkparsec.wire.attendance import Attendance, SlaveReport, StandbyReport
+from quarkparsec.wire.attendance import (
+    Attendance,
+    Measurement,
+    SlaveReport,
+    StandbyReport,
+)
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.session import Role
+
+log = logging.getLogger("master")
 
 
 class Register:
@@ -93,7 +102,17 @@ class Register:
         now = self._roll_call.look(
             now_ms(), int(time.time()), (*self._others, *slaves), topology.groups
         )
+        _log_absences(before, now)
         return now != before
+
+    async def measure_others(self, asker: Connection) -> list[Measurement]:
+        """The metrics of the standbys and the gateways, which the gateway that asks can't reach."""
+        others = [
+            measure_peer(connection.request, SCRAPE_RELAY_MS)
+            for process, connection in self._reporters.items()
+            if process.kind != "slave" and connection is not asker
+        ]
+        return [each for some in await asyncio.gather(*others) for each in some or ()]
 
     async def _ask(self, member: ProcessId, access: Access) -> None:
         """Ask one member of etcd again and again. Threads do it, because the client blocks."""
@@ -111,3 +130,11 @@ class Register:
         finally:
             thread.submit(etcd.close)
             thread.shutdown(wait=False)
+
+
+def _log_absences(before: Attendance, now: Attendance) -> None:
+    """Name the processes that have left. The master does that for slaves, at once."""
+    were_there = {each.name for each in before.processes if each.away_since_s is None}
+    for each in now.processes:
+        if each.kind != "slave" and each.name in were_there and each.away_since_s is not None:
+            log.warning("%s is away; unless it returns, read its log and restart it", each.name)

@@ -26,6 +26,7 @@ from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
 from cluster.master.standby_link import StandbyLink
+from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import DiskFull, Unavailable
 from quarkparsec.root.log_follower import LogFollower
 from quarkparsec.root.root_log import Position
@@ -40,7 +41,12 @@ class Standby:
     """One master's part in the succession. Its database must have a root chain, if only genesis."""
 
     def __init__(
-        self, identity: Identity, name: str, database: LevelDBStore, access: Access
+        self,
+        identity: Identity,
+        name: str,
+        database: LevelDBStore,
+        access: Access,
+        meter: MasterMeter,
     ) -> None:
         self._identity: Final = identity
         self._name: Final = name
@@ -52,7 +58,7 @@ class Standby:
             identity.genesis, name, database, self._log, is_first=is_first
         )
         self._thread: Final = ThreadPoolExecutor(1, "standby")
-        self.link: Final = StandbyLink(identity, name, lambda: self._copy.epoch)
+        self.link: Final = StandbyLink(identity, name, lambda: self._copy.epoch, meter)
         self._last: Position | None = None
         """The end of the log when this master looked last."""
         self._folder: Final = identity.folder / name

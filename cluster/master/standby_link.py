@@ -14,9 +14,15 @@ from cluster.bus.connection import Connection
 from cluster.bus.masters import LeadingMaster
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
+from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.root.attendance import NOBODY
-from quarkparsec.wire.attendance import Attendance, StandbyReport
+from quarkparsec.wire.attendance import (
+    Attendance,
+    Measurements,
+    ReadMeasurements,
+    StandbyReport,
+)
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.root_queries import ReadRootChain, RootChain
 from quarkparsec.wire.session import Role
@@ -25,13 +31,16 @@ from quarkparsec.wire.session import Role
 class StandbyLink:
     """The link of one standby; a `MasterHandler`."""
 
-    def __init__(self, identity: Identity, name: str, head: Callable[[], int]) -> None:
+    def __init__(
+        self, identity: Identity, name: str, head: Callable[[], int], meter: MasterMeter
+    ) -> None:
         """`head` is the number of the last root block here."""
         self.heard = NOBODY
         """What the leading master said last about everybody."""
         self._masters: Final = [one for one in identity.config.masters if one.name != name]
         self._credentials: Final = identity.credentials(Role.MASTER, name)
         self._head: Final = head
+        self._meter: Final = meter
         self._master: Connection | None = None
 
     async def run(self) -> None:
@@ -61,7 +70,9 @@ class StandbyLink:
         self._report()
 
     async def answer(self, connection: Connection, message: Message) -> Message:
-        raise InvalidInput(f"a standby answers no requests, but got {type(message).__name__}")
+        if isinstance(message, ReadMeasurements):
+            return Measurements(list(self._meter.measure()))
+        raise InvalidInput(f"a standby doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, Attendance):

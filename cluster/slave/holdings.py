@@ -28,6 +28,7 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.identity import Identity
 from cluster.limits import POOL_PART_TRANSACTIONS
+from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.pooled import to_candidates, to_pooled
 from cluster.slave.replicas import Peers, Replicas
@@ -43,7 +44,11 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import HandOver, Rehearse
 from quarkparsec.types import ShardId
-from quarkparsec.wire.attendance import ReplicaReport, ReplicaStage
+from quarkparsec.wire.attendance import (
+    Measurements,
+    ReplicaReport,
+    ReplicaStage,
+)
 from quarkparsec.wire.epoch import Down, FromShard
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.replication import FollowerReport, PoolPassedOn
@@ -72,6 +77,7 @@ class Holdings:
         self._send: Final = send
         self.rehearse: Final = rehearse
         self.folders: Final = ShardFolders(identity.folder / name)
+        self._meter: Final = SlaveMeter(self.folders.path)
         self._peers: Final = peers
         self.replicas: Final = Replicas(
             identity.genesis,
@@ -128,7 +134,7 @@ class Holdings:
         try:
             return load_topology(self._topology_path)
         except Corrupt as damage:
-            log.warning("%s; waiting for the master's", damage)
+            log.warning("%s; the master will send it again, so there is nothing to do", damage)
             return None
 
     def learn(self, topology: Topology) -> None:
@@ -230,6 +236,13 @@ class Holdings:
         """What all replicas here do."""
         held = () if self._topology is None else self._topology.held_by(self._name)
         return [self._report(shard_id) for shard_id in held]
+
+    def measure(self) -> Measurements:
+        """The metrics of this slave."""
+        replicas: list[OpenShard] = [*self.hosts.values(), *self.replicas.open()]
+        sizes_bytes = {each.shard_id: each.store.size_bytes() for each in replicas}
+        pools = {shard_id: host.machine.pool for shard_id, host in self.hosts.items()}
+        return Measurements(list(self._meter.measure(sizes_bytes, pools)))
 
     def report_if_down(self, shard_id: ShardId) -> None:
         """Answer a message from the master to a shard that isn't open: if the shard is down, report it again."""
@@ -363,7 +376,9 @@ class Holdings:
         with contextlib.ExitStack() as on_failure:
             on_failure.callback(store.close)
             group = self._known.groups[shard_id]
-            host = ShardHost(self._identity.genesis, shard_id, store, group, self._send, self)
+            host = ShardHost(
+                self._identity.genesis, shard_id, store, group, self._send, self, self._meter
+            )
             on_failure.pop_all()
         return host
 

@@ -236,7 +236,9 @@ class SlaveMoves:
         try:
             await work
         except (QuarkparsecError, TimeoutError, OSError) as error:
-            log.warning("copying a shard failed: %s", error)
+            log.warning(
+                "copying a shard failed: %s; it stays where it is, so move it again", error
+            )
             self._arrive(HasFailed(move, str(error) or "it took too long"))
 
     def _end(self, work: Any) -> None:

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import AsyncGenerator
 from typing import Final
 
@@ -43,7 +44,11 @@ from quarkparsec.shard.pool.arrivals import Arrivals
 from quarkparsec.shard.transaction_status import acknowledge, find_transaction, furthest, status_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, Stage
 from quarkparsec.wire import queries
-from quarkparsec.wire.attendance import Condition, SlaveReport
+from quarkparsec.wire.attendance import (
+    Condition,
+    ReadMeasurements,
+    SlaveReport,
+)
 from quarkparsec.wire.copies import CopyQuestion
 from quarkparsec.wire.development import Drop
 from quarkparsec.wire.envelope import Message
@@ -54,6 +59,8 @@ from quarkparsec.wire.operations import MakeReady
 from quarkparsec.wire.replication import FollowerReport, FromLeader, PoolPassedOn, ReadReplica
 from quarkparsec.wire.root_queries import TopologyChanged
 from quarkparsec.wire.session import Peer, Role
+
+log = logging.getLogger("slave")
 
 
 class Slave:
@@ -79,6 +86,8 @@ class Slave:
         self._scrubber: Final = Scrubber(self.holdings.replicated)
         self._arrivals: Final = Arrivals()
         self._notes: Final = Notes()
+        self._shortage = ""
+        """What the last report said about the disk."""
 
     def start(self) -> None:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
@@ -157,6 +166,8 @@ class Slave:
             return await self._find(Hash32(message.hash), Epoch(message.epoch))
         if isinstance(message, queries.FindStatus):
             return await self._find_status(Hash32(message.hash), Epoch(message.epoch))
+        if isinstance(message, ReadMeasurements):
+            return self.holdings.measure()
         if isinstance(message, MakeReady):
             await self.holdings.make_ready()
             return queries.Nothing()
@@ -192,6 +203,9 @@ class Slave:
 
     def _report(self) -> None:
         condition = Condition(shortage(self.holdings.folders.path), self.lanes.unreachable())
+        if condition.shortage and not self._shortage:
+            log.warning("%s; make room, and it accepts transactions again", condition.shortage)
+        self._shortage = condition.shortage
         self.tell_master(SlaveReport(self.holdings.report(), condition))
 
     def _check_belongs(self, peer: Peer) -> None:

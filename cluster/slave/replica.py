@@ -93,12 +93,24 @@ class Replica:
                     is_useless = False
                     self._copied()
             except Corrupt as damage:
-                log.warning("shard %d is copied anew: %s", self._shard_id, damage)
+                log.warning(
+                    "shard %d is copied anew: %s; if this repeats, check the disk",
+                    self._shard_id,
+                    damage,
+                )
                 is_useless = True
             except (QuarkparsecError, TimeoutError, OSError) as error:
-                log.warning("the replica of shard %d has to wait: %s", self._shard_id, error)
-                self._waits_for = str(error)
-                await asyncio.sleep(REPLICA_RETRY_MS / 1000)
+                await self._wait(str(error) or "it took too long")
+
+    async def _wait(self, reason: str) -> None:
+        if reason != self._waits_for:
+            log.warning(
+                "the replica of shard %d has to wait: %s; if that lasts, run scripts/status.py",
+                self._shard_id,
+                reason,
+            )
+        self._waits_for = reason
+        await asyncio.sleep(REPLICA_RETRY_MS / 1000)
 
     async def _follow(self) -> bool:
         """Follow the leader until its writes are no longer enough. Returns False if the folder is another one now.
@@ -127,7 +139,10 @@ class Replica:
                 if host.driver.failed.done():
                     host.driver.failed.result()
                 if not path.exists() or path.stat().st_ino != folder:
-                    log.warning("the folder of shard %d was moved or deleted", self._shard_id)
+                    log.warning(
+                        "the folder of shard %d was moved or deleted; it is copied anew by itself",
+                        self._shard_id,
+                    )
                     return False
             return True
         finally:

@@ -15,6 +15,7 @@ from typing import Any, Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Rejected, Unavailable
@@ -24,7 +25,7 @@ from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import Divide, Divided, HandOver, Rehearse
+from quarkparsec.shard.events import BlockCommitted, Divide, Divided, HandOver, Rehearse
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Absent, Idle, Joining, Replaying, Rewinding
 from quarkparsec.types import Hash32, ShardId
@@ -63,9 +64,13 @@ class ShardHost(OpenShard):
         group: ShardGroup,
         send: Callable[[FromShard | LaneMessages], None],
         siblings: Siblings,
+        meter: SlaveMeter,
     ) -> None:
         super().__init__(genesis, shard_id, store)
         self._siblings: Final = siblings
+        self._meter: Final = meter
+        self._counted_ms = 0.0
+        """The CPU time that the meter knows of."""
         self.state: Final = open_shard(self.store, genesis, shard_id)
         self.machine: Final = ShardMachine(
             genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms()
@@ -167,8 +172,11 @@ class ShardHost(OpenShard):
                 self.admit(candidate)
 
     def _announced(self, effect: Any) -> None:
-        """Handle announcements. Those of blocks need nothing, because gateways hear of them from the master."""
-        if isinstance(effect, Divide):
+        """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""
+        if isinstance(effect, BlockCommitted):
+            before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
+            self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)
+        elif isinstance(effect, Divide):
             self._divide(effect)
         elif isinstance(effect, HandOver):
             self._siblings.hand_over(effect)

@@ -129,6 +129,11 @@ class Agent:
         """What the transaction is known to need outside the shard of execution."""
         return self._placed(self._needs.values())
 
+    @property
+    def retries(self) -> int:
+        """The number of attempts after the first."""
+        return max(0, self._attempt - 1)
+
     def need(self, needs: Iterable[Need]) -> None:
         """Add to what the transaction needs. The latest word about an account's shard key counts."""
         for need in needs:

@@ -12,16 +12,31 @@ durable, everything is committed. So PArSEC's table of recovery has only two row
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
 from typing import Any, Final
 
-from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction
+from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
 from quarkparsec.broker.ticket_machine import numbers
 from quarkparsec.limits import RESEND_MS, TICKETS_LIVE_MAX
 from quarkparsec.types import ShardId, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import Tickets
 from quarkparsec.wire.lanes import Outgoing
+
+
+@dataclass(slots=True)
+class TicketCounts:
+    """What has become of one shard's tickets in a round, for operators."""
+
+    endings: dict[TicketEnding, int] = field(default_factory=lambda: defaultdict(int))
+    retries: int = 0
+
+    def add(self, agent: Agent) -> None:
+        """Count a finished ticket."""
+        self.endings[agent.ending or TicketEnding.LATER] += 1
+        self.retries += agent.retries
 
 
 class Broker:

@@ -19,6 +19,7 @@ answer, which leaves the room to requests that are nearly done.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple, Union
@@ -90,6 +91,14 @@ _Unit = Union[list[_Call], _Refusal]
 """A member of a batch: one or more calls of the same method, or a request that is refused without running."""
 
 
+class RequestCounts:
+    """What clients have asked for, and which errors they got. Methods that don't exist count as "unknown"."""
+
+    def __init__(self) -> None:
+        self.methods: Final = defaultdict[str, int](int)
+        self.errors: Final = defaultdict[int, int](int)
+
+
 class Service:
     """Answers requests with the methods of one node."""
 
@@ -101,7 +110,9 @@ class Service:
         together: Together,
         report_fault: ReportFault,
         shortcuts: Mapping[str, Shortcut] = MappingProxyType({}),
+        counts: RequestCounts | None = None,
     ) -> None:
+        self._counts = counts or RequestCounts()
         self._shortcuts = shortcuts
         self._node = node
         self._methods = methods
@@ -115,20 +126,20 @@ class Service:
                 client.pay(min(values, RPC_PARSING_COST_MAX))
             message = parse_body(body)
         except RpcError as error:
-            return encode_error(None, error)
+            return self._encode_error(None, error)
         if type(message) is list:
             return await self._answer_batch(message, client)
         prepared = self._prepare(message, client)
         unit = prepared if isinstance(prepared, _Refusal) else [prepared]
         answers = await self._answer_unit(unit, client)
-        _check_room(client)
+        check_room(client)
         return answers[0]
 
     async def _answer_batch(self, messages: list[object], client: Client) -> bytes:
         if not messages:
-            return encode_error(None, invalid_request("empty batch"))
+            return self._encode_error(None, invalid_request("empty batch"))
         if len(messages) > RPC_BATCH_MAX:
-            return encode_error(None, invalid_request("batch too large"))
+            return self._encode_error(None, invalid_request("batch too large"))
         hurried = client._replace(may_wait=False)
         first, others = messages[:RPC_BATCH_PARALLEL_MAX], messages[RPC_BATCH_PARALLEL_MAX:]
         prepared = [self._prepare(message, client) for message in first]
@@ -148,9 +159,9 @@ class Service:
             some = calls[start : start + SHORTCUT_REQUESTS_MAX]
             async with client.batch_turn:
                 results = zip(some, await self._take_shortcut(some), strict=True)
-            quick += [_encode(call, result) if result else None for call, result in results]
+            quick += [self._encode(call, result) if result else None for call, result in results]
             client.add_bytes(sum(map(len, filter(None, quick[start:]))))
-            _check_room(client)
+            check_room(client)
         left = (call for call, answer in zip(calls, quick, strict=True) if answer is None)
         units: list[_Unit] = [[replace(call, shortcut=None)] for call in left]
         spent_bytes = sum(map(len, filter(None, quick)))
@@ -176,7 +187,7 @@ class Service:
                 wave = [_too_large(call) for unit in wave for call in _members(unit)]
             for some in await self._together([self._in_turn(unit, client) for unit in wave]):
                 answers += some
-            _check_room(client)
+            check_room(client)
         return answers
 
     def _prepare(self, message: object, client: Client) -> _Call | _Refusal:
@@ -184,6 +195,7 @@ class Service:
         if isinstance(request, InvalidRequest):
             return _Refusal(request.id, False, invalid_request())
         method = self._methods.get(request.method)
+        self._counts.methods["unknown" if method is None else method.name] += 1
         try:
             if method is None:
                 raise method_not_found(request.method)
@@ -212,12 +224,14 @@ class Service:
 
     async def _encoded(self, unit: _Unit) -> list[bytes]:
         if isinstance(unit, _Refusal):
-            return [_encode(unit, unit.error)]
+            return [self._encode(unit, unit.error)]
         try:
             outcomes = [self._expected(unit, outcome) for outcome in await self._run(unit)]
-            return [_encode(call, outcome) for call, outcome in zip(unit, outcomes, strict=True)]
+            return [
+                self._encode(call, outcome) for call, outcome in zip(unit, outcomes, strict=True)
+            ]
         except Exception as error:  # noqa: BLE001 no exception may get past this point
-            return [_encode(call, self._expected(unit, error)) for call in unit]
+            return [self._encode(call, self._expected(unit, error)) for call in unit]
 
     async def _run(self, calls: list[_Call]) -> Sequence[object]:
         method, arguments = calls[0].method, calls[0].arguments
@@ -236,6 +250,20 @@ class Service:
             return RpcError(INTERNAL_ERROR, "internal error")
         return told
 
+    def _encode(self, request: _Call | _Refusal, outcome: object) -> bytes:
+        if request.is_notification:
+            return _SILENCE
+        if isinstance(outcome, RpcError):
+            return self._encode_error(request.id, outcome)
+        answer = encode_result(request.id, outcome)
+        if len(answer) > RPC_ANSWER_BYTES_MAX:
+            return self._encode_error(request.id, _TOO_LARGE)
+        return answer
+
+    def _encode_error(self, request_id: Id, error: RpcError) -> bytes:
+        self._counts.errors[error.code] += 1
+        return encode_error(request_id, error)
+
 
 def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
     """Group consecutive requests whose method can run many at once. All others are units of their own."""
@@ -251,7 +279,7 @@ def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
     return units
 
 
-def _check_room(client: Client) -> None:
+def check_room(client: Client) -> None:
     """Raise Unavailable if there was no room for an answer. Then none of the body's answers are sent."""
     if not client.add_bytes(0):
         raise Unavailable("too many large answers at once, try again in a moment")
@@ -267,14 +295,3 @@ def _members(unit: _Unit) -> Sequence[_Call | _Refusal]:
 
 def _too_large(request: _Call | _Refusal) -> _Refusal:
     return _Refusal(request.id, request.is_notification, _TOO_LARGE)
-
-
-def _encode(request: _Call | _Refusal, outcome: object) -> bytes:
-    if request.is_notification:
-        return _SILENCE
-    if isinstance(outcome, RpcError):
-        return encode_error(request.id, outcome)
-    answer = encode_result(request.id, outcome)
-    if len(answer) > RPC_ANSWER_BYTES_MAX:
-        return encode_error(request.id, _TOO_LARGE)
-    return answer

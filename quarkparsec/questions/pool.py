@@ -42,7 +42,7 @@ class ReadPoolSize(ShardQuestion[PoolSize, PoolSize], frozen=True):
 
     def answer(self, shard: Shard) -> PoolSize:
         pool = shard.pool()
-        queued = sum(map(pool.is_queued, pool))
+        queued = pool.count_queued()
         return PoolSize(len(pool) - queued, queued)
 
     def read(self, sent: PoolSize) -> PoolSize:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple, Union
 
 from quarkparsec import effects as effect
+from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.receipt import Receipt
@@ -23,6 +24,8 @@ class BlockCommitted(NamedTuple):
     receipts: tuple[Receipt, ...]
     invalid: tuple[Invalid, ...]
     """Transactions that the pool dropped because the block couldn't include them."""
+    tickets: TicketCounts | None
+    """None if the block was replayed: only the process that built it knows."""
 
 
 class Divide(NamedTuple):

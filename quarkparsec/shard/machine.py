@@ -380,7 +380,9 @@ class ShardMachine:
                 may_have_run(built.block),
             )
             self.pool.refusals.note_invalid(built.block.number, built.invalid)
-            self._effects.announce(BlockCommitted(built.block, built.receipts, built.invalid))
+            self._effects.announce(
+                BlockCommitted(built.block, built.receipts, built.invalid, built.tickets)
+            )
             for candidate in built.learned:
                 if candidate.rehearsal is Rehearsal.WANTED:
                     self._effects.announce(Rehearse(candidate, built.block.header))

@@ -2,6 +2,8 @@
 
 Every slave and every standby master reports to the leading master once a second. That one puts the reports together
 (root/attendance.py), and tells the gateways and the standbys. Operators read it in `qp_getCluster`.
+
+What a process has counted and measured is sent only on request, for `/metrics`.
 """
 
 from __future__ import annotations
@@ -102,4 +104,25 @@ class Attendance(Query, frozen=True):
     replicas: list[list[ReplicaView]]
 
 
-AttendanceMessage = SlaveReport | StandbyReport | Attendance
+class ReadMeasurements(Query, frozen=True):
+    """Report your metrics: Measurements. The leading master adds those of the standbys and the other gateways."""
+
+
+class Measurement(Struct, frozen=True, array_like=True):
+    """The value of a metric, for some values of its labels."""
+
+    metric: str
+    labels: tuple[str, ...]
+    value: float
+    """For a histogram, the sum."""
+    buckets: tuple[int, ...] = ()
+    """For a histogram, the count in each bucket."""
+
+
+class Measurements(Query, frozen=True):
+    """The metrics of one or more processes."""
+
+    values: list[Measurement]
+
+
+AttendanceMessage = SlaveReport | StandbyReport | Attendance | ReadMeasurements | Measurements

@@ -17,18 +17,21 @@ from cluster.local.banner import banner
 from cluster.local.hosts import names_here
 from cluster.local.launcher import processes, watch
 from cluster.local.layout import DataDirectory
+from cluster.local.log_files import open_console
 from cluster.local.readiness import Readiness
 from cluster.local.rpc_client import RpcClient
 from cluster.local.watchdog import Child, Watchdog
-from cluster.options import data_dir_option, log_level_option
+from cluster.logs import LogOptions
+from cluster.options import console_level_option, data_dir_option, log_options
 from cluster.stop_signal import stop_signal
 from quarkparsec.errors import InvalidInput
 
 
 @click.command(cls=Command)
 @data_dir_option
-@log_level_option
-def main(data_dir: Path, log_level: str) -> None:
+@log_options
+@console_level_option
+def main(data_dir: Path, logs: LogOptions) -> None:
     """Run this machine's part of a cluster on several hosts, until Ctrl-C.
 
     That is every master, slave and gateway in cluster.json whose address belongs to this machine. Those that crash
@@ -45,7 +48,7 @@ def main(data_dir: Path, log_level: str) -> None:
         lock.take_alone()
         lock.share()
         directory.make_folders()
-        asyncio.run(_run(Console(), directory, config, children, log_level))
+        asyncio.run(_run(open_console(logs), directory, config, children, logs))
 
 
 async def _run(
@@ -53,10 +56,10 @@ async def _run(
     directory: DataDirectory,
     config: ClusterConfig,
     children: list[Child],
-    log_level: str,
+    logs: LogOptions,
 ) -> None:
     stop = stop_signal()
-    async with Watchdog(console, directory, children, log_level):
+    async with Watchdog(console, directory, children, logs):
         names = ", ".join(child.name for child in children)
         console.print(f"Running {names}. Their logs are in {directory.logs}", soft_wrap=True)
         telling = [

@@ -15,10 +15,17 @@ from cluster.config import SlaveConfig
 from cluster.data_lock import DataLock, running_slaves, slave_lock
 from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
+from cluster.local.log_files import open_console
 from cluster.local.rpc_client import RpcClient
 from cluster.local.shape import LOOPBACK
 from cluster.local.watchdog import Child, Watchdog
-from cluster.options import data_dir_option, log_level_option, start_timeout_option
+from cluster.logs import LogOptions
+from cluster.options import (
+    console_level_option,
+    data_dir_option,
+    log_options,
+    start_timeout_option,
+)
 from cluster.stop_signal import stop_signal
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
@@ -38,10 +45,16 @@ POLL_S: Final = 0.2
     help="Port on which it listens.",
     show_default="the next free one",
 )
-@log_level_option
+@log_options
+@console_level_option
 @start_timeout_option
 def main(
-    name: str, data_dir: Path, host: str, port: int | None, log_level: str, start_timeout_s: float
+    name: str,
+    data_dir: Path,
+    host: str,
+    port: int | None,
+    logs: LogOptions,
+    start_timeout_s: float,
 ) -> None:
     """Add a slave to a running cluster, and run it on this machine until Ctrl-C.
 
@@ -56,19 +69,19 @@ def main(
     with DataLock(directory.path, slave_lock(slave.name)) as lock:
         lock.share()
         directory.make_folders()
-        asyncio.run(_run(Console(), directory, slave, log_level, start_timeout_s))
+        asyncio.run(_run(open_console(logs), directory, slave, logs, start_timeout_s))
 
 
 async def _run(
     console: Console,
     directory: DataDirectory,
     slave: SlaveConfig,
-    log_level: str,
+    logs: LogOptions,
     start_timeout_s: float,
 ) -> None:
     stop = stop_signal()
     child = Child(slave.name, ("slave", "--name", slave.name))
-    async with Watchdog(console, directory, [child], log_level) as watchdog:
+    async with Watchdog(console, directory, [child], logs) as watchdog:
         joining = asyncio.create_task(_join(console, directory, slave, start_timeout_s))
         ends = [asyncio.create_task(watchdog.over()), asyncio.create_task(stop.wait())]
         done, _ = await asyncio.wait((joining, *ends), return_when=asyncio.FIRST_COMPLETED)

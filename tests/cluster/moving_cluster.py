@@ -11,7 +11,8 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
 from cluster.identity import Identity
-from cluster.master.process import Master
+from cluster.master.leading import Master
+from cluster.metrics.master_meter import MasterMeter
 from cluster.slave.process import run_slave
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.topology import Move
@@ -49,7 +50,7 @@ async def running(identity: Identity) -> AsyncIterator[MovingCluster]:
     config, genesis = identity.config.masters[0], identity.genesis
     database = LevelDBStore(identity.folder / config.name)
     open_root_chain(database, genesis, identity.config.places())
-    master = Master(identity, config.name, database)
+    master = Master(identity, config.name, database, MasterMeter(database.path))
     credentials = identity.credentials(Role.MASTER, config.name)
     bus = await listen(config.host, config.port, credentials, master)
     master.start()

@@ -107,7 +107,9 @@ class ShowsSealedBlocks(Shard):
         after = super()._be_sealed(storing, event)
         if isinstance(after, shard_states.InDoubt):
             built = after.built
-            announce = shard_events.BlockCommitted(built.block, built.receipts, built.invalid)
+            announce = shard_events.BlockCommitted(
+                built.block, built.receipts, built.invalid, built.tickets
+            )
             self._effects.announce(announce)
         return after
 

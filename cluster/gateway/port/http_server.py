@@ -77,6 +77,8 @@ Guard = Callable[[web.BaseRequest], str | None]
 ShowPage = Callable[[str, str], Page]
 """Returns the page for a path and the Host header."""
 
+_METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
+
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 """Returns unused memory to the system, which takes milliseconds. After many large answers, glibc kept 90 of 160 MB.
 Other C libraries don't have this function, and keep less."""
@@ -95,10 +97,11 @@ class HttpServer:
         show_page: ShowPage | None = None,
         budget: int = RPC_BUDGET_PER_SECOND,
         news: News | None = None,
+        scrape: Answer | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit.
 
-        Without `show_page`, there are no pages, and without `news`, no WebSockets.
+        Without `show_page`, there are no pages; without `news`, no WebSockets; without `scrape`, no `/metrics`.
         """
         self._answer: Final = answer
         self._at_key: Final = at_key
@@ -107,6 +110,7 @@ class HttpServer:
         self._show_page: Final = show_page
         self._budget: Final = budget
         self._news: Final = news
+        self._scrape: Final = scrape
         self._room: Final = AnswerRoom()
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
         self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
@@ -182,6 +186,9 @@ class HttpServer:
         if request.method == "OPTIONS":
             origin = request.headers.get("Origin")
             return web.Response(headers=preflight_headers(origin, self._door))
+        if self._scrape is not None and request.method != "POST" and request.path == "/metrics":
+            with self._holding(connection) as held:
+                return await self._respond(request, self._scrape, held, _METRICS_TYPE)
         if request.method != "POST":
             return self._page(request)
         if self._guard is not None and (words := self._guard(request)) is not None:
@@ -194,7 +201,11 @@ class HttpServer:
             return await self._respond(request, answer_at, held)
 
     async def _respond(
-        self, request: web.BaseRequest, answer_at: Answer, held: AnswerBytes
+        self,
+        request: web.BaseRequest,
+        answer_at: Answer,
+        held: AnswerBytes,
+        content_type: str = "application/json",
     ) -> web.StreamResponse:
         """Read a body, answer it, and send the answer. `held` counts the bytes of both."""
         try:
@@ -208,7 +219,7 @@ class HttpServer:
         except (web.HTTPBadRequest, web.HTTPRequestEntityTooLarge) as error:
             return web.Response(status=error.status, text=error.text)
         headers = cors_headers(request.headers.get("Origin"), self._door)
-        return await _send(request, answer, headers)
+        return await _send(request, answer, {**headers, "Content-Type": content_type})
 
     def _page(self, request: web.BaseRequest) -> web.Response:
         if self._show_page is None:
@@ -336,13 +347,12 @@ async def _send(
 ) -> web.StreamResponse:
     """Send an answer piece by piece. A client that doesn't read is disconnected."""
     response = web.StreamResponse(headers=headers)
-    response.content_type = "application/json"
     response.content_length = len(answer)
-    pieces = memoryview(answer)
+    pieces = memoryview(b"" if request.method == "HEAD" else answer)
     with contextlib.suppress(ConnectionError):
         try:
             await response.prepare(request)
-            for start in range(0, len(answer), HTTP_PIECE_BYTES):
+            for start in range(0, len(pieces), HTTP_PIECE_BYTES):
                 async with asyncio.timeout(HTTP_PIECE_TIMEOUT_MS / 1000):
                     await response.write(pieces[start : start + HTTP_PIECE_BYTES])
             async with asyncio.timeout(HTTP_PIECE_TIMEOUT_MS / 1000):

@@ -17,6 +17,7 @@ from weakref import WeakValueDictionary
 
 from cluster.gateway.port.outbox import NewsPace, Outbox
 from cluster.limits import LOG_BACKLOG_BYTES_MAX, REPEATED_LOGS_MAX
+from cluster.logs import REPORT_BUG
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.news.log_pages import MatchingPages
 from quarkparsec.jsonrpc.news.subjects import Logs
@@ -100,7 +101,7 @@ class LogFeeds:
     def _ended(self, outbox: Outbox, task: asyncio.Task[None]) -> None:
         """After a bug, disconnect the client, because it would miss something."""
         if not task.cancelled() and (fault := task.exception()) is not None:
-            log.error("a feed has failed", exc_info=fault)
+            log.error("a feed has failed; %s", REPORT_BUG, exc_info=fault)
             self._drop(outbox)
 
     def _drop(self, outbox: Outbox) -> None:

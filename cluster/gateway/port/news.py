@@ -22,6 +22,7 @@ from cluster.limits import (
     WATCH_MS_MAX,
     WATCH_MS_MIN,
 )
+from cluster.logs import REPORT_BUG
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import QuarkparsecError
@@ -132,7 +133,7 @@ class News:
         """After a bug, disconnect those that would miss something."""
         if task.cancelled() or (fault := task.exception()) is None:
             return
-        log.error("a reporter has failed", exc_info=fault)
+        log.error("a reporter has failed; %s", REPORT_BUG, exc_info=fault)
         subjects = [key] if isinstance(key, Subject) else self._subscriptions.subjects(key)
         for subject in subjects:
             self._disconnect(subject)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock, ShardSummary
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import WriteSet
@@ -38,6 +39,8 @@ class BuiltBlock(NamedTuple):
     stuck: frozenset[Hash32]
     """Transactions that need a shard that is away."""
     positions: Positions
+    tickets: TicketCounts | None
+    """None if the block was replayed: only the process that built it knows."""
 
     @property
     def hash(self) -> Hash32:
@@ -73,6 +76,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         tuple(draft.learned.values()),
         frozenset(draft.stuck),
         draft.positions,
+        draft.tickets,
     )
 
 

@@ -70,7 +70,7 @@ def replay(
         raise Corrupt(f"replay of block {block.header.number} fails: {error}") from error
     if built.block != block:
         raise Corrupt(f"replay of block {block.header.number} gives another block")
-    return built
+    return built._replace(tickets=None)
 
 
 def run_lanes(draft: BlockDraft, block: ShardBlock, watch: Watch | None = None) -> Iterator[Due]:

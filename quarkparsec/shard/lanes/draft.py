@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
@@ -59,6 +60,7 @@ class BlockDraft:
         self.deferred: dict[Recipient, list[Candidate]] = {}
         """Transactions that lane 1 has left to later lanes, by sender, in nonce order."""
         self.ticket_legs: list[TicketLeg] = []
+        self.tickets: Final = TicketCounts()
         self.transfer_count = 0
         self._row_credits: Final[dict[bytes, int]] = {}
         """recipient ‖ slot → what this block's transactions add to rows of other shards."""

@@ -159,6 +159,7 @@ class TicketLane:
     def _finish(self, agent: Agent) -> None:
         """Close the ticket. If its transaction was executed, the sender's next one can begin."""
         self._broker.finish(agent)
+        self._draft.tickets.add(agent)
         candidate = self._waiting.pop(agent.ticket)
         sender = agent.transaction.sender
         if agent.ending is TicketEnding.EXECUTED:

@@ -104,6 +104,16 @@ class Pool:
         """The total size of the encoded transactions."""
         return self._bytes
 
+    @property
+    def fullness(self) -> float:
+        """From 0 to 1, by the limit that is closer."""
+        capacity = self._capacity
+        return max(len(self) / capacity.transactions_max, self._bytes / capacity.bytes_max)
+
+    def count_queued(self) -> int:
+        """How many transactions wait for an earlier nonce or for money."""
+        return sum([len(queue.queued) for queue in self._accounts.values()])
+
     def find(self, transaction_hash: Hash32) -> Pooled | None:
         """A waiting transaction, pending or queued."""
         return self._by_hash.get(transaction_hash)

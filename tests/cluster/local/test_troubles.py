@@ -43,7 +43,10 @@ FINE, FULL, DOWN = view(), view(chain="the disk is full"), view(shard_2="it is d
         ([DOWN, FINE, FINE], []),  # a short restart isn't reported
         ([DOWN, DOWN, None, DOWN], ["shard 2: it is damaged"]),
         ([DOWN, DOWN, FINE, FINE], ["shard 2: it is damaged", "shard 2: working again"]),
-        ([HUNG, HUNG, FINE], ["slave-0: it doesn't answer", "slave-0: working again"]),
+        (
+            [HUNG, HUNG, FINE],
+            ["slave-0: it doesn't answer; read its log and restart it", "slave-0: working again"],
+        ),
         ([FULL, FULL, FINE], ["the chain: the disk is full", "the chain: working again"]),
     ],
 )

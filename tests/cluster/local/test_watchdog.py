@@ -15,6 +15,7 @@ from rich.console import Console
 from cluster.local import watchdog
 from cluster.local.layout import DataDirectory
 from cluster.local.watchdog import Child, Watchdog
+from cluster.logs import LogOptions
 from quarkparsec import restarts
 from tests.cluster.alive import is_alive
 from tests.patience import PATIENCE_S
@@ -38,7 +39,7 @@ def directory(tmp_path: Path) -> DataDirectory:
 
 def stage(directory: DataDirectory, *children: Child) -> tuple[Stage, io.StringIO]:
     said = io.StringIO()
-    return Stage(Console(file=said, width=300), directory, list(children), "info"), said
+    return Stage(Console(file=said, width=300), directory, list(children), LogOptions()), said
 
 
 async def written(path: Path) -> str:

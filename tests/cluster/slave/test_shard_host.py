@@ -10,6 +10,7 @@ import msgspec
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
+from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave import open_shard
 from cluster.slave.shard_host import ShardHost
 from quarkparsec.chain.genesis import Genesis, parse_genesis
@@ -58,7 +59,8 @@ def open_host(
     """A host, and its messages to the master and to other shards."""
     said: list[FromShard | LaneMessages] = []
     (group,) = alone(("slave",))
-    return ShardHost(genesis, SHARD, LevelDBStore(path), group, said.append, Alone()), said
+    store, meter = LevelDBStore(path), SlaveMeter(path)
+    return ShardHost(genesis, SHARD, store, group, said.append, Alone(), meter), said
 
 
 async def join_of(host: ShardHost, said: Sequence[object]) -> Join:

@@ -48,6 +48,7 @@ def test_a_replay_gives_the_same_header_and_receipts() -> None:
     block = committed_block()
     built = replay(fresh(), block, opening(block))
     assert built.block == block
+    assert built.tickets is None  # so the metrics don't count it again
     assert [receipt.cumulative_gas_used for receipt in built.receipts] == [
         21_000,
         42_000,

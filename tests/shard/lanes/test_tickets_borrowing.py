@@ -9,11 +9,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from quarkparsec.broker.agent import TicketEnding
+from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.shard.candidate import Candidate, Rehearsal
 from quarkparsec.state.account import DELEGATION_PREFIX
-from quarkparsec.types import LockType, Recipient, home_key
+from quarkparsec.types import LockType, Recipient, ShardId, home_key
 from quarkparsec.wire import lanes
+from quarkparsec.wire.lanes import TryLock
 from tests.broker.lock_keys import READ, WRITE
 from tests.runners.assembler import assemble
 from tests.shard.neighbours import (
@@ -123,6 +126,11 @@ def test_a_chain_of_calls_can_cross_all_shards() -> None:
     gains = [shards.balance(at) - ETHER for at in (NEAR, second, FAR, THIRD)]
     assert gains == [-1, -1, -1, 3]
     assert len(settled.write_sets) == 3
+    attempts = max(each.attempt for each in said(settled, TryLock))
+    assert attempts > 1
+    assert settled.blocks[ShardId(0)].tickets == TicketCounts(
+        {TicketEnding.EXECUTED: 1}, attempts - 1
+    )
 
 
 def test_a_revert_on_another_shard_undoes_only_that_call() -> None:

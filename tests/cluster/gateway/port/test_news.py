@@ -200,4 +200,4 @@ def test_the_subscribers_of_a_reporter_that_fails_are_disconnected(
             assert await other.ask("eth_chainId")
 
     run(scene)
-    assert [record.message for record in caplog.records] == ["a reporter has failed"]
+    assert [message.split(";")[0] for message in caplog.messages] == ["a reporter has failed"]

@@ -1,0 +1,120 @@
+"""`GET /metrics`: the whole cluster, as this gateway sees it.
+
+The gateway asks the slaves and the leading master at the same time, and that master asks the standbys and the other
+gateways. Nobody waits long for anybody. A slave or a leading master that doesn't answer is shown as down, without its
+other figures. What only the master knows is left out while it is away, because it would be old.
+
+Anybody may scrape. So all scrapes share one survey, and its result is kept for a moment. Without scrapes, nothing is
+asked.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterator, Mapping
+from functools import partial
+from typing import Final
+
+from cluster.driver import now_ms
+from cluster.gateway.router import Router
+from cluster.limits import SCRAPE_KEPT_MS, SCRAPE_WAIT_MS
+from cluster.metrics.catalogue import Metric
+from cluster.metrics.gateway_meter import GatewayMeter
+from cluster.metrics.measuring import measure_peer
+from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.method import Client
+from quarkparsec.jsonrpc.service import check_room
+from quarkparsec.wire.attendance import Attendance, Measurement, Measurements
+
+
+class Scrapes:
+    """Answers the scrapes of one gateway."""
+
+    def __init__(self, router: Router, meter: GatewayMeter) -> None:
+        self._root: Final = router.root
+        self._slaves: Final = router.slaves
+        self._meter: Final = meter
+        self._survey: asyncio.Task[bytes] | None = None
+        self._kept_until_ms = 0
+
+    async def answer(self, body: bytes, client: Client) -> bytes:
+        """All metrics, in Prometheus's text format. They cost a client as much as any answer of that size.
+
+        Raises Unavailable if there is no room for them.
+        """
+        if self._survey is None or (self._survey.done() and now_ms() >= self._kept_until_ms):
+            self._survey = asyncio.create_task(self._make_survey())
+        text = await asyncio.shield(self._survey)  # a client that leaves doesn't end it
+        client.add_bytes(len(text))
+        check_room(client)
+        return text
+
+    async def _make_survey(self) -> bytes:
+        try:
+            return await asyncio.to_thread(_expose, await self._measure())
+        finally:
+            self._kept_until_ms = now_ms() + SCRAPE_KEPT_MS
+
+    async def _measure(self) -> list[Measurement]:
+        slaves: list[str] = []
+        with contextlib.suppress(Unavailable):  # no master has named them yet
+            slaves = self._slaves.names
+        requests = [partial(self._slaves.ask, name, kind=Measurements) for name in slaves]
+        of_master, *of_slaves = await asyncio.gather(
+            measure_peer(self._root.ask, SCRAPE_WAIT_MS),
+            *(measure_peer(request, SCRAPE_WAIT_MS) for request in requests),
+        )
+        is_up = {
+            name: each is not None and self._slaves.is_connected(name)
+            for name, each in zip(slaves, of_slaves, strict=True)
+        }
+        return [
+            *self._of_processes(is_up, is_led=of_master is not None),
+            *self._of_chain(is_up),
+            *(each for some in (of_master, *of_slaves) for each in some or ()),
+            *self._meter.measure(),
+        ]
+
+    def _of_processes(self, is_up: Mapping[str, bool], *, is_led: bool) -> Iterator[Measurement]:
+        yield Metric.CHAIN_UP.at(is_led and not self._root.trouble.chain)
+        if is_led:
+            yield from _of_attendance(self._root.attendance, is_up)
+        if self._root.master:
+            yield Metric.PROCESS_UP.at(is_led, self._root.master, "master")
+        yield Metric.PROCESS_UP.at(1, self._meter.name, "gateway")
+        for name, answers in is_up.items():
+            yield Metric.PROCESS_UP.at(answers, name, "slave")
+
+    def _of_chain(self, is_up: Mapping[str, bool]) -> Iterator[Measurement]:
+        with contextlib.suppress(Unavailable):
+            header, away = self._root.head().header, self._root.trouble.shards
+            yield Metric.BLOCK_NUMBER.at(header.number)
+            yield Metric.BLOCK_TIMESTAMP_SECONDS.at(header.timestamp)
+            yield Metric.BASE_FEE_WEI.at(header.base_fee)
+            for shard_id, group in enumerate(self._slaves.topology.groups):
+                takes_part = is_up.get(group.leader, False) and shard_id not in away
+                yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
+
+
+def _of_attendance(attendance: Attendance, is_up: Mapping[str, bool]) -> Iterator[Measurement]:
+    """What the leading master has said about the others."""
+    for each in attendance.processes:
+        is_there = each.away_since_s is None
+        yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)
+        if each.kind in ("master", "etcd"):
+            yield Metric.PROCESS_LEADS.at(each.leads, each.name, each.kind)
+        if each.kind == "master" and is_there:
+            yield Metric.STANDBY_LAG_BLOCKS.at(each.lag, each.name)
+    for shard_id, replicas in enumerate(attendance.replicas):
+        for replica in replicas:
+            is_working = replica.stage.is_working and is_up.get(replica.slave, False)
+            yield Metric.REPLICA_UP.at(is_working, shard_id, replica.slave)
+            if is_working:
+                yield Metric.REPLICA_LAG_BLOCKS.at(replica.lag, shard_id, replica.slave)
+
+
+def _expose(measurements: list[Measurement]) -> bytes:
+    from cluster.metrics.exposition import expose  # its library would delay every start
+
+    return expose(measurements)

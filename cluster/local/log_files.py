@@ -1,0 +1,93 @@
+"""The log files of a launcher's processes, and its console.
+
+A process appends to its own file, so it never waits for the launcher, or for whoever reads the console. The launcher
+reads what is new, and prints the important lines. So `docker logs` and the journal have them, too.
+
+A full file is copied to `NAME.log.1`, which replaces the copy before it, and then emptied. That also works for etcd,
+and for what a crash writes. A line that arrives in the microseconds between the two steps is lost.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final
+
+from rich.console import Console
+
+from cluster.limits import LOG_FILE_BYTES_MAX, LOG_READ_BYTES_MAX
+from cluster.logs import INDENT, LEVELS, LogLine, LogOptions, level_of
+
+
+class LogFile:
+    """The log of one process, from its present end on."""
+
+    def __init__(self, path: Path, options: LogOptions) -> None:
+        self._path: Final = path
+        self._options: Final = options
+        self._read_bytes = path.stat().st_size if path.is_file() else 0
+        self._level = "error"
+        """The level of the last record, which may have more lines."""
+
+    def follow(self) -> list[str]:
+        """The new lines for the console. Makes room if the file is full."""
+        lines: list[str] = []
+        with contextlib.suppress(OSError):  # somebody has deleted it
+            lines += self._important(self._read())
+            if self._path.stat().st_size > LOG_FILE_BYTES_MAX:
+                self._make_room()
+        return lines
+
+    def _read(self) -> list[str]:
+        if self._path.stat().st_size < self._read_bytes:  # somebody else has emptied it
+            self._read_bytes = 0
+        with self._path.open("rb") as file:
+            file.seek(self._read_bytes)
+            news = file.read(LOG_READ_BYTES_MAX)
+        if b"\n" in news or len(news) < LOG_READ_BYTES_MAX:
+            news = news[: news.rfind(b"\n") + 1]
+        self._read_bytes += len(news)
+        return news.decode(errors="replace").splitlines()
+
+    def _important(self, lines: list[str]) -> Iterator[str]:
+        _, log_format, least = self._options
+        shown = LEVELS[LEVELS.index(least) :] if least in LEVELS else ()
+        for line in filter(None, lines):
+            if level := level_of(line):
+                self._level = level
+            elif log_format == "json" or not line.startswith(INDENT):
+                # etcd warns of every hiccup, and the master reports a member that is away.
+                self._level = "info" if self._path.stem.startswith("etcd-") else "error"
+                line = LogLine(time.time(), self._level, self._path.stem, line).written(log_format)
+            if self._level in shown:
+                yield line
+
+    def _make_room(self) -> None:
+        with contextlib.suppress(OSError):  # on a full disk, the room matters more than the copy
+            shutil.copyfile(self._path, f"{self._path}.1")
+        os.truncate(self._path, 0)
+        self._read_bytes = 0
+
+
+def open_console(options: LogOptions) -> Console:
+    """The console of a launcher."""
+    return _JsonConsole() if options.format == "json" else Console(soft_wrap=True)
+
+
+def print_record(console: Console, line: str) -> None:
+    """Print a line that already has its form."""
+    with contextlib.suppress(OSError):  # nobody reads the console any more
+        console.file.write(f"{line}\n")
+        console.file.flush()
+
+
+class _JsonConsole(Console):
+    """Prints each message as a record. What people would see in colour is a warning."""
+
+    def print(self, *objects: Any, style: Any = None, **_: Any) -> None:
+        level, message = "warning" if style else "info", " ".join(map(str, objects)).strip()
+        print_record(self, LogLine(time.time(), level, "launcher", message).written("json"))

@@ -1,0 +1,448 @@
+"""The leading master: runs the epochs, keeps the root chain and the directory, and tells the gateways of commits.
+
+There may be several masters, of which one leads; the others are standbys (cluster/master/standby.py). Only the
+leading one listens for other processes. A single master always leads.
+
+Slaves connect to it and take part in the epoch protocol. Gateways get root blocks, and answers to their queries. The
+master executes no transactions and holds no accounts, so it has little to do and restarts quickly.
+
+A slave that knows the secret but isn't in the topology has to wait until it is added. Meanwhile it receives the
+topology, and its messages are ignored. Only a few such slaves may wait at a time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Final
+
+from cluster.bus.connection import Connection
+from cluster.disk.room import shortage
+from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.identity import Identity
+from cluster.limits import (
+    CLOCK_READ_MS,
+    DISK_LOOK_MS,
+    MAKE_READY_MS,
+    STRANGE_SLAVES_MAX,
+)
+from cluster.master.appointments import Appointments
+from cluster.master.etcd_log import Deposed
+from cluster.master.moves import MasterMoves
+from cluster.master.owner import OwnersOrders
+from cluster.master.register import Register
+from cluster.master.root_reads import read_root
+from cluster.metrics.catalogue import Metric
+from cluster.metrics.master_meter import MasterMeter
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
+from quarkparsec.root.abilities import Abilities
+from quarkparsec.root.blocks import check_split
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.states import (
+    ClockRead,
+    EpochCommitted,
+    Excluded,
+    Held,
+    Joined,
+    LinkDown,
+    LinkUp,
+    Ordered,
+    Rearranged,
+    Rewound,
+    RoomRead,
+    Starting,
+)
+from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Topology
+from quarkparsec.store import Store
+from quarkparsec.types import Epoch
+from quarkparsec.wire.attendance import (
+    Measurements,
+    ReadMeasurements,
+    SlaveReport,
+    StandbyReport,
+)
+from quarkparsec.wire.copies import ReadRootHashes
+from quarkparsec.wire.development import Order, ReadSettings
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.epoch import FromMaster, FromShard, Work
+from quarkparsec.wire.moves import MoveReport
+from quarkparsec.wire.operations import MakeReady, Operation, Reshard, Resharded
+from quarkparsec.wire.queries import Nothing
+from quarkparsec.wire.root_queries import (
+    Follow,
+    Leading,
+    Lease,
+    ReadLease,
+    ReadRootBlock,
+    ReadRootChain,
+    RootCommitted,
+    TopologyChanged,
+    TroubleChanged,
+    WentBack,
+)
+from quarkparsec.wire.session import Peer, Role
+
+log = logging.getLogger("master")
+
+_FOREVER_MS: Final = 2**31
+"""For how long a single master leads: until it ends, and then it can't say so."""
+
+
+class Master:
+    """The root machine in its process, with the connections of slaves and gateways. It is the bus's `PeerHandler`."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        name: str,
+        store: Store,
+        meter: MasterMeter,
+        left_ms: Callable[[], int] = lambda: _FOREVER_MS,
+        register: Register | None = None,
+    ) -> None:
+        """`store` has a root chain. `left_ms` says for how long this master surely leads.
+
+        `register`: who is there. A single master begins a new one.
+        """
+        self._folder: Final = identity.folder / name
+        self._store: Final = store
+        self._meter: Final = meter
+        self._left_ms: Final = left_ms
+        self._has_standbys: Final = len(identity.config.masters) > 1
+        self._register: Final = register or Register(identity.config, name)
+        self._has_term: Final = asyncio.Event()
+        """Set once the term is durable, so that no other master can have the same one."""
+        self._chain: Final = RootStore(store)
+        self._directory: Final = Directory(self._store, identity.genesis)
+        self._slaves: Final[dict[str, Connection]] = {}
+        self._waiting_slaves: Final[dict[str, Connection]] = {}
+        """Slaves that are connected but not members, at most STRANGE_SLAVES_MAX."""
+        self._followers: Final[set[Connection]] = set()
+        self._splits: Final[dict[int, asyncio.Future[Epoch]]] = {}
+        """Requests that wait for a split, by the new number of shards."""
+        self._next_look: asyncio.TimerHandle | None = None
+        """The next check of the wall clock and the disk."""
+        self._trouble = ""
+        """Why no new work is accepted; "" if it is."""
+        self._thread: Final = ThreadPoolExecutor(1, "root")
+        self.machine: Final = RootMachine(identity.genesis, self._store)
+        self.driver: Final = Driver(
+            "the root chain",
+            self.machine,
+            self._store,
+            self._thread,
+            send=self._to_shard,
+            announce=self._announced,
+            stepped=self._stepped,
+        )
+        credentials = identity.credentials(
+            Role.GATEWAY, name
+        )  # it asks slaves, and gives no orders
+        self.moves: Final = MasterMoves(self.machine, self.driver, credentials, self._tell)
+        self._owner: Final = OwnersOrders(self.machine, self.driver)
+        self._abilities: Final = Abilities()
+        self._appointments: Final = Appointments(
+            self.machine,
+            self.driver,
+            self.moves,
+            self._slaves,
+            self._abilities,
+            identity.config.replicas,
+        )
+
+    def start(self) -> None:
+        """Bring the directory up to the root chain's head, then start the machine."""
+        for block in self._directory.missing(self._chain):
+            self._store.write(self._directory.take(block), sync=False)
+        self._meter.begin_term()
+        self.driver.start()
+        self._look_around()
+
+    async def pause(self, words: str) -> None:
+        """Tell the gateways why the chain has stopped, before this master is closed."""
+        if self._next_look is not None:
+            self._next_look.cancel()
+        self._trouble = words
+        self._tell_trouble()
+        await asyncio.sleep(
+            DISK_LOOK_MS / 1000
+        )  # closing drops messages that are still to be sent
+
+    def close(self) -> None:
+        """Stop, and close every connection. The store isn't used any more."""
+        if self._next_look is not None:
+            self._next_look.cancel()
+        for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._followers):
+            peer.close()
+        self.moves.close()
+        self._appointments.close()
+        self._register.close()
+        self.driver.stop()
+        self._thread.shutdown(wait=True, cancel_futures=True)
+
+    # --- what the bus calls
+
+    async def opened(self, connection: Connection) -> None:
+        await self._has_term.wait()
+        connection.notify(Leading(self.machine.term))
+        peer = connection.peer
+        if peer.role is Role.SLAVE:
+            self._meet(peer.name, connection)
+
+    def notice(self, connection: Connection, message: Message) -> None:
+        peer = connection.peer
+        if peer.role is Role.MASTER and isinstance(message, StandbyReport):
+            self._register.hear(connection, message, self.machine.head.number)
+            return
+        if (
+            not isinstance(message, FromShard | MoveReport | SlaveReport)
+            or peer.role is not Role.SLAVE
+        ):
+            raise InvalidInput(f"{peer.name} may not send {type(message).__name__}")
+        if self._topology.slave(peer.name) is None or not self._left_ms():
+            return  # not added yet, or just removed; or another master may lead
+        if isinstance(message, SlaveReport):
+            self._register.hear(connection, message, self.machine.head.number)
+            self._abilities.hear(peer.name, message.condition)
+        elif isinstance(message, MoveReport):
+            self.moves.hear(peer.name, message)
+        elif message.shard_id in self._topology.shards_of(peer.name):
+            self.driver.step(message)  # otherwise the shard has just moved away
+
+    async def answer(self, connection: Connection, message: Message) -> Message:
+        self._check_may_ask(connection.peer, message)
+        if not self._left_ms():
+            raise Unavailable("this master doesn't lead any more")
+        if isinstance(message, Operation | Reshard | Order | ReadSettings):
+            return await self._obey(message)
+        match message:
+            case ReadLease():
+                return Lease(self._left_ms())
+            case ReadMeasurements():
+                return await self._measure(connection)
+            case Follow():
+                self._register.hear(connection, message, self.machine.head.number)
+                self._follow(connection)
+                return Nothing()
+        return read_root(self._store, self._chain, self._directory, message)
+
+    async def _obey(self, message: Operation | Reshard | Order | ReadSettings) -> Message:
+        """Do what an operator wants, or the owner of a development chain. Raises Rejected."""
+        if isinstance(message, Reshard):
+            return await self._reshard(message.shard_count)
+        if isinstance(message, Operation):
+            return await self.moves.answer(message)
+        return await self._owner.answer(message)
+
+    def closed(self, connection: Connection) -> None:
+        self._followers.discard(connection)
+        self._register.lose(connection)
+        name = connection.peer.name
+        if self._waiting_slaves.get(name) is connection:
+            del self._waiting_slaves[name]
+        if self._slaves.get(name) is connection:
+            del self._slaves[name]
+            self._abilities.lose(name)
+            self._report_loss(name)
+            self.moves.slave_down(name)
+            for shard_id in self._topology.shards_of(name):
+                self.driver.step(LinkDown(shard_id))
+
+    # --- within
+
+    def _look_around(self) -> None:
+        """Look at the time, at the room on the disk, and who is there. Repeat that regularly.
+
+        If the room ends while this master leads, another one gets its turn. If none takes over, this one leads again
+        (see cluster/master/standby.py), and accepts no new work.
+        """
+        self.driver.step(ClockRead(clock_ahead_ms()))
+        if not self._folder.exists():
+            self.driver.fail(Corrupt(f"{self._folder} was moved or deleted"))
+            return
+        words, is_first_look = shortage(self._folder), self._next_look is None
+        if words and not self._trouble and self._has_standbys and not is_first_look:
+            self.driver.fail(Deposed(words))
+            return
+        self._take_shortage(words)
+        if self._register.look(self._topology):
+            self._tell_followers(self._register.latest)
+        loop = asyncio.get_running_loop()
+        self._next_look = loop.call_later(CLOCK_READ_MS / 1000, self._look_around)
+
+    def _take_shortage(self, words: str) -> None:
+        if words == self._trouble:
+            return
+        self._trouble = words
+        if words:
+            log.warning("%s; make room, and the chain resumes", words)
+        else:
+            log.info("the disk has enough free space again")
+        self.driver.step(RoomRead(has_room=not words))
+        self._tell_trouble()
+
+    def _tell_trouble(self) -> None:
+        self._tell_followers(self._trouble_message())
+
+    def _trouble_message(self) -> TroubleChanged:
+        away = {one.shard_id: one.absence for one in self.machine.members if not one.joined}
+        return TroubleChanged(self._trouble, away)
+
+    @property
+    def _topology(self) -> Topology:
+        return self.machine.topology
+
+    def _check_may_ask(self, peer: Peer, message: Message) -> None:
+        """Raise Rejected for a query that a slave or another master may not send.
+
+        A slave that is not a member may send none.
+        """
+        if (peer.role is Role.MASTER) != isinstance(message, ReadRootChain):
+            raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
+        if peer.role is not Role.SLAVE:
+            return
+        if self._topology.slave(peer.name) is None:
+            raise Rejected(f"{peer.name} is not a member of this cluster")
+        if not isinstance(message, ReadRootBlock | ReadRootHashes):
+            raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
+
+    def _meet(self, name: str, connection: Connection) -> None:
+        """A slave has connected: send it the topology, and start its shards. Raises Rejected."""
+        if self._topology.slave(name) is None:
+            self._let_wait(name, connection)
+            return
+        connection.notify(_topology_message(self._topology))
+        self._slaves[name] = connection
+        self._meter.disconnects.setdefault(name, 0)
+        log.info("%s connected", name)
+        self.moves.slave_up(name)
+        for shard_id in self._topology.shards_of(name):
+            self.driver.step(LinkUp(shard_id))
+
+    def _let_wait(self, name: str, connection: Connection) -> None:
+        """Keep the connection of a slave that is not a member until it is added. Raises Rejected."""
+        before = self._waiting_slaves.pop(name, None)
+        if before is not None:
+            before.close()
+        if len(self._waiting_slaves) >= STRANGE_SLAVES_MAX:
+            raise Rejected(
+                f"{name} is not a member of this cluster, and too many others are waiting to be added"
+            )
+        self._waiting_slaves[name] = connection
+        connection.notify(_topology_message(self._topology))
+        log.info("%s is connected, but not a member yet; admin_addSlave adds it", name)
+
+    def _report_loss(self, name: str) -> None:
+        if self.driver.failed.done():  # it is this master that leaves
+            return
+        self._meter.disconnects[name] += 1
+        log.warning(
+            "%s disconnected, and its shards %s wait for it or for another replica; "
+            "unless it returns, read its log and restart it",
+            name,
+            list(self._topology.shards_of(name)),
+        )
+
+    def _report_exclusion(self, effect: Excluded) -> None:
+        slave = self._topology.holder(effect.shard_id)
+        is_news = slave in self._slaves and not self.machine.members[effect.shard_id].is_held
+        log.log(
+            logging.WARNING if is_news else logging.INFO,
+            "shard %d is excluded from new epochs: %s; unless it returns, read the log of %s",
+            effect.shard_id,
+            effect.reason,
+            slave,
+        )
+
+    def _to_shard(self, message: FromMaster) -> None:
+        self._tell(self._topology.holder(message.shard_id), message)
+
+    def _tell(self, name: str, message: Message) -> None:
+        connection = self._slaves.get(name)
+        if connection is not None:
+            connection.notify(message)
+
+    def _announced(self, effect: Any) -> None:
+        if isinstance(effect, Excluded):
+            self._report_exclusion(effect)
+            self._tell_trouble()
+        elif isinstance(effect, Joined):
+            log.info("shard %d takes part in new epochs", effect.shard_id)
+            self._tell_trouble()
+        elif isinstance(effect, EpochCommitted):
+            self._store.write(self._directory.take(effect.block), sync=False)
+            self._tell_followers(RootCommitted(effect.block.encode()))
+            self._tell_split(effect.block)
+        elif isinstance(effect, Rewound):
+            self._tell_followers(WentBack(effect.block.encode()))
+        elif isinstance(effect, Ordered):
+            self._owner.finish(effect)
+        elif isinstance(effect, Rearranged | Held):
+            if isinstance(effect, Rearranged):
+                self._tell_topology(effect.topology)
+            self.moves.follow(effect)
+
+    def _tell_followers(self, message: Message) -> None:
+        for follower in self._followers:
+            follower.notify(message)
+
+    def _tell_topology(self, topology: Topology) -> None:
+        """Send a new topology. Slaves may have been added or removed."""
+        for peer in (*self._slaves.values(), *self._followers):
+            peer.notify(_topology_message(topology))
+        for name in [name for name in self._slaves if topology.slave(name) is None]:
+            self._waiting_slaves[name] = self._slaves.pop(name)
+            self._abilities.lose(name)
+            self.moves.slave_down(name)
+        for name in [name for name in self._waiting_slaves if topology.slave(name) is not None]:
+            self._meet(name, self._waiting_slaves.pop(name))
+
+    async def _reshard(self, shard_count: int) -> Resharded:
+        """Split the shards, and wait for the root block that does it. Raises Rejected."""
+        check_split(self.machine.head, shard_count)
+        self.moves.check_rest()
+        slaves = self._slaves.values()
+        preparing = (slave.request(MakeReady(), MAKE_READY_MS) for slave in slaves)
+        await asyncio.gather(*preparing, return_exceptions=True)  # it only makes the split quicker
+        self.moves.check_rest()  # a move may have begun meanwhile
+        self.driver.run(lambda: self.machine.reshard(now_ms(), shard_count))
+        split = self._splits[shard_count] = asyncio.get_running_loop().create_future()
+        log.info("splitting the shards: there will be %d", shard_count)
+        return Resharded(await asyncio.shield(split), shard_count)
+
+    def _tell_split(self, block: RootBlock) -> None:
+        split = self._splits.pop(block.shard_count, None)
+        if split is not None:
+            split.set_result(block.number)
+
+    def _follow(self, connection: Connection) -> None:
+        connection.notify(_topology_message(self._topology))
+        connection.notify(RootCommitted(self.machine.head.encode()))
+        connection.notify(self._trouble_message())
+        connection.notify(self._register.latest)
+        self._followers.add(connection)
+
+    async def _measure(self, asker: Connection) -> Measurements:
+        busy = sum(one.joined and one.work is Work.READY for one in self.machine.members)
+        own = [Metric.SHARDS_WITH_WORK.at(busy), *self._meter.measure()]
+        return Measurements(own + await self._register.measure_others(asker))
+
+    def _is_applied(self) -> bool:
+        head = self.machine.head.number
+        return all(one.is_caught_up(head) for one in self.machine.members if one.joined)
+
+    def _stepped(self) -> None:
+        self._meter.follow(time.monotonic(), self.machine.state, self._is_applied)
+        if not self._has_term.is_set() and not isinstance(self.machine.state, Starting):
+            self._has_term.set()
+            log.info("%s leads in term %d", self._folder.name, self.machine.term)
+
+
+def _topology_message(topology: Topology) -> TopologyChanged:
+    return TopologyChanged(topology.encode())

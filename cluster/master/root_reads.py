@@ -1,0 +1,42 @@
+"""The master's answers to questions about the root chain and the directory. They change nothing."""
+
+from __future__ import annotations
+
+from cluster.limits import COPIED_BLOCKS_BYTES_MAX
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.log_follower import chain_after
+from quarkparsec.root.store import RootStore
+from quarkparsec.store import Store
+from quarkparsec.types import Epoch, Hash32, Recipient
+from quarkparsec.wire.copies import ReadRootHashes, RootHashes
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.queries import Encoded, Nothing
+from quarkparsec.wire.root_queries import Locate, Located, ReadRootBlock, ReadRootChain
+
+
+def read_root(store: Store, chain: RootStore, directory: Directory, query: Message) -> Message:
+    """Answer a question. Raises InvalidInput for any other message."""
+    match query:
+        case ReadRootChain():
+            return chain_after(store.snapshot(), query.epoch, COPIED_BLOCKS_BYTES_MAX)
+        case ReadRootBlock():
+            return _read_block(chain, query)
+        case ReadRootHashes():
+            return _read_hashes(chain, query)
+        case Locate():
+            return Located([directory.locate(Recipient(one)) for one in query.recipients])
+    raise InvalidInput(f"the master doesn't answer {type(query).__name__}")
+
+
+def _read_block(chain: RootStore, query: ReadRootBlock) -> Message:
+    number, block_hash = query.number, Hash32(query.hash)
+    block = chain.block_by_hash(block_hash) if number is None else chain.block(Epoch(number))
+    return Nothing() if block is None else Encoded(block.encode())
+
+
+def _read_hashes(chain: RootStore, query: ReadRootHashes) -> RootHashes:
+    last = min(query.last, query.first + BLOCK_HASH_WINDOW, chain.head().number)
+    blocks = (chain.block(Epoch(epoch)) for epoch in range(query.first, last + 1))
+    return RootHashes([block.hash for block in blocks if block is not None])

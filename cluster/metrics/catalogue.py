@@ -1,0 +1,88 @@
+"""Every metric: its name, its kind, its meaning and its labels.
+
+Label values are names of processes, shard ids, and words from this project's code. No client can add one.
+
+Whatever a process counts has the label `process`, and begins at 0 with that process. Each event is counted by one
+process only, so the sum over all of them is right whoever leads.
+
+Samples travel by name, and a gateway leaves out those that it doesn't know. So a later version may add metrics. If it
+changes the labels or the buckets of one, it must also change its name.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Final, Literal
+
+from quarkparsec.wire.attendance import Measurement
+
+BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
+"""The upper bounds in all histograms: from a cached read to the time after which a process is considered lost."""
+
+
+class Metric(Enum):
+    """A metric, named as in Prometheus."""
+
+    def __init__(
+        self, kind: Literal["counter", "gauge", "histogram"], labels: str, meaning: str
+    ) -> None:
+        self.kind: Final = kind
+        self.labels: Final = tuple(labels.split())
+        self.meaning: Final = meaning
+
+    @property
+    def full_name(self) -> str:
+        """The name in Prometheus."""
+        return f"quarkparsec_{self.name.lower()}"
+
+    def at(self, value: float, *labels: object) -> Measurement:
+        """One value of this metric."""
+        return Measurement(self.name, tuple(map(str, labels)), float(value))
+
+    # --- the chain
+    CHAIN_UP = "gauge", "", "1 if a master leads, answers, and accepts new work."
+    BLOCK_NUMBER = "gauge", "", "The latest block that this gateway has heard of."
+    BLOCK_TIMESTAMP_SECONDS = "gauge", "", "Its time. An idle chain makes no blocks."
+    BASE_FEE_WEI = "gauge", "", "Its base fee."
+    SHARDS_WITH_WORK = "gauge", "", "Shards with transactions that the next epoch can include."
+
+    # --- epochs
+    EPOCH_SECONDS = "histogram", "process", "Time from the opening of an epoch to its commit."
+    EPOCH_PHASE_SECONDS = "histogram", "process phase", "Time of the phases of committed epochs."
+    EPOCHS_ABORTED_TOTAL = "counter", "process", "Attempts at an epoch that lost a shard."
+
+    # --- transactions
+    TRANSACTIONS_TOTAL = "counter", "process lane", "Committed transactions."
+    TICKETS_TOTAL = "counter", "process ending", "Tickets of committed epochs."
+    TICKET_RETRIES_TOTAL = "counter", "process", "Attempts of these tickets after their first."
+    POOL_TRANSACTIONS = "gauge", "process shard state", "Waiting transactions: pending or queued."
+    POOL_FULL_RATIO = "gauge", "process shard", "How full a pool is, by number or by size."
+
+    # --- shards
+    SHARD_UP = "gauge", "shard slave", "1 if a shard takes part in the epochs."
+    SHARD_TRANSACTIONS_TOTAL = "counter", "process shard", "Transactions in a shard's blocks."
+    SHARD_GAS_TOTAL = "counter", "process shard", "Gas that a shard's blocks have used."
+    SHARD_CPU_SECONDS_TOTAL = "counter", "process shard", "CPU time of its lanes and seals."
+    REPLICA_UP = "gauge", "shard slave", "1 if a replica leads or follows."
+    REPLICA_LAG_BLOCKS = "gauge", "shard slave", "Blocks that a working replica lacks."
+    STANDBY_LAG_BLOCKS = "gauge", "process", "Blocks that a master lacks."
+
+    # --- disks
+    DATABASE_BYTES = "gauge", "process shard", "Size of a replica, without its latest writes."
+    DISK_FREE_BYTES = "gauge", "process", "Free space on the disk with the data of a process."
+    DISK_SIZE_BYTES = "gauge", "process", "Size of that disk."
+
+    # --- processes
+    PROCESS_UP = "gauge", "process kind", "1 if a process answers. Missing if nobody can tell."
+    PROCESS_LEADS = "gauge", "process kind", "1 for the leading master, and for etcd's leader."
+    PROCESS_START_TIME_SECONDS = "gauge", "process", "When a process was started."
+    PROCESS_CPU_SECONDS_TOTAL = "counter", "process", "CPU time, without that of its sandboxes."
+    PROCESS_RESIDENT_MEMORY_BYTES = "gauge", "process", "Memory, without that of its sandboxes."
+    PROCESS_OPEN_FDS = "gauge", "process", "Open files and sockets."
+    PROCESS_MAX_FDS = "gauge", "process", "The limit on open files and sockets."
+    SLAVE_DISCONNECTS_TOTAL = "counter", "process slave", "How often a master has lost a slave."
+
+    # --- JSON-RPC on the public port
+    RPC_REQUESTS_TOTAL = "counter", "process method", "Requests, also those inside batches."
+    RPC_ERRORS_TOTAL = "counter", "process code", "Errors in answers, by their JSON-RPC code."
+    RPC_SECONDS = "histogram", "process", "Time to answer a request, or a whole batch."

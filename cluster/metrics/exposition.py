@@ -1,0 +1,55 @@
+"""Measurements in Prometheus's text format.
+
+Prometheus refuses a whole scrape for one malformed line. So whatever doesn't fit the catalogue is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import accumulate
+from typing import Final
+
+from prometheus_client import core, generate_latest
+from prometheus_client.registry import Collector
+
+from cluster.metrics.catalogue import BUCKETS_S, Metric
+from quarkparsec.wire.attendance import Measurement
+
+_BOUNDS: Final = (*map(str, BUCKETS_S), "+Inf")
+
+
+def expose(measurements: Iterable[Measurement]) -> bytes:
+    """The answer to a scrape. If a series was measured twice, the later value counts."""
+    return generate_latest(_Families(measurements))
+
+
+class _Families(Collector):
+    def __init__(self, measurements: Iterable[Measurement]) -> None:
+        self._series: Final[dict[str, dict[tuple[str, ...], Measurement]]] = {}
+        for each in measurements:
+            self._series.setdefault(each.metric, {})[each.labels] = each
+
+    def collect(self) -> Iterator[core.Metric]:
+        for metric in Metric:
+            series = self._series.get(metric.name, {}).values()
+            yield _family(metric, [each for each in series if _fits(metric, each)])
+
+
+def _fits(metric: Metric, measurement: Measurement) -> bool:
+    buckets = len(_BOUNDS) if metric.kind == "histogram" else 0
+    return len(measurement.labels) == len(metric.labels) and len(measurement.buckets) == buckets
+
+
+def _family(metric: Metric, series: list[Measurement]) -> core.Metric:
+    name, meaning, labels = metric.full_name, metric.meaning, metric.labels
+    if metric.kind == "histogram":
+        histogram = core.HistogramMetricFamily(name, meaning, labels=labels)
+        for each in series:
+            buckets = list(zip(_BOUNDS, accumulate(each.buckets), strict=True))
+            histogram.add_metric(each.labels, buckets, each.value)
+        return histogram
+    kind = core.CounterMetricFamily if metric.kind == "counter" else core.GaugeMetricFamily
+    family = kind(name, meaning, labels=labels)
+    for each in series:
+        family.add_metric(each.labels, each.value)
+    return family

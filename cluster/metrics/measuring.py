@@ -1,0 +1,78 @@
+"""What all processes measure in the same way: durations, themselves, their disks, and their peers.
+
+Nothing here needs prometheus-client. Only a gateway loads that, at its first scrape, so no start waits for it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import resource
+import shutil
+import time
+from bisect import bisect_left
+from collections.abc import Awaitable, Callable, Iterator
+from pathlib import Path
+from typing import Final
+
+from cluster.metrics.catalogue import BUCKETS_S, Metric
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.wire.attendance import Measurement, Measurements, ReadMeasurements
+from quarkparsec.wire.envelope import Message
+
+_STARTED_S: Final = time.time()
+"""Read once. What Linux reports changes when the clock is set, which would look like a restart."""
+
+
+class Durations:
+    """A histogram."""
+
+    def __init__(self) -> None:
+        self._counts: Final = [0] * (len(BUCKETS_S) + 1)
+        self._sum_s = 0.0
+
+    def add(self, duration_s: float) -> None:
+        """Count one duration."""
+        self._counts[bisect_left(BUCKETS_S, duration_s)] += 1
+        self._sum_s += duration_s
+
+    def measure(self, metric: Metric, *labels: str) -> Measurement:
+        """All durations so far."""
+        return Measurement(metric.name, labels, self._sum_s, tuple(self._counts))
+
+
+def measure_process(name: str) -> Iterator[Measurement]:
+    """What this process uses."""
+    yield Metric.PROCESS_START_TIME_SECONDS.at(_STARTED_S, name)
+    yield Metric.PROCESS_CPU_SECONDS_TOTAL.at(time.process_time(), name)
+    yield Metric.PROCESS_MAX_FDS.at(resource.getrlimit(resource.RLIMIT_NOFILE)[0], name)
+    with contextlib.suppress(OSError):  # only Linux has these
+        pages = int(Path("/proc/self/statm").read_text().split()[1])
+        yield Metric.PROCESS_RESIDENT_MEMORY_BYTES.at(pages * resource.getpagesize(), name)
+        yield Metric.PROCESS_OPEN_FDS.at(len(os.listdir("/proc/self/fd")), name)
+
+
+def measure_disk(folder: Path) -> Iterator[Measurement]:
+    """The disk of a process, whose folder has its name."""
+    with contextlib.suppress(OSError):  # the folder is gone, which its process reports
+        usage = shutil.disk_usage(folder)
+        yield Metric.DISK_FREE_BYTES.at(usage.free, folder.name)
+        yield Metric.DISK_SIZE_BYTES.at(usage.total, folder.name)
+
+
+async def measure_peer(
+    request: Callable[[Message], Awaitable[Message]], timeout_ms: int
+) -> list[Measurement] | None:
+    """What another process has measured; None if it doesn't answer in time.
+
+    After an error, that is nothing. The process may still work, because an older version doesn't know the question.
+    """
+    try:
+        async with asyncio.timeout(timeout_ms / 1000):
+            answer = await request(ReadMeasurements())
+    except TimeoutError:
+        return None
+    except QuarkparsecError:
+        return []
+    return answer.values if isinstance(answer, Measurements) else []

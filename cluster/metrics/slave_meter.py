@@ -1,0 +1,81 @@
+"""What a slave counts, once for each committed block of a shard that it leads.
+
+Followers count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't counted
+either, because the process that built it may have done so. The counts stay here when a shard moves away.
+
+Prometheus sees no increase in the first value of a series. So the totals have no label for the shard: they exist from
+the start, and lose nothing when shards are split or moved.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from cluster.metrics.catalogue import Metric
+from cluster.metrics.measuring import measure_disk, measure_process
+from quarkparsec.broker.agent import TicketEnding
+from quarkparsec.shard.events import BlockCommitted
+from quarkparsec.shard.pool.pool import Pool
+from quarkparsec.types import Lane, ShardId
+from quarkparsec.wire.attendance import Measurement
+
+
+@dataclass(slots=True)
+class _ShardCounts:
+    transactions: int = 0
+    gas: int = 0
+    worked_ms: float = 0.0
+
+
+class SlaveMeter:
+    """The counts of one slave's process."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder: Final = folder
+        self._lanes: Final = dict.fromkeys((Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS), 0)
+        self._endings: Final = Counter[TicketEnding]()
+        self._retries = 0
+        self._shards: Final = defaultdict[ShardId, _ShardCounts](_ShardCounts)
+
+    def count(self, shard_id: ShardId, committed: BlockCommitted, worked_ms: float) -> None:
+        """Count a block. `worked_ms`: the CPU time of the shard's jobs since its last one."""
+        block, tickets, shard = committed.block, committed.tickets, self._shards[shard_id]
+        shard.worked_ms += worked_ms
+        if tickets is None:
+            return
+        shard.transactions += len(block.entries)
+        shard.gas += block.header.gas_used
+        self._lanes[Lane.IN_SHARD] += block.in_shard_count
+        self._lanes[Lane.TICKETS] += block.legs.call_count
+        self._lanes[Lane.TRANSFERS] += block.legs.transfer_count
+        self._endings.update(tickets.endings)
+        self._retries += tickets.retries
+
+    def measure(
+        self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
+    ) -> Iterator[Measurement]:
+        """Everything about this slave, given the sizes of its open replicas, and the pools of those that lead."""
+        name = self._folder.name
+        yield from measure_process(name)
+        yield from measure_disk(self._folder)
+        for lane, count in self._lanes.items():
+            yield Metric.TRANSACTIONS_TOTAL.at(count, name, lane.name.lower())
+        for ending in TicketEnding:
+            yield Metric.TICKETS_TOTAL.at(self._endings[ending], name, ending.name.lower())
+        yield Metric.TICKET_RETRIES_TOTAL.at(self._retries, name)
+        for shard_id in sorted({*self._shards, *sizes_bytes}):
+            shard = self._shards[shard_id]
+            yield Metric.SHARD_TRANSACTIONS_TOTAL.at(shard.transactions, name, shard_id)
+            yield Metric.SHARD_GAS_TOTAL.at(shard.gas, name, shard_id)
+            yield Metric.SHARD_CPU_SECONDS_TOTAL.at(shard.worked_ms / 1000, name, shard_id)
+        for shard_id, size_bytes in sizes_bytes.items():
+            yield Metric.DATABASE_BYTES.at(size_bytes, name, shard_id)
+        for shard_id, pool in pools.items():
+            queued = pool.count_queued()
+            yield Metric.POOL_TRANSACTIONS.at(len(pool) - queued, name, shard_id, "pending")
+            yield Metric.POOL_TRANSACTIONS.at(queued, name, shard_id, "queued")
+            yield Metric.POOL_FULL_RATIO.at(pool.fullness, name, shard_id)

@@ -1,0 +1,48 @@
+"""Scrapes share their work, and cost nothing until the first one."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from cluster.gateway import scrapes
+from cluster.gateway.router import Router
+from cluster.metrics.gateway_meter import GatewayMeter
+from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.method import Client
+from quarkparsec.wire.session import Role
+from tests.cluster.metrics.queries import Scrape
+from tests.cluster.one_loop import make_identity
+
+
+def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scrapes, "SCRAPE_WAIT_MS", 10)
+    monkeypatch.setattr(scrapes, "now_ms", lambda: 0)
+    identity = make_identity(tmp_path)
+    client = Client("127.0.0.1", lambda _: True, lambda _: True, asyncio.Lock())
+
+    async def scene() -> bytes:
+        router = Router(identity, identity.credentials(Role.GATEWAY, "alone"))
+        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False)).answer
+        leaver, *crowd = [asyncio.create_task(answer(b"", client)) for _ in range(50)]
+        await asyncio.sleep(0)
+        leaver.cancel()
+        first, *others = *await asyncio.gather(*crowd), await answer(b"", client)
+        assert all(other is first for other in others)
+        with pytest.raises(Unavailable, match="too many large answers"):
+            await answer(b"", client._replace(add_bytes=lambda _: False))
+        return first
+
+    found = Scrape(asyncio.run(scene()).decode())
+    assert (found.total("chain_up"), found.by("process", "process_up")) == (0, {"alone": 1})
+
+
+def test_no_process_loads_the_library_when_it_starts() -> None:
+    code = "import sys, cluster.master.process, cluster.slave.process; print(*sys.modules)"
+    assert b"prometheus_client" not in subprocess.check_output([sys.executable, "-c", code])

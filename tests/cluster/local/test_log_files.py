@@ -1,0 +1,56 @@
+"""The launcher prints the important lines of its processes, and keeps their files small."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from cluster.local import log_files
+from cluster.local.log_files import LogFile
+from cluster.logs import LogLine, LogOptions
+
+
+def record(level: str, message: str) -> str:
+    return LogLine(0, level, "slave-0", message).written("text") + "\n"
+
+
+@pytest.mark.parametrize(
+    ("least", "shown"), [("info", "abcd"), ("warning", "cd"), ("error", ""), ("off", "")]
+)
+def test_new_records_from_a_level_on_are_shown_once_and_whole(
+    tmp_path: Path, least: str, shown: str
+) -> None:
+    path, old = tmp_path / "slave-0.log", record("error", "z")
+    path.write_text(old)
+    log, lines = LogFile(path, LogOptions(console_level=least)), []
+    with path.open("ab", buffering=0) as file:
+        for character in record("info", "a\nb") + record("warning", "c\nd"):
+            file.write(character.encode())
+            lines += log.follow()
+    assert "".join(line[-1] for line in lines) == shown
+
+
+def test_what_a_library_prints_becomes_a_record(tmp_path: Path) -> None:
+    path = tmp_path / "slave-0.log"
+    log = LogFile(path, LogOptions(format="json"))
+    assert log.follow() == []
+    path.write_bytes(b"double free \xff\n")
+    (found,) = map(json.loads, log.follow())
+    assert (found["level"], found["process"]) == ("error", "slave-0")
+
+
+def test_a_file_stays_small_while_its_process_keeps_it_open(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(log_files, "LOG_FILE_BYTES_MAX", 1_000)
+    path, records = tmp_path / "slave-0.log", [record("error", str(each)) for each in range(200)]
+    log = LogFile(path, LogOptions())
+    with path.open("ab", buffering=0) as file:
+        for each in records:
+            file.write(each.encode())
+            assert log.follow() == [each.rstrip()]
+    newer, older = (each.read_text() for each in sorted(tmp_path.iterdir()))
+    assert "".join(records).endswith(older + newer)
+    assert 1_000 < len(older + newer) < 2_100

@@ -1,0 +1,23 @@
+"""A peer that doesn't know the question is there; one that is silent isn't."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from cluster.metrics.measuring import measure_peer
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.wire.envelope import Message
+
+
+@pytest.mark.parametrize("error", [InvalidInput(), Rejected(), Unavailable()])
+def test_a_peer_that_refuses_has_measured_nothing(error: Exception) -> None:
+    async def request(_: Message) -> Message:
+        raise error
+
+    assert asyncio.run(measure_peer(request, 1_000)) == []
+
+
+def test_nobody_waits_for_a_silent_peer() -> None:
+    assert asyncio.run(measure_peer(lambda _: asyncio.Future(), 1)) is None
