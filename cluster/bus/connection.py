@@ -207,17 +207,26 @@ class Connection(asyncio.Protocol):
         self.ready.set_result(peer)
         self._cancel_timer()
         self._spawn(NOTICE, self._handle_opened())
-        self._beat()
+        self._beat(self._heard_s)
 
-    def _beat(self) -> None:
+    def _beat(self, last_beat_s: float) -> None:
         """Send a beat, or disconnect a peer that has sent nothing for too long."""
         loop = asyncio.get_running_loop()
         if loop.time() - self._heard_s > SILENCE_MS / 1000:
-            log.warning("disconnecting %s: it was silent for %d ms", self.peer.name, SILENCE_MS)
+            complaints.warn(self._explain_silence(loop.time() - last_beat_s))
             self.close()
             return
         self.notify(Beat())
-        self._timer = loop.call_later(BEAT_MS / 1000, self._beat)
+        self._timer = loop.call_later(BEAT_MS / 1000, self._beat, loop.time())
+
+    def _explain_silence(self, paused_s: float) -> str:
+        """A process that has hung itself mustn't blame its peers."""
+        if paused_s > SILENCE_MS / 2000:
+            return f"this process stood still for {paused_s:.1f} s; check its host for overload and swapping"
+        return (
+            f"disconnecting {self.peer.name}: it was silent for {SILENCE_MS} ms; "
+            f"check whether it hangs, or its network is cut"
+        )
 
     def _cancel_timer(self) -> None:
         if self._timer is not None:
@@ -227,7 +236,7 @@ class Connection(asyncio.Protocol):
         try:
             await self._handler.opened(self)
         except (InvalidInput, Rejected) as error:
-            log.warning("disconnecting %s: %s", self.peer.name, error)
+            log.warning("disconnecting %s: %s; check its cluster.json", self.peer.name, error)
             self.close()
 
     def _handshake_timeout(self) -> None:
@@ -299,7 +308,7 @@ class Connection(asyncio.Protocol):
             return
         transport.write(outgoing)
         if transport.get_write_buffer_size() > CONNECTION_BUFFER_BYTES_MAX:
-            log.warning("disconnecting a peer that doesn't read")
+            log.warning("disconnecting a peer that doesn't read; check the hosts for overload")
             transport.abort()
 
 

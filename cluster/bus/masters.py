@@ -80,7 +80,7 @@ class LeadingMaster:
         """Follow a master unless one with a higher term is known."""
         if term < self._term:
             log.warning(
-                "%s leads in term %d, but term %d has begun",
+                "%s leads in term %d, but term %d has begun; restart it unless it steps down",
                 connection.peer.name,
                 term,
                 self._term,

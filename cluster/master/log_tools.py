@@ -15,6 +15,7 @@ from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
 from cluster.master.process import check_succession
 from cluster.master.standby import Standby
+from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.limits import ANSWER_TIMEOUT_MS
 from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
@@ -54,7 +55,9 @@ async def leave_log(identity: Identity, name: str) -> None:
             root_log = EtcdLog(etcd, identity.genesis.hash)
             state = root_log.state()
             if (state.left_by, state.last) != (name, position):  # otherwise it was interrupted
-                with closing(Standby(identity, name, database, access)) as standby:
+                with closing(
+                    Standby(identity, name, database, access, MasterMeter(database.path))
+                ) as standby:
                     leadership = await _patiently(name, standby)
                 root_log.leave(leadership.claim, _position(name, database), name)
                 await leadership.resign()

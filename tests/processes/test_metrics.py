@@ -101,7 +101,9 @@ def test_whatever_the_alerts_and_the_dashboard_name_is_exported(cluster: Running
 
 
 def test_a_client_cannot_invent_a_label(cluster: RunningCluster) -> None:
-    batch = [{"jsonrpc": "2.0", "id": each, "method": f"invented_{each}"} for each in range(20)]
+    batch: Any = [
+        {"jsonrpc": "2.0", "id": each, "method": f"invented_{each}"} for each in range(20)
+    ]
     requests.post(cluster.url, json=batch, timeout=PATIENCE_S)
     found = until(cluster.url, lambda now: now.by("code", "rpc_errors_total").get("-32601") == 20)
     assert found.by("method", "rpc_requests_total")["unknown"] == 20
