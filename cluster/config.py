@@ -15,6 +15,7 @@
         "hosts": ["localhost"],             names by which clients may call it, beside IP addresses; "*" is all
         "page": true,                       whether browsers get the live page; it needs "qp" among the "apis"
         "apis": null,                       the namespaces that it serves, such as ["eth", "net"]; null is all
+        "metrics": true,                    whether it answers GET /metrics
         "budget": null                      what a client may spend each second (quarkparsec/jsonrpc/README.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
       }, …],
@@ -96,6 +97,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     apis: tuple[str, ...] | None = None
     budget: int | None = None
     page: bool = True
+    metrics: bool = True
 
     @property
     def url(self) -> str:

@@ -43,4 +43,5 @@ def split_token(identity: Identity, gateway: GatewayConfig) -> str | None:
 def page_link(identity: Identity, gateway: GatewayConfig) -> str:
     """The page's URL for the operator. Browsers send a fragment to no server."""
     token = None if identity.genesis.development else split_token(identity, gateway)
-    return f"{gateway.url}/#token={token}" if token else f"{gateway.url}/"
+    url = gateway.url.replace("//0.0.0.0:", "//127.0.0.1:")  # browsers refuse the former
+    return f"{url}/#token={token}" if token else f"{url}/"

@@ -80,6 +80,8 @@ ShowPage = Callable[[str, str], Page]
 FindFile = Callable[[web.BaseRequest], web.Response | None]
 """Returns the file of the live page that a request asks for, if any."""
 
+_METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
+
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 """Returns unused memory to the system, which takes milliseconds. After many large answers, glibc kept 90 of 160 MB.
 Other C libraries don't have this function, and keep less."""
@@ -100,10 +102,11 @@ class HttpServer:
         news: News | None = None,
         find_file: FindFile = lambda _: None,
         at_path: Mapping[str, Answer] | None = None,
+        scrape: Answer | None = None,
     ) -> None:
-        """`budget`: what one client may spend each second; 0 is no limit.
+        """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
-        Without `show_page`, there are no pages, and without `news`, no WebSockets. `at_path` has further paths.
+        Without `show_page`, there are no pages; without `news`, no WebSockets; without `scrape`, no `/metrics`.
         """
         self._answer: Final = answer
         self._at_key: Final = at_key
@@ -114,6 +117,7 @@ class HttpServer:
         self._show_page: Final = show_page
         self._budget: Final = budget
         self._news: Final = news
+        self._scrape: Final = scrape
         self._room: Final = AnswerRoom()
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
         self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
@@ -189,6 +193,9 @@ class HttpServer:
         if request.method == "OPTIONS":
             origin = request.headers.get("Origin")
             return web.Response(headers=preflight_headers(origin, self._door))
+        if self._scrape is not None and request.method != "POST" and request.path == "/metrics":
+            with self._holding(connection) as held:
+                return await self._respond(request, self._scrape, held, _METRICS_TYPE)
         if request.method != "POST":
             file = self._find_file(request)
             return self._page(request) if file is None else file
@@ -203,7 +210,11 @@ class HttpServer:
             return await self._respond(request, answer_at, held)
 
     async def _respond(
-        self, request: web.BaseRequest, answer_at: Answer, held: AnswerBytes
+        self,
+        request: web.BaseRequest,
+        answer_at: Answer,
+        held: AnswerBytes,
+        content_type: str = "application/json",
     ) -> web.StreamResponse:
         """Read a body, answer it, and send the answer. `held` counts the bytes of both."""
         try:
@@ -217,7 +228,7 @@ class HttpServer:
         except (web.HTTPBadRequest, web.HTTPRequestEntityTooLarge) as error:
             return web.Response(status=error.status, text=error.text)
         headers = cors_headers(request.headers.get("Origin"), self._door)
-        return await _send(request, answer, headers)
+        return await _send(request, answer, {**headers, "Content-Type": content_type})
 
     def _page(self, request: web.BaseRequest) -> web.Response:
         if self._show_page is None:
@@ -347,13 +358,12 @@ async def _send(
 ) -> web.StreamResponse:
     """Send an answer piece by piece. A client that doesn't read is disconnected."""
     response = web.StreamResponse(headers=headers)
-    response.content_type = "application/json"
     response.content_length = len(answer)
-    pieces = memoryview(answer)
+    pieces = memoryview(b"" if request.method == "HEAD" else answer)
     with contextlib.suppress(ConnectionError):
         try:
             await response.prepare(request)
-            for start in range(0, len(answer), HTTP_PIECE_BYTES):
+            for start in range(0, len(pieces), HTTP_PIECE_BYTES):
                 async with asyncio.timeout(HTTP_PIECE_TIMEOUT_MS / 1000):
                     await response.write(pieces[start : start + HTTP_PIECE_BYTES])
             async with asyncio.timeout(HTTP_PIECE_TIMEOUT_MS / 1000):
