@@ -1,7 +1,7 @@
 """page_*: what only the page asks for: the recent past, and the sources of contracts.
 
 Anybody may add sources, because only those that the code names are accepted
-(quarkparsec/codec/solidity_metadata.py). They are no part of the chain: a gateway keeps them in a folder, under the
+(quarkparsec/gateway/solidity_metadata.py). They are no part of the chain: a gateway keeps them in a folder, under the
 hash of their metadata, so they also show for other contracts with the same code.
 """
 
@@ -17,8 +17,8 @@ import orjson
 
 from cluster.gateway.port.observation import LiveNode, read_activity
 from cluster.limits import HISTORY_GLANCED_BLOCKS, SOURCE_TEXTS_MAX, SOURCES_BYTES_MAX, SOURCES_MAX
-from quarkparsec.codec.solidity_metadata import find_sources, metadata_hash
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.gateway.solidity_metadata import find_sources, metadata_hash
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_text
 from quarkparsec.jsonrpc.method import Cost, Method

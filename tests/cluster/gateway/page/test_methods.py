@@ -9,9 +9,9 @@ import pytest
 
 from cluster.gateway.page import methods
 from cluster.gateway.page.methods import SourceShelf
-from quarkparsec.codec.solidity_metadata import ipfs_hash
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
+from quarkparsec.gateway.solidity_metadata import ipfs_hash
 
 
 def build(source: str, copies: int = 1) -> tuple[bytes, list[str]]:
