@@ -36,6 +36,13 @@ window.probe = {
     return delays;
   },
 
+  /** Hold the page still for a picture: the rows in their places, and the sparks in flight. */
+  freeze() {
+    overheard[0].onmessage = null;
+    document.querySelector("#rows").getAnimations().forEach((each) => each.finish());
+    document.getAnimations().forEach((each) => each.pause());
+  },
+
   /** Note the time of every frame, until `frameGapsMs` is called. */
   async watchFrames() {
     const mine = (this.frames = []);
