@@ -446,6 +446,9 @@ class _Pool:
     def __iter__(self) -> Iterator[Waiting]:
         return iter(self._waiting)
 
+    def count_queued(self) -> int:
+        return sum(map(self.is_queued, self))
+
     def is_queued(self, item: Waiting) -> bool:
         nonces = {each.transaction.nonce for each in self._waiting}
         account = self._cluster.accounts[item.transaction.sender]
