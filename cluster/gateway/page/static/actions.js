@@ -3,7 +3,7 @@
 // A link only ever opens a form. Nothing happens without a click on this page, which can't be put into a frame.
 
 import { chain } from "./chain.js";
-import { element, fill, find, write } from "./dom.js";
+import { element, fill, find, kept, write } from "./dom.js";
 import { addressField, code, facts, form, link, paragraph } from "./explorer/parts.js";
 import { pay } from "./faucet.js";
 import { call, nodeUrl } from "./node.js";
@@ -64,7 +64,7 @@ export function walletView() {
 
 export async function splitView() {
   const count = Number((await call("qp_getCluster")).shardCount);
-  const token = chain.settings.splitToken ?? localStorage.splitToken;
+  const token = chain.settings.splitToken ?? kept.splitToken;
   const command = code(`scripts/reshard.py --shards ${2 * count}`);
   return [
     element("p", {}, `This turns ${counted(count, "shard")} into ${2 * count} while the chain goes on. Balances, contracts

@@ -30,3 +30,12 @@ export function fill(parent, ...children) {
 export function write(parent, text) {
   if (parent.textContent !== text) parent.textContent = text;
 }
+
+/** What the browser keeps between visits. If the visitor forbids that, it lasts for this one. */
+export const kept = (() => {
+  try {
+    return localStorage;
+  } catch {
+    return {};
+  }
+})();

@@ -5,7 +5,7 @@
 
 import { showActions } from "./actions.js";
 import { chain } from "./chain.js";
-import { find, write } from "./dom.js";
+import { find, kept, write } from "./dom.js";
 import { followLinks, retrySheet } from "./explorer/sheet.js";
 import { showCluster, showOffline } from "./live/cluster.js";
 import * as feed from "./live/feed.js";
@@ -91,10 +91,10 @@ function take(blocks) {
 function switchTheme() {
   const usual = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
   const { style } = document.documentElement;
-  localStorage.theme = style.colorScheme = (style.colorScheme || usual) === "dark" ? "light" : "dark";
+  kept.theme = style.colorScheme = (style.colorScheme || usual) === "dark" ? "light" : "dark";
 }
 
-document.documentElement.style.colorScheme = localStorage.theme ?? "";
+document.documentElement.style.colorScheme = kept.theme ?? "";
 find("#theme").addEventListener("click", switchTheme);
 find("#pause").addEventListener("click", ({ target }) => {
   isPaused = !isPaused;

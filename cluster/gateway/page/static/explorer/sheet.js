@@ -2,7 +2,7 @@
 
 import { faucetView, splitView, walletView } from "../actions.js";
 import { chain } from "../chain.js";
-import { fill, find, write } from "../dom.js";
+import { fill, find, kept, write } from "../dom.js";
 import { call } from "../node.js";
 import { accountView } from "./account.js";
 import { blockView, blocksView } from "./block.js";
@@ -71,7 +71,7 @@ function currentPath() {
 function keepToken() {
   const [, token] = location.hash.match(/^#token=([\da-f]+)$/) ?? [];
   if (!token) return;
-  localStorage.splitToken = token;
+  kept.splitToken = token;
   history.replaceState(null, "", location.pathname);
 }
 

@@ -45,7 +45,7 @@ class Row {
   }
 
   takes(block) {
-    if (this.isEmpty) return block.shards.length === 0 && block.number === this.last.number + 1;
+    if (this.isEmpty && block.shards.length === 0) return block.number === this.last.number + 1;
     return !this.isSplit && block.heardMs - this.first.heardMs < ROW_MS;
   }
 
@@ -73,6 +73,7 @@ class Row {
   }
 
   #drawTile(shardId, count, fullest) {
+    if (this.#tiles.size === 0) fill(this.#body); // the row may have begun with an empty block
     if (!this.#tiles.has(shardId)) {
       this.#tiles.set(shardId, element("a.tile.hued", { "--shard": shardId, tabindex: -1, "aria-hidden": true }));
       this.#body.append(this.#tiles.get(shardId));
