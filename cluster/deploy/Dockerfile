@@ -1,0 +1,28 @@
+# From the root of the repository: docker build --file cluster/deploy/Dockerfile --tag quarkparsec .
+
+FROM debian:bookworm-slim AS system
+# etcd keeps the log of several masters, curl asks for the health, and tini collects orphaned processes.
+RUN apt-get update \
+    && apt-get install --yes --no-install-recommends \
+        ca-certificates curl etcd-client etcd-server openssl python3 tini \
+    && rm -r /var/lib/apt/lists/*
+
+FROM system AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends python3-venv
+COPY . /source
+RUN python3 -m venv /opt/quarkparsec \
+    && /opt/quarkparsec/bin/pip install --no-cache-dir --constraint /source/scripts/constraints.txt /source
+
+FROM system
+RUN useradd --uid 10001 --user-group --home-dir /var/lib/quarkparsec quarkparsec \
+    && install --directory --owner quarkparsec --group quarkparsec --mode 700 /var/lib/quarkparsec
+COPY --from=build /opt/quarkparsec /opt/quarkparsec
+# A published port doesn't reach the container's loopback address. The admin port stays there.
+ENV PATH=/opt/quarkparsec/bin:$PATH QUARKPARSEC_HOST=0.0.0.0
+USER 10001
+WORKDIR /var/lib/quarkparsec
+VOLUME /var/lib/quarkparsec
+EXPOSE 8545
+HEALTHCHECK --interval=10s --timeout=10s --start-period=60s \
+    CMD ["curl", "--silent", "--show-error", "--fail-with-body", "--noproxy", "*", "http://127.0.0.1:8545/health"]
+ENTRYPOINT ["tini", "--", "quarkparsec"]

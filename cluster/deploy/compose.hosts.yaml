@@ -1,0 +1,49 @@
+# One host's part of a chain on three hosts. Each of them runs this file with its own ADDRESS: see README.md.
+name: quarkparsec-host
+
+x-container: &container
+  build:
+    context: ../..
+    dockerfile: cluster/deploy/Dockerfile
+  network_mode: host # the processes listen at the addresses by which the other hosts know them
+  volumes:
+    - chain:/var/lib/quarkparsec
+  restart: unless-stopped
+  stop_grace_period: 60s # longer than the launcher waits for its processes
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: [no-new-privileges]
+
+services:
+  node:
+    <<: *container
+    command: [run-host]
+    depends_on: [etcd]
+    healthcheck:
+      test: curl --silent --show-error --fail-with-body --noproxy '*' http://${ADDRESS:?set it to this host's address}:8545/health
+
+  etcd:
+    <<: *container
+    entrypoint: [tini, --, env, --chdir=data, etcd, --config-file, "etcd/${ADDRESS}.yml"]
+    healthcheck:
+      disable: true # `quarkparsec status` shows every member
+
+  # Runs any command beside the data directory: docker compose run --rm tools COMMAND
+  tools:
+    <<: *container
+    profiles: [tools]
+    entrypoint: [tini, --]
+    restart: "no"
+    logging:
+      driver: none # secrets pass through its output
+    healthcheck:
+      disable: true
+    environment:
+      ETCDCTL_ENDPOINTS: ${ADDRESS}:2379
+      ETCDCTL_CACERT: data/etcd/cert.pem
+      ETCDCTL_CERT: data/etcd/cert.pem
+      ETCDCTL_KEY: data/etcd/key.pem
+
+volumes:
+  chain:

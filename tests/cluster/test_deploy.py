@@ -1,0 +1,51 @@
+"""The files in cluster/deploy agree with the node. They aren't run here, which would need Docker and systemd."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Final
+
+import click
+import pytest
+import yaml
+
+from cluster import ROOT
+from cluster.commands.entry import main
+from cluster.limits import STOP_TIMEOUT_MS
+from cluster.local import launcher
+
+DEPLOY: Final = ROOT / "cluster" / "deploy"
+
+
+def test_the_container_listens_where_its_port_is_published_on_loopback(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    for name, value in re.findall(r"(QUARKPARSEC_\w+)=(\S+)", (DEPLOY / "Dockerfile").read_text()):
+        monkeypatch.setenv(name, value)
+    node = yaml.safe_load((DEPLOY / "compose.yaml").read_text())["services"]["node"]
+    options = launcher.main.make_context("run", node["command"]).params
+    assert options["host"] == "0.0.0.0"  # noqa: S104 - nothing listens here
+    assert "node" in options["hosts"]
+    (published,) = node["ports"]
+    assert re.fullmatch(rf"127\.0\.0\.1:.+:{options['rpc_port']}", published)
+
+
+def test_the_node_knows_the_commands_for_three_hosts() -> None:
+    node = yaml.safe_load((DEPLOY / "compose.hosts.yaml").read_text())["services"]["node"]
+    lines = re.findall(r"\$tools quarkparsec (.+)", (DEPLOY / "README.md").read_text())
+    assert lines
+    for name, *arguments in (node["command"], *map(str.split, lines)):
+        command = main.get_command(click.Context(main), name)
+        assert command is not None
+        command.make_context(name, arguments)
+
+
+@pytest.mark.parametrize(
+    "path",
+    [*sorted(DEPLOY.glob("compose*")), DEPLOY / "quarkparsec.service"],
+    ids=lambda path: path.name,
+)
+def test_the_launcher_has_time_to_stop_its_processes(path: Path) -> None:
+    (seconds,) = re.findall(r"(?:stop_grace_period: |TimeoutStopSec=)(\d+)", path.read_text())
+    assert int(seconds) * 1000 > STOP_TIMEOUT_MS
