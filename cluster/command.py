@@ -11,11 +11,16 @@ from typing import Any, Final
 
 import click
 
+from cluster.advice import as_typed
 from cluster.exit_status import NOT_TRIED
 from cluster.system_errors import explain
 from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected
 
-CONTEXT_SETTINGS: Final = {"show_default": True, "max_content_width": 100}
+CONTEXT_SETTINGS: Final = {
+    "help_option_names": ["-h", "--help"],
+    "show_default": True,
+    "max_content_width": 100,
+}
 
 
 class NotTried(click.ClickException):
@@ -29,6 +34,10 @@ class Command(click.Command):
 
     def __init__(self, name: str | None, **options: Any) -> None:
         super().__init__(name, context_settings=CONTEXT_SETTINGS, **options)
+        self.help = self.help and as_typed(self.help)
+        for option in self.params:
+            if isinstance(option, click.Option):
+                option.help = option.help and as_typed(option.help)
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
@@ -36,9 +45,9 @@ class Command(click.Command):
         except BrokenPipeError:  # `| head`; click ends quietly
             raise
         except (Rejected, Corrupt) as error:
-            raise click.ClickException(str(error)) from error
+            raise click.ClickException(as_typed(str(error))) from error
         except QuarkparsecError as error:
-            raise NotTried(str(error)) from error
+            raise NotTried(as_typed(str(error))) from error
         except OSError as error:
             raise NotTried(explain(error, ctx.params.get("data_dir"))) from error
 

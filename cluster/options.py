@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import click
 
+from cluster import GENESIS_FILES
 from cluster.limits import START_TIMEOUT_MS
 
 
@@ -21,6 +22,14 @@ class UserPath(click.Path):
         if not os.fspath(value):  # from a shell variable that is not set
             self.fail("the path is empty", param, ctx)
         return super().convert(os.path.expanduser(value), param, ctx)
+
+
+class GenesisPath(UserPath):
+    """A genesis file, or the name of one that comes with the node. `./testnet` is a file of that name."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        included = {path.stem: path for path in GENESIS_FILES.glob("*.json")}
+        return super().convert(included.get(value, value), param, ctx)
 
 
 data_dir_option: Final = click.option(

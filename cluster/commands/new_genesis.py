@@ -5,10 +5,9 @@ from pathlib import Path
 import click
 import orjson
 
-from cluster import ROOT
 from cluster.command import Command
 from cluster.genesis_file import read_genesis
-from cluster.options import UserPath
+from cluster.options import GenesisPath, UserPath
 from quarkparsec.chain.genesis import parse_genesis
 
 WEI_PER_ETHER = 10**18
@@ -30,9 +29,9 @@ WEI_PER_ETHER = 10**18
 )
 @click.option(
     "--base",
-    type=UserPath(),
-    default=ROOT / "genesis" / "testnet.json",
-    help="Genesis file to copy all other fields from.",
+    type=GenesisPath(),
+    default="testnet",
+    help="Genesis file to copy all other fields from, or the name devnet or testnet.",
 )
 @click.option("--output", type=UserPath(), required=True, help="File to create.")
 def main(

@@ -68,6 +68,8 @@ _OPTIONS: Final = (
         "--host",
         "--http.addr",
         "host",
+        envvar="QUARKPARSEC_HOST",  # an image sets it, so that it holds whatever the arguments are
+        show_envvar=True,
         help="Address on which the JSON-RPC server listens. 0.0.0.0 lets other machines use it.",
         show_default="as before, or 127.0.0.1",
     ),

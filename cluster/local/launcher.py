@@ -35,7 +35,7 @@ from cluster.local.readiness import Readiness
 from cluster.local.rpc_client import RpcClient
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
-from cluster.options import UserPath, data_dir_option, log_level_option, start_timeout_option
+from cluster.options import GenesisPath, data_dir_option, log_level_option, start_timeout_option
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected, Unavailable
@@ -44,9 +44,9 @@ from quarkparsec.errors import Rejected, Unavailable
 @click.command(cls=Command)
 @click.option(
     "--genesis",
-    type=UserPath(),
-    help="Genesis file.",
-    show_default="the one in the data directory, else genesis/devnet.json",
+    type=GenesisPath(),
+    help="Genesis file, or the name devnet or testnet.",
+    show_default="the one in the data directory, else devnet",
 )
 @click.option(
     "--shards",

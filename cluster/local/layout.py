@@ -27,7 +27,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from cluster import ROOT
+from cluster import GENESIS_FILES
 from cluster.config import (
     CONFIG_FILE,
     ClusterConfig,
@@ -46,7 +46,7 @@ from cluster.local.shape import Doors, Replicas, new_config, with_doors, with_re
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.errors import MALFORMED, InvalidInput, Unavailable
 
-DEVNET: Final = ROOT / "genesis" / "devnet.json"
+DEVNET: Final = GENESIS_FILES / "devnet.json"
 
 
 class Options(NamedTuple):

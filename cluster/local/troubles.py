@@ -16,10 +16,13 @@ from typing import Any, Final
 from rich.console import Console
 
 from cluster import ROOT
+from cluster.advice import IS_INSTALLED, as_typed
 from cluster.limits import TROUBLE_POLL_MS
 from quarkparsec.shard.setback import REPAIR_SCRIPT
 
 View = dict[str, Any]
+
+_REPAIR: Final = as_typed(REPAIR_SCRIPT)
 
 
 class Troubles:
@@ -27,8 +30,8 @@ class Troubles:
 
     def __init__(self, console: Console, data_dir: Path) -> None:
         self._console: Final = console
-        script, folder = (shlex.quote(str(path)) for path in (ROOT / REPAIR_SCRIPT, data_dir))
-        self._repair_command: Final = f"{script} --data-dir {folder}"
+        script = _REPAIR if IS_INSTALLED else shlex.quote(str(ROOT / REPAIR_SCRIPT))
+        self._repair_command: Final = f"{script} --data-dir {shlex.quote(str(data_dir))}"
         self._said: dict[str, str] = {}
 
     async def follow(self, read_view: Callable[[], Awaitable[View | None]]) -> None:
@@ -48,7 +51,7 @@ class Troubles:
         """Print what is new, and what is over."""
         for where, words in troubles.items():
             if self._said.get(where) != words:
-                advice = words.replace(REPAIR_SCRIPT, self._repair_command)
+                advice = words.replace(_REPAIR, self._repair_command)
                 self._console.print(
                     f"{where}: {advice}", style="yellow", markup=False, soft_wrap=True
                 )

@@ -112,7 +112,7 @@ class Watchdog:
 
     def _command(self, child: Child) -> list[str]:
         options = ["--config", str(self._directory.config), "--log-level", self._log_level]
-        return [sys.executable, "-m", "cluster", *child.arguments, *options]
+        return [sys.executable, "-P", "-m", "cluster", *child.arguments, *options]
 
     def _log(self, child: Child) -> Path:
         return self._directory.logs / f"{child.name}.log"

@@ -222,7 +222,14 @@ class ForkServerLink:
         control, parent = theirs.fileno(), os.getpid()
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "cluster.slave.sandbox_process", str(control), str(parent)],
+                [
+                    sys.executable,
+                    "-P",
+                    "-m",
+                    "cluster.slave.sandbox_process",
+                    str(control),
+                    str(parent),
+                ],
                 stdin=subprocess.DEVNULL,
                 pass_fds=[control],
                 env={**os.environ, "PYTHONPATH": str(ROOT)},

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from cluster.advice import as_typed
 from cluster.disk.room import shortage
 from cluster.disk.shard_folders import ShardFolders
 from cluster.driver import now_ms
@@ -70,7 +71,7 @@ class Setbacks:
         """Record a shard that has stopped, or couldn't be opened. `has_others`: there are other replicas."""
         last = self._last.get(shard_id)
         setback = judge(shard_id, error, now_ms(), last, has_others=has_others)
-        setback = setback._replace(words=self._without_paths(setback.words))
+        setback = setback._replace(words=as_typed(self._without_paths(setback.words)))
         self._last[shard_id] = setback
         folder = _number(self._folders.shard(shard_id))
         opened = self._open.pop(shard_id, folder)

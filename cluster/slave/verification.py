@@ -29,7 +29,7 @@ NICENESS: Final = 10
 async def verify(path: Path, state_root: Hash32) -> None:
     """Check that a database has this state root. Raises Corrupt with the first difference."""
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "cluster.slave.verification", str(path), state_root.hex()),
+        *(sys.executable, "-P", "-m", "cluster.slave.verification", str(path), state_root.hex()),
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         env={**tied_environment(), "PYTHONPATH": str(ROOT)},

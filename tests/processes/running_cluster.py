@@ -25,7 +25,12 @@ ROOT: Final = Path(__file__).parent.parent.parent
 class RunningCluster:
     """A running cluster, as a context. Inside it, the cluster can be stopped and started again."""
 
-    def __init__(self, data_dir: Path, *flags: str) -> None:
+    def __init__(self, data_dir: Path, *flags: str, installed: Path | None = None) -> None:
+        """`installed`: a `quarkparsec` command to use instead of the script. It runs beside the data directory."""
+        self._program: Final = (
+            [str(installed)] if installed else [sys.executable, "scripts/run_cluster.py"]
+        )
+        self._folder: Final = data_dir.parent if installed else ROOT
         self.data_dir: Final = data_dir
         self.port: Final = _free_port()
         self.admin_port: Final = self.port + 1
@@ -51,12 +56,12 @@ class RunningCluster:
 
     def start(self) -> None:
         """Start the launcher, and wait until JSON-RPC answers and every slave is connected."""
-        command = [sys.executable, "scripts/run_cluster.py", "--data-dir", str(self.data_dir)]
+        command = [*self._program, "--data-dir", str(self.data_dir)]
         command += ["--rpc-port", str(self.port), "--admin-port", str(self.admin_port)]
         command += ["--start-timeout-s", str(PATIENCE_S)]
         with (self.data_dir.parent / "launcher.log").open("ab") as log:
             self._launcher = subprocess.Popen(
-                [*command, *self._flags], cwd=ROOT, stdout=log, stderr=log
+                [*command, *self._flags], cwd=self._folder, stdout=log, stderr=log
             )
         self.wait_until_ready()
 

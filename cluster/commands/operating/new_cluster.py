@@ -18,7 +18,7 @@ from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import Doors
-from cluster.options import UserPath, data_dir_option
+from cluster.options import GenesisPath, data_dir_option
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Unavailable
 
@@ -30,9 +30,9 @@ CERTIFICATE_DAYS: Final = 36_500
 @click.argument("hosts", nargs=-1, required=True, metavar="ADDRESS...")
 @click.option(
     "--genesis",
-    type=UserPath(),
+    type=GenesisPath(),
     required=True,
-    help="Genesis file. scripts/new_genesis.py creates one.",
+    help="Genesis file, or the name devnet or testnet. scripts/new_genesis.py creates a file.",
 )
 @click.option(
     "--replicas",

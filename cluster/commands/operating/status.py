@@ -17,6 +17,7 @@ from rich.console import Console, RenderableType
 from rich.live import Live
 
 from cluster import exit_status
+from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.commands.operating.diagnosis import diagnose
 from cluster.commands.operating.overview import overview
@@ -88,7 +89,7 @@ async def _draw(session: aiohttp.ClientSession, urls: Sequence[str]) -> Renderab
     try:
         view = await _read(session, urls)
     except Unavailable as error:
-        return f"[red]{error}[/red]"
+        return f"[red]{as_typed(str(error))}[/red]"
     return overview(view, diagnose(view, time.time()), time.time())
 
 

@@ -1,0 +1,132 @@
+"""The `quarkparsec` command works where there is no checkout: it is built into an sdist, then a wheel, and installed.
+
+The new environment borrows the dependencies of this one, so nothing is downloaded.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+import sys
+import sysconfig
+import venv
+from pathlib import Path
+from typing import Final
+
+import pytest
+from click.testing import CliRunner
+
+from cluster import ROOT, VERSION
+from cluster.advice import subcommand_of
+from cluster.commands.entry import SUBCOMMANDS, main
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.running_cluster import RunningCluster
+
+PACKAGES: Final = ("cluster", "quarkparsec")
+FOR_READERS: Final = re.compile(r"__pycache__|^cluster/deploy/|\.(md|png|gif|webp)$")
+"""The files that a package may leave out."""
+
+
+def run(folder: Path, *command: str | Path, status: int = 0) -> str:
+    """What a command prints, in one line."""
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=PATIENCE_S)
+    assert done.returncode == status, done.stdout + done.stderr
+    return " ".join((done.stdout + done.stderr).split())
+
+
+@pytest.fixture(scope="module")
+def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The installed command. It is built only from the files that the Dockerfile gets."""
+    source, home = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("installed")
+    rules = (ROOT / "cluster/deploy/Dockerfile.dockerignore").read_text()
+    run(ROOT, "cp", "--archive", "--parents", *re.findall(r"^!(.+)", rules, re.MULTILINE), source)
+    run(
+        source, sys.executable, "-c", f"import setuptools.build_meta as b; b.build_sdist('{home}')"
+    )
+    shutil.rmtree(source)
+    pip, offline = (sys.executable, "-m", "pip"), ("--no-deps", "--no-index", "--no-cache-dir")
+    run(home, *pip, "wheel", *offline, "--no-build-isolation", *home.glob("*.tar.gz"))
+    venv.create(home, symlinks=True)
+    run(home, *pip, "--python", home, "install", *offline, "--no-compile", *home.glob("*.whl"))
+    (library(home) / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
+    return home / "bin" / "quarkparsec"
+
+
+def library(home: Path) -> Path:
+    return next(home.glob("lib/*/site-packages"))
+
+
+def files(folder: Path) -> set[str]:
+    paths = (path for name in PACKAGES for path in (folder / name).rglob("*") if path.is_file())
+    names = (str(path.relative_to(folder)) for path in paths)
+    return {name for name in names if not FOR_READERS.search(name)}
+
+
+def test_the_package_has_every_file_of_the_node(command: Path) -> None:
+    chains = {f"cluster/genesis/{path.name}" for path in (ROOT / "genesis").glob("*.json")}
+    assert files(library(command.parent.parent)) == files(ROOT) | chains
+
+
+def test_the_command_and_the_package_have_one_version(command: Path, tmp_path: Path) -> None:
+    assert run(tmp_path, command, "--version") == f"quarkparsec {VERSION}"
+    assert (library(command.parent.parent) / f"quarkparsec-{VERSION}.dist-info").exists()
+
+
+def test_help_and_errors_name_commands_that_are_installed(command: Path, tmp_path: Path) -> None:
+    program = "from cluster.commands.entry import *\n"
+    program += "for name in SUBCOMMANDS: main([name, '--help'], standalone_mode=False)"
+    said = run(tmp_path, command.with_name("python"), "-c", program)
+    assert "quarkparsec rebalance" in said
+    assert not re.findall(r"\S+\.py\b", said)
+    said = run(tmp_path, command, "status", "--url", "http://127.0.0.1:1", status=2)
+    assert said.endswith("start it with quarkparsec run")
+
+
+@pytest.mark.processes
+def test_a_chain_runs_beside_other_packages_of_our_names_and_its_advice_works(
+    command: Path, tmp_path: Path
+) -> None:
+    for name in PACKAGES:
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "__init__.py").write_text("raise SystemExit('the wrong package')")
+    with RunningCluster(tmp_path / "data", "--genesis", "testnet", installed=command) as cluster:
+        assert int(cluster.rpc("eth_chainId"), 16) == 20804
+        returns_seven = {"data": "0x60075f5360015ff3"}  # runs in a sandbox, which is a process
+        assert cluster.rpc("eth_call", returns_seven, "latest") == "0x07"
+        (cluster.data_dir / "slave-0" / "shard-0002").rename(tmp_path / "lost")
+        console = tmp_path / "launcher.log"
+        advice = wait_for(
+            lambda: re.search(r"repair it with (.+)\n", console.read_text()), "there is no advice"
+        )
+        program, *arguments = advice[1].split()
+        assert program == "quarkparsec"
+        run(tmp_path / "cluster", command, *arguments)
+        wait_for(lambda: "shard 2: working again" in console.read_text(), "it isn't repaired")
+
+
+def test_every_script_of_the_node_is_a_subcommand() -> None:
+    doors = {
+        subcommand_of(path.stem): f"{module}:main"
+        for path in (ROOT / "scripts").glob("*.py")
+        for module in re.findall(r"from (cluster\S+) import main", path.read_text())
+    }
+    assert doors == {name: place for name, place in SUBCOMMANDS.items() if name != "log"}
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ([], "is not empty and not the data directory"),
+        (["--dev", "--replicas", "3"], "a development chain has one replica"),
+        (["staus"], "No such command"),
+        (["--data-dir", "other", "status"], "unexpected extra argument"),
+        (["-h"], "new-genesis"),
+    ],
+)
+def test_only_a_command_line_without_a_command_reaches_the_launcher(
+    arguments: list[str], words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "data" / "photos").mkdir(parents=True)
+    assert words in CliRunner().invoke(main, arguments).output
