@@ -42,6 +42,7 @@ from benchmarks.replication.command import replication
 from benchmarks.reshard.command import reshard
 from benchmarks.results import print_machine, save
 from benchmarks.scale.command import scale
+from benchmarks.standings import standings
 from benchmarks.store.command import store
 from cluster import exit_status
 from cluster.command import Group
@@ -174,4 +175,5 @@ main.add_command(lua)
 main.add_command(replication)
 main.add_command(reshard)
 main.add_command(scale)
+main.add_command(standings)
 main.add_command(store)
