@@ -62,6 +62,6 @@ def standings(plot: Path) -> None:
     axes.margins(x=0.17)
     axes.grid(axis="x", color="#e1e4e8")
     axes.set_title("Transactions per second, on a logarithmic scale", weight="bold", loc="left")
-    axes.legend(marks.values(), marks, loc="upper right", fontsize=9, edgecolor="white")
+    figure.legend(marks.values(), marks, loc="outside lower right", ncols=3, frameon=False)
     with rc_context({"svg.fonttype": "none", "svg.hashsalt": "standings"}):
         figure.savefig(plot, metadata={"Date": None})
