@@ -16,7 +16,7 @@ import contextlib
 import ctypes
 import gc
 import logging
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from functools import partial
 from typing import Final, cast
 
@@ -77,6 +77,9 @@ Guard = Callable[[web.BaseRequest], str | None]
 ShowPage = Callable[[str, str], Page]
 """Returns the page for a path and the Host header."""
 
+FindFile = Callable[[web.BaseRequest], web.Response | None]
+"""Returns the file of the live page that a request asks for, if any."""
+
 _METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
@@ -97,14 +100,18 @@ class HttpServer:
         show_page: ShowPage | None = None,
         budget: int = RPC_BUDGET_PER_SECOND,
         news: News | None = None,
+        find_file: FindFile = lambda _: None,
+        at_path: Mapping[str, Answer] | None = None,
         scrape: Answer | None = None,
     ) -> None:
-        """`budget`: what one client may spend each second; 0 is no limit.
+        """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
         Without `show_page`, there are no pages; without `news`, no WebSockets; without `scrape`, no `/metrics`.
         """
         self._answer: Final = answer
         self._at_key: Final = at_key
+        self._at_path: Final = at_path or {}
+        self._find_file: Final = find_file
         self._door: Final = door
         self._guard: Final = guard
         self._show_page: Final = show_page
@@ -190,9 +197,11 @@ class HttpServer:
             with self._holding(connection) as held:
                 return await self._respond(request, self._scrape, held, _METRICS_TYPE)
         if request.method != "POST":
-            return self._page(request)
+            file = self._find_file(request)
+            return self._page(request) if file is None else file
         if self._guard is not None and (words := self._guard(request)) is not None:
-            return web.Response(status=401, text=words)
+            headers = cors_headers(request.headers.get("Origin"), self._door)
+            return web.Response(status=401, text=words, headers=headers)
         try:
             answer_at = self._find(request.path)
         except InvalidInput as error:
@@ -300,6 +309,8 @@ class HttpServer:
 
     def _find(self, path: str) -> Answer:
         """The `Answer` for a path. Raises InvalidInput if there is none."""
+        if path in self._at_path:
+            return self._at_path[path]
         key = parse_path(path)
         if key is None:
             return self._answer
