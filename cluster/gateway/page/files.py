@@ -13,6 +13,7 @@ from typing import Final
 import orjson
 from aiohttp import web
 
+from cluster.advice import as_typed
 from cluster.config import GatewayConfig
 from cluster.gateway.page.playground import funded_test_keys, split_token
 from cluster.gateway.port.admin import SPLIT_PATH
@@ -53,6 +54,7 @@ class PageFiles:
                 {"address": data(recipient_of(key)), "key": data(key)}
                 for key in funded_test_keys(identity)
             ],
+            "reshardCommand": as_typed("scripts/reshard.py"),
             "splitUrl": split_url,
             "splitToken": token if identity.genesis.development else None,
         }

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+import requests
 from click.testing import CliRunner
 
 from cluster import ROOT, VERSION
@@ -92,12 +93,15 @@ def test_a_chain_runs_beside_other_packages_of_our_names_and_its_advice_works(
         (tmp_path / name / "__init__.py").write_text("raise SystemExit('the wrong package')")
     with RunningCluster(tmp_path / "data", "--genesis", "testnet", installed=command) as cluster:
         assert int(cluster.rpc("eth_chainId"), 16) == 20804
+        settings = requests.get(f"{cluster.url}/page/settings.json", timeout=PATIENCE_S).json()
+        assert settings["reshardCommand"] == "quarkparsec reshard"
         returns_seven = {"data": "0x60075f5360015ff3"}  # runs in a sandbox, which is a process
         assert cluster.rpc("eth_call", returns_seven, "latest") == "0x07"
         (cluster.data_dir / "slave-0" / "shard-0002").rename(tmp_path / "lost")
         console = tmp_path / "launcher.log"
         advice = wait_for(
-            lambda: re.search(r"repair it with (.+)\n", console.read_text()), "there is no advice"
+            lambda: re.search(r"repair it with (.+ --data-dir .+)\n", console.read_text()),
+            "there is no advice",
         )
         program, *arguments = advice[1].split()
         assert program == "quarkparsec"

@@ -65,7 +65,7 @@ export function walletView() {
 export async function splitView() {
   const count = Number((await call("qp_getCluster")).shardCount);
   const token = chain.settings.splitToken ?? localStorage.splitToken;
-  const command = code(`scripts/reshard.py --shards ${2 * count}`);
+  const command = code(`${chain.settings.reshardCommand} --shards ${2 * count}`);
   return [
     element("p", {}, `This turns ${counted(count, "shard")} into ${2 * count} while the chain goes on. Balances, contracts
       and old blocks stay as they are. There is no way back to fewer shards.`),
@@ -82,7 +82,8 @@ async function split(shardCount, token) {
     body: JSON.stringify({ jsonrpc: "2.0", id: 1, method: "admin_reshard", params: [shardCount] }),
     signal: AbortSignal.timeout(SPLIT_TIMEOUT_MS),
   }).catch(() => {
-    throw new Error("the admin port doesn't answer; open this page at 127.0.0.1, on the node's own machine");
+    const command = `${chain.settings.reshardCommand} --shards ${shardCount}`;
+    throw new Error(`the admin port doesn't answer; run “${command}” on the node's machine or in its container`);
   });
   if (response.status === 401) throw new Error("the token is of another chain; open the link that the launcher has printed");
   if (!response.ok) throw new Error(await response.text());
