@@ -16,6 +16,7 @@ import click
 import uvloop
 
 from cluster import exit_status
+from cluster.advice import as_typed
 from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
@@ -181,7 +182,7 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
 def _end(reason: str) -> NoReturn:
     """Tell the launcher why this process exits."""
     events.error("%s; this process can't run until that is fixed", reason)
-    sys.stdout.write(f"{reason}\n")
+    sys.stdout.write(f"{as_typed(reason)}\n")
     sys.exit(exit_status.FAILED)
 
 

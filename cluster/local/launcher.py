@@ -38,7 +38,7 @@ from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
 from cluster.options import (
-    UserPath,
+    GenesisPath,
     console_level_option,
     data_dir_option,
     log_options,
@@ -52,9 +52,9 @@ from quarkparsec.errors import Rejected, Unavailable
 @click.command(cls=Command)
 @click.option(
     "--genesis",
-    type=UserPath(),
-    help="Genesis file.",
-    show_default="the one in the data directory, else genesis/devnet.json",
+    type=GenesisPath(),
+    help="Genesis file, or the name devnet or testnet.",
+    show_default="the one in the data directory, else devnet",
 )
 @click.option(
     "--shards",
