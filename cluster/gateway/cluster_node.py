@@ -133,6 +133,13 @@ class ClusterNode:
         """Wait until the head, or anything else, has changed."""
         await self._router.news.wait()
 
+    async def until_upheaval(self, limit_s: float) -> None:
+        upheaval = self._router.root.upheaval
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(limit_s):
+                await upheaval.wait()
+        upheaval.clear()
+
     def age_ms(self, epoch: Epoch) -> int | None:
         heard_ms = self._router.root.heard_ms.get(epoch)
         return None if heard_ms is None else now_ms() - heard_ms

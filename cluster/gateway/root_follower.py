@@ -91,6 +91,8 @@ class RootFollower:
         self._head: RootBlock | None = None
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
+        self.upheaval: Final = asyncio.Event()
+        """Set when the trouble or the topology changes."""
         self.heard_ms: Final[Cache[Epoch, int]] = Cache(ROOT_BLOCK_CACHE_MAX)
         """When the latest blocks arrived. The first one is left out, because it may be old."""
 
@@ -182,8 +184,10 @@ class RootFollower:
             self._go_back(RootBlock.decode(message.block))
         elif isinstance(message, TopologyChanged):
             self._on_topology(Topology.decode(message.topology))
+            self.upheaval.set()
         elif isinstance(message, TroubleChanged):
             self._take_trouble(message)
+            self.upheaval.set()
         elif isinstance(message, Attendance):
             self.attendance = message
 

@@ -196,6 +196,7 @@ class News:
     async def _watch(self, subject: Subject, look: Callable[[], Awaitable[Report]]) -> None:
         """Tell how something is, and tell again after every change."""
         told: dict[str, bytes] = {}
+        pause = self._node.until_upheaval if isinstance(subject, Cluster) else asyncio.sleep
         pause_ms: float = WATCH_MS_MIN
         while self._subscriptions.of(subject):
             report = await _patiently(look)
@@ -207,7 +208,7 @@ class News:
                 if report.is_final:
                     self.unsubscribe(each.listener, each.id)
             told = dict.fromkeys((each.id for each in listening), report.encoded)
-            await asyncio.sleep(pause_ms / 1000)
+            await pause(pause_ms / 1000)
             pause_ms = min(pause_ms * 1.5, WATCH_MS_MAX)
 
     async def _tell(

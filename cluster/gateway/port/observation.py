@@ -42,6 +42,9 @@ class LiveNode(Node, Timekeeper, Protocol):
     async def until_news(self) -> None:
         """Wait until the head may have changed."""
 
+    async def until_upheaval(self, limit_s: float) -> None:
+        """Wait until a shard stops, returns or has another leader. A restart can be over between two looks."""
+
 
 async def read_activity(node: LiveNode, after: int, glanced: int) -> list[dict[str, Any]]:
     """The blocks after this one. The shards are asked about the last `glanced`. Raises Unavailable."""

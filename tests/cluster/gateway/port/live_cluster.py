@@ -40,6 +40,9 @@ class LiveCluster(MemoryCluster):
     def entropy(self) -> bytes:
         return os.urandom(32)
 
+    async def until_upheaval(self, limit_s: float) -> None:
+        await asyncio.sleep(limit_s)
+
     def age_ms(self, epoch: Epoch) -> int | None:
         return None
 
