@@ -24,7 +24,7 @@ from cluster.open_files import allow_open_files
 from cluster.options import log_level_option
 from cluster.stop_signal import stop_signal
 from cluster.system_errors import explain
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import Incompatible, QuarkparsecError
 
 LOG_FORMAT: Final = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
@@ -172,6 +172,9 @@ def _reasons(config: Path, log_level: str) -> Iterator[None]:
     except Removed as removed:
         events.info("%s", removed)
         sys.exit(exit_status.REMOVED)
+    except Incompatible as refusal:
+        events.error("%s", refusal)
+        _end(str(refusal), exit_status.INCOMPATIBLE)
     except QuarkparsecError as error:
         events.error("%s: %s", type(error).__name__, error)
         _end(str(error))
@@ -180,10 +183,10 @@ def _reasons(config: Path, log_level: str) -> Iterator[None]:
         _end(explain(error, config.parent))
 
 
-def _end(reason: str) -> NoReturn:
+def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
     """Tell the launcher why this process exits."""
     sys.stdout.write(f"{reason}\n")
-    sys.exit(exit_status.FAILED)
+    sys.exit(status)
 
 
 async def _until_signal(identity: Identity, name: str, work: Work) -> None:

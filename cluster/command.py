@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import click
 
-from cluster.exit_status import NOT_TRIED
+from cluster.exit_status import INCOMPATIBLE, NOT_TRIED
 from cluster.system_errors import explain
-from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected
+from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Rejected
 
 CONTEXT_SETTINGS: Final = {"show_default": True, "max_content_width": 100}
 
@@ -22,6 +22,12 @@ class NotTried(click.ClickException):
     """The command could not do its work, for a reason outside it."""
 
     exit_code = NOT_TRIED
+
+
+class WrongRelease(click.ClickException):
+    """The data needs another release."""
+
+    exit_code = INCOMPATIBLE
 
 
 class Command(click.Command):
@@ -35,6 +41,8 @@ class Command(click.Command):
             return super().invoke(ctx)
         except BrokenPipeError:  # `| head`; click ends quietly
             raise
+        except Incompatible as error:
+            raise WrongRelease(str(error)) from error
         except (Rejected, Corrupt) as error:
             raise click.ClickException(str(error)) from error
         except QuarkparsecError as error:

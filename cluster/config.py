@@ -1,6 +1,7 @@
 """The file that tells every process of a cluster where the others are.
 
     {
+      "format": 5,                          of this file and the data beside it; may be left out
       "genesis": "genesis.json",            path, relative to this file
       "secret": "secret",                   path of 32 random bytes, mode 0600
       "token": "jwt.hex",                   path of 32 random bytes in hex, mode 0600
@@ -53,6 +54,7 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
 from quarkparsec.root.topology import SlavePlace
+from quarkparsec.versions import DATA_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
 
 CONFIG_FILE: Final = "cluster.json"
@@ -141,6 +143,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     etcd: EtcdConfig | None = None
     replicas: Literal[1, 3, 5] = 1
     min_epoch_ms: int | None = None
+    format: int = DATA_FORMAT
 
     def master(self, name: str) -> MasterConfig:
         """The master of that name. Raises InvalidInput."""
@@ -179,10 +182,18 @@ def _find(kind: str, processes: list[Process], name: str) -> Process:
     raise InvalidInput(f"the configuration has no {kind} named {name}")
 
 
+class _AnyConfig(msgspec.Struct):
+    """What the files of all releases have in common."""
+
+    format: int = DATA_FORMAT
+
+
 def load_config(path: Path) -> ClusterConfig:
-    """Read and check a cluster file. Raises InvalidInput."""
+    """Read and check a cluster file. Raises InvalidInput, Incompatible."""
     try:
-        config = msgspec.json.decode(path.read_bytes(), type=ClusterConfig)
+        text = path.read_bytes()
+        check_format(str(path), b"%d" % msgspec.json.decode(text, type=_AnyConfig).format)
+        config = msgspec.json.decode(text, type=ClusterConfig)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     except MALFORMED as error:

@@ -4,6 +4,7 @@
     1    no: it was refused, it failed, or something is wrong; the last line of the output says what
     2    it could not be tried: wrong usage, a cluster or a disk that cannot be used
     3    this slave was removed from the cluster; there is no reason to start it again
+    4    the data has another release's format; starting this release again won't help
 
 A process of a cluster prints its reason to standard output, where it writes nothing else. The launcher reads it from
 a pipe, so it arrives even if the disk is full.
@@ -19,6 +20,7 @@ from quarkparsec.errors import Rejected
 FAILED: Final = 1
 NOT_TRIED: Final = 2
 REMOVED: Final = 3
+INCOMPATIBLE: Final = 4
 
 _CRASHES: Final = frozenset(
     (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS)

@@ -178,6 +178,12 @@ HTTP_PIECE_TIMEOUT_MS: Final = 5_000
 HTTP_KEEPALIVE_MS: Final = 120_000
 """How long an idle connection stays open, as in geth."""
 
+HTTP_DRAIN_MS: Final = 5_000
+"""A gateway that stops waits this long for running requests: half of the time until it is killed."""
+
+SOCKET_DRAIN_MS: Final = HTTP_DRAIN_MS - 1_000
+"""The same for the requests of a WebSocket, which needs time to say goodbye afterwards."""
+
 HTTP_LINGER_MS: Final = 1_000
 """If a request is refused before its body has ended, the client may keep sending for this long. Otherwise it would
 never read the answer."""

@@ -3,6 +3,7 @@
     QuarkparsecError
     ├── InvalidInput         the bytes or values are malformed: a retry won't help
     ├── Rejected             well-formed, but a rule forbids it; the message names the rule
+    │   ├── Incompatible     another release wrote this data: it isn't damaged, and must be left alone
     │   └── TooManyResults   a search found more than one answer may hold
     ├── Unavailable          not now: a shard is away, a queue is full, a deadline has passed; a retry may help
     │   ├── PrunedHistory    a state so old is no longer kept, and won't come back
@@ -37,6 +38,10 @@ class InvalidInput(QuarkparsecError):
 
 class Rejected(QuarkparsecError):
     """A rule forbids something that is well-formed."""
+
+
+class Incompatible(Rejected):
+    """Data has a format that this release doesn't read."""
 
 
 class TooManyResults(Rejected):

@@ -30,7 +30,7 @@ NONCE_MAX: Final = 2**64 - 2
 # --- between processes
 
 HANDSHAKE_FRAME_BYTES_MAX: Final = 256
-"""A hello is 75 bytes and a name. A peer can't make us hold more before it proves who it is."""
+"""A hello is 107 bytes and a name. A peer can't make us hold more before it proves who it is."""
 
 FRAME_BYTES_MAX: Final = 32 * 2**20
 """A block of 30 M gas holds at most 7.5 MB of call data. This is four times as much, to leave room for receipts."""

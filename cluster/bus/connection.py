@@ -11,6 +11,11 @@ peer, which then stops working on the request. So no work continues for a client
 Both ends show regularly that they are alive. A silent peer is disconnected: TCP alone would keep the connection for
 minutes if the other machine has lost its power or its network.
 
+Between hosts, everything is encrypted (cluster/bus/tls.py).
+
+A peer of a newer release may send messages that this one doesn't know. Such a request fails, such a notice is
+dropped, and the connection stays.
+
 Handshakes and requests have deadlines. The numbers of unauthenticated peers, of requests in flight and of unsent
 bytes are limited. A peer that exceeds a limit is disconnected. If there are too many unauthenticated peers, a new one
 displaces another (wire/seats.py), but never an authenticated one.
@@ -27,6 +32,7 @@ from functools import partial
 from typing import Any, Final, Protocol, cast
 
 from cluster.bus.complaints import Complaints
+from cluster.bus.tls import Tunnel
 from cluster.driver import now_ms
 from cluster.limits import (
     BEAT_MS,
@@ -41,12 +47,15 @@ from cluster.limits import (
     UNREAD_BYTES_MAX,
 )
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.types import Hash32
+from quarkparsec.versions import RELEASE
 from quarkparsec.wire.envelope import (
     NOTICE,
     Beat,
     Envelope,
     Message,
+    UnknownMessage,
     Withdraw,
     decode_envelope,
     encode_envelope,
@@ -94,14 +103,20 @@ class Credentials:
             initiator=initiator,
         )
 
+    def tunnel(self, host: str, *, initiator: bool) -> Tunnel | None:
+        """A new tunnel for a connection to a port on `host`; None if it can't leave this machine."""
+        return None if is_loopback(host) else Tunnel(self._secret, initiator=initiator)
+
 
 class Connection(asyncio.Protocol):
     """One end of one connection."""
 
-    def __init__(self, session: Session, handler: PeerHandler) -> None:
+    def __init__(self, session: Session, tunnel: Tunnel | None, handler: PeerHandler) -> None:
         self.ready: Final[asyncio.Future[Peer]] = asyncio.get_running_loop().create_future()
         self.lost: Final = asyncio.Event()
         self._session: Final = session
+        self._tunnel: Final = tunnel
+        self._address = ""
         self._handler: Final = handler
         self._transport: asyncio.Transport | None = None
         self._requests: Final[dict[int, asyncio.Future[Message]]] = {}
@@ -122,6 +137,11 @@ class Connection(asyncio.Protocol):
     def peer(self) -> Peer:
         """The process at the other end. The connection must be open."""
         return self.ready.result()
+
+    @property
+    def release(self) -> str:
+        """The release that the peer runs. The connection must be open."""
+        return self._session.peer_release
 
     @property
     def is_open(self) -> bool:
@@ -166,6 +186,7 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
+        self._address, *_ = transport.get_extra_info("peername") or ("",)
         self._write(self._session.bytes_to_send())
         loop = asyncio.get_running_loop()
         self._timer = loop.call_later(HANDSHAKE_TIMEOUT_MS / 1000, self._handshake_timeout)
@@ -173,14 +194,16 @@ class Connection(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self._heard_s = asyncio.get_running_loop().time()
         try:
+            if self._tunnel is not None:
+                data = self._tunnel.decrypt(data)
             payloads = self._session.receive(data)
             self._write(self._session.bytes_to_send())
             if self._session.phase is Phase.OPEN and not self.ready.done():
                 self._open()
             for payload in payloads:
-                self._receive(decode_envelope(payload))
+                self._read(payload)
         except (InvalidInput, Rejected) as error:
-            complaints.warn(f"disconnecting a peer: {error}")
+            complaints.warn(f"disconnecting a peer at {self._address}: {error}")
             self._fault = error
             self.close()
 
@@ -232,8 +255,28 @@ class Connection(asyncio.Protocol):
 
     def _handshake_timeout(self) -> None:
         if not self.ready.done():
-            complaints.warn(f"disconnecting a peer: no handshake within {HANDSHAKE_TIMEOUT_MS} ms")
+            complaints.warn(
+                f"disconnecting a peer at {self._address}: no handshake within {HANDSHAKE_TIMEOUT_MS} ms"
+            )
             self.close()
+
+    def _read(self, payload: bytes) -> None:
+        try:
+            envelope = decode_envelope(payload)
+        except UnknownMessage as unknown:
+            words = (
+                f"{self._session.me.name} runs release {RELEASE}, which doesn't know the message "
+                f"{unknown.kind!r} of release {self.release}; finish the upgrade"
+            )
+            failure = to_failure(Unavailable(words))
+            if unknown.id == NOTICE:
+                complaints.warn(words)
+            elif unknown.id & 1:
+                self._send(Envelope(unknown.id + 1, failure))
+            else:
+                self._receive(Envelope(unknown.id, failure))
+        else:
+            self._receive(envelope)
 
     def _receive(self, envelope: Envelope) -> None:
         if isinstance(envelope.message, Withdraw):
@@ -295,7 +338,11 @@ class Connection(asyncio.Protocol):
 
     def _write(self, outgoing: bytes) -> None:
         transport = self._transport
-        if not outgoing or transport is None or transport.is_closing():
+        if transport is None or transport.is_closing():
+            return
+        if self._tunnel is not None:
+            outgoing = self._tunnel.encrypt(outgoing)
+        if not outgoing:
             return
         transport.write(outgoing)
         if transport.get_write_buffer_size() > CONNECTION_BUFFER_BYTES_MAX:
@@ -317,7 +364,7 @@ class Listener:
     async def start(self, host: str, port: int) -> None:
         """Accept peers from now on. Raises OSError if the port isn't available."""
         loop = asyncio.get_running_loop()
-        self._server = await loop.create_server(self._accept, host, port)
+        self._server = await loop.create_server(partial(self._accept, host), host, port)
 
     @property
     def port(self) -> int:
@@ -343,9 +390,10 @@ class Listener:
         """A connection is closed."""
         self._accepted.discard(connection)
 
-    def _accept(self) -> asyncio.Protocol:
+    def _accept(self, host: str) -> asyncio.Protocol:
         session = self._credentials.session(initiator=False)
-        return _Accepted(session, self._handler, self._unauthenticated, self)
+        tunnel = self._credentials.tunnel(host, initiator=False)
+        return _Accepted(session, tunnel, self._handler, self._unauthenticated, self)
 
 
 class _Accepted(Connection):
@@ -354,12 +402,13 @@ class _Accepted(Connection):
     def __init__(
         self,
         session: Session,
+        tunnel: Tunnel | None,
         handler: PeerHandler,
         unauthenticated: Seats[Connection],
         listener: Listener,
     ) -> None:
         self._paced: Final = _PacedHandler(handler)
-        super().__init__(session, self._paced)
+        super().__init__(session, tunnel, self._paced)
         self._unauthenticated: Final = unauthenticated
         self._listener: Final = listener
         self.ready.add_done_callback(lambda _: unauthenticated.leave(self))
@@ -367,8 +416,7 @@ class _Accepted(Connection):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         cast("asyncio.Transport", transport).set_write_buffer_limits(UNREAD_BYTES_MAX)
         super().connection_made(transport)
-        address, *_ = transport.get_extra_info("peername") or ("",)
-        leaving = self._unauthenticated.sit(self, network_of(address), now_ms())
+        leaving = self._unauthenticated.sit(self, network_of(self._address), now_ms())
         if leaving is not None:
             leaving.close()
         self._listener.made(self)
@@ -438,7 +486,8 @@ async def connect(
     host: str, port: int, credentials: Credentials, handler: PeerHandler
 ) -> Connection:
     """Connect to a peer. Raises Unavailable, or Rejected or InvalidInput if the handshake fails."""
-    connection = Connection(credentials.session(initiator=True), handler)
+    tunnel = credentials.tunnel(host, initiator=True)
+    connection = Connection(credentials.session(initiator=True), tunnel, handler)
     is_reached = False
     try:
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_MS / 1000):

@@ -5,6 +5,8 @@ read, turn that into an error, which is raised as `Damaged`. The process then st
 repaired. A full disk isn't corruption. But after a write has failed because of it, LevelDB refuses all writes until
 the database is reopened.
 
+A database in another release's format isn't opened, so no process or tool can take it for a damaged one.
+
 The memory that a database may take is set when it is opened, from the number of shards in the process at that time.
 If there are more shards later, it keeps its memory until the next start.
 
@@ -35,7 +37,8 @@ import plyvel
 from cluster.disk.manifest import CURRENT
 from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_BUFFER_BYTES_MIN, STORE_CACHE_BYTES
 from quarkparsec.cache import share_of_room
-from quarkparsec.errors import Damaged, DiskFull, Unavailable
+from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
+from quarkparsec.versions import FORMAT_ROW, check_format
 
 BLOOM_FILTER_BITS: Final = 10
 
@@ -74,11 +77,19 @@ class LevelDBStore(LevelDBReader):
     """One LevelDB database. Only one process can open it at a time."""
 
     def __init__(self, path: Path, sharers: int = 1) -> None:
-        """`sharers` is the number of databases that share this process's memory."""
+        """`sharers` is the number of databases that share this process's memory. Raises Incompatible."""
         self.path: Final = path
         path.mkdir(parents=True, exist_ok=True)
         start_compactor()
         super().__init__(_open(path, sharers))
+        try:
+            if (mark := self.get(FORMAT_ROW)) is not None:
+                check_format(f"the database {path.name}", mark)
+        except Damaged:
+            pass  # an audit or a repair still reads the other rows
+        except Incompatible:
+            self.close()
+            raise
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
         try:

@@ -47,6 +47,13 @@ class ShardFolders:
         """The folder of a shard's database."""
         return self.path / shard_folder(shard_id)
 
+    def inode(self, shard_id: ShardId) -> int | None:
+        """What tells a shard's folder from another one of the same name; None if there is none."""
+        try:
+            return self.shard(shard_id).stat().st_ino
+        except FileNotFoundError:
+            return None
+
     def copy(self, shard_id: ShardId, move: MoveId) -> Path:
         """The folder of a copy in progress."""
         return self.path / f"{shard_folder(shard_id)}.copy-{move.term}-{move.number}"

@@ -11,7 +11,6 @@ import logging
 from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
-from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
 from cluster.config import GatewayConfig
@@ -36,6 +35,7 @@ from quarkparsec.jsonrpc.policy import Door, is_loopback
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.shortcuts import shortcuts_of
 from quarkparsec.types import ShardKey
+from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
 
 log = logging.getLogger("gateway")
@@ -47,7 +47,7 @@ async def open_node(identity: Identity, name: str) -> AsyncIterator[ClusterNode]
     router = Router(identity, identity.credentials(Role.GATEWAY, name))
     admission = Admission(router, impersonates=identity.genesis.development)
     links = asyncio.create_task(router.run())
-    node = ClusterNode(identity, router, admission, _version())
+    node = ClusterNode(identity, router, admission, RELEASE)
     try:
         yield node
     finally:
@@ -68,9 +68,8 @@ async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) 
             log.info("JSON-RPC on http://%s:%d", config.host, config.port)
             await stop.wait()
         finally:
+            await asyncio.gather(public.stop(), admin.stop())
             news.close()
-            await public.stop()
-            await admin.stop()
 
 
 async def run_gateway(identity: Identity, name: str, stop: asyncio.Event) -> None:
@@ -139,10 +138,3 @@ async def _together(work: Sequence[Coroutine[Any, Any, list[bytes]]]) -> Sequenc
 
 def _report_fault(method: str, fault: Exception) -> None:
     log.error("%s failed", method, exc_info=fault)
-
-
-def _version() -> str:
-    try:
-        return version("quarkparsec")
-    except PackageNotFoundError:  # run from a checkout
-        return "0.1.0"

@@ -38,7 +38,7 @@ from cluster.local.watchdog import Child, Watchdog
 from cluster.options import UserPath, data_dir_option, log_level_option, start_timeout_option
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Incompatible, Rejected, Unavailable
 
 
 @click.command(cls=Command)
@@ -176,10 +176,14 @@ async def run(
     stop = stop_signal()
     children = processes(config)
     reports: list[asyncio.Task[None]] = []
-    async with Watchdog(console, directory, children, log_level):
+    async with Watchdog(console, directory, children, log_level) as watchdog:
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(_announce(console, directory, config, start_timeout_s))
-        await asyncio.wait((stopped, announced), return_when=asyncio.FIRST_COMPLETED)
+        ends: list[asyncio.Future[Any]] = [stopped, announced, watchdog.refusal]
+        await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        if watchdog.refusal.done():
+            announced.cancel()
+            raise Incompatible(watchdog.refusal.result())
         if announced.done():
             head = announced.result()
             has_others = len(config.masters) > 1

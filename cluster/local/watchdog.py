@@ -2,6 +2,9 @@
 
 quarkparsec/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are still there
 after a while. If this process dies before it can stop them, they are killed.
+
+Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
+A child that refuses another release's data isn't restarted.
 """
 
 from __future__ import annotations
@@ -41,7 +44,10 @@ class Watchdog:
         self._directory: Final = directory
         self._children: Final = children
         self._log_level: Final = log_level
+        self._is_stopping = False
         self._tasks: list[asyncio.Task[None]] = []
+        self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
+        """The words of the first child that has refused its data."""
 
     async def __aenter__(self) -> Self:
         self._tasks = [asyncio.create_task(self._keep(child)) for child in self._children]
@@ -53,9 +59,11 @@ class Watchdog:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        children = list(zip(self._children, self._tasks, strict=True))
+        self._is_stopping = True
+        for first in ("gateway", "master"):
+            await _cancel([task for child, task in children if child.arguments[0] == first])
+        await _cancel(self._tasks)
 
     async def over(self) -> None:
         """Wait until every child has exited for good."""
@@ -74,6 +82,13 @@ class Watchdog:
                 self._directory.forget_slave(child.name)
                 self._console.print(f"{child.name} was removed from the cluster")
                 return
+            if ended.status == exit_status.INCOMPATIBLE:
+                self._warn(f"{child.name} {ended.describe()}. It isn't restarted")
+                if not self.refusal.done():
+                    self.refusal.set_result(ended.reason)
+                return
+            if self._is_stopping:
+                return
             lived_ms = (loop.time() - started) * 1000
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
             self._tell(child, ended, delay_ms)
@@ -82,13 +97,10 @@ class Watchdog:
     def _tell(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
         when = f" in {delay_ms} ms" if delay_ms else ""
         where = f". See {self._log(child)}" if ended.is_own_fault else ""
-        self._console.print(
-            f"{child.name} {ended.describe()}. Restarting it{when}{where}",
-            style="yellow",
-            markup=False,
-            highlight=False,
-            soft_wrap=True,
-        )
+        self._warn(f"{child.name} {ended.describe()}. Restarting it{when}{where}")
+
+    def _warn(self, words: str) -> None:
+        self._console.print(words, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
     async def run(self, child: Child) -> ProcessExit:
         """Run a process once, and wait for its end. Raises OSError if it can't be started."""
@@ -116,6 +128,12 @@ class Watchdog:
 
     def _log(self, child: Child) -> Path:
         return self._directory.logs / f"{child.name}.log"
+
+
+async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def _stop(process: asyncio.subprocess.Process) -> None:

@@ -24,6 +24,7 @@ from cluster.master.etcd import (
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.root_log import (
     FIRST,
+    FORMAT,
     LAST,
     LEADER,
     LEFT,
@@ -40,6 +41,7 @@ from quarkparsec.root.root_log import (
 from quarkparsec.root.succession import LogState
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Hash32
+from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, check_format
 
 
 class Deposed(Unavailable):
@@ -68,9 +70,11 @@ class EtcdLog:
         return self._prefix + LEADER
 
     def state(self) -> LogState:
-        """The present state. Raises Unavailable."""
-        wanted = [get(self._prefix + key) for key in (LEADER, FIRST, LAST, LEFT)]
-        leader, first, last, left_by = map(_value, self._etcd.read(wanted, ETCD_TIMEOUT_MS))
+        """The present state. Raises Unavailable, Incompatible."""
+        wanted = [get(self._prefix + key) for key in (LEADER, FIRST, LAST, LEFT, FORMAT)]
+        leader, first, last, left_by, mark = map(_value, self._etcd.read(wanted, ETCD_TIMEOUT_MS))
+        if last:
+            check_format("the root log in etcd", mark or FIRST_MARK)
         return LogState(
             leader.decode(),
             Position.decode(first) if first else None,
@@ -113,7 +117,12 @@ class EtcdLog:
         text = position.encode()
         is_same = was_created(self._prefix + LAST, 0) if before is None else self._has_last(before)
         drops = [self._delete_all("entries/"), self._delete_all("parts/"), self._delete_all(LEFT)]
-        changes = [*drops, self._put(FIRST, text), self._put(LAST, text)]
+        changes = [
+            *drops,
+            self._put(FIRST, text),
+            self._put(LAST, text),
+            self._put(FORMAT, FORMAT_MARK),
+        ]
         self._commit(claim, [is_same], changes, written=position)
 
     def leave(self, claim: Claim, position: Position, name: str) -> None:

@@ -20,6 +20,7 @@ from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.attendance import NOBODY, ProcessId, RollCall
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch
+from quarkparsec.versions import RELEASE
 from quarkparsec.wire.attendance import Attendance, SlaveReport, StandbyReport
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.session import Role
@@ -70,13 +71,15 @@ class Register:
         process = ProcessId("gateway", name)
         if isinstance(message, SlaveReport) and role is Role.SLAVE:
             process = ProcessId("slave", name)
-            self._roll_call.hear_of_replicas(name, head, message.replicas)
+            self._roll_call.hear_of_replicas(name, head, message.replicas, connection.release)
         elif isinstance(message, StandbyReport) and role is Role.MASTER:
             process = ProcessId("master", name)
-            self._roll_call.hear(process, lag=max(0, head - message.epoch))
+            self._roll_call.hear(
+                process, lag=max(0, head - message.epoch), release=connection.release
+            )
             connection.notify(self.latest)
         else:
-            self._roll_call.hear(process)
+            self._roll_call.hear(process, release=connection.release)
         self._reporters[process] = connection
 
     def lose(self, connection: Connection) -> None:
@@ -88,7 +91,7 @@ class Register:
     def look(self, topology: Topology) -> bool:
         """See who is there now. Returns whether anything has changed since the last look."""
         before = self.latest
-        self._roll_call.hear(self._master, leads=True)
+        self._roll_call.hear(self._master, leads=True, release=RELEASE)
         slaves = [ProcessId("slave", each.name) for each in topology.slaves]
         now = self._roll_call.look(
             now_ms(), int(time.time()), (*self._others, *slaves), topology.groups

@@ -7,6 +7,8 @@
 A replica that was away for a moment only follows. After a longer absence it catches up first. If anything in its
 database is wrong, or its shard was split meanwhile, the database is copied anew. Until that is done, this replica
 answers nothing, and the old database stays on the disk: it may be the only one left.
+
+A database in another release's format is never replaced. The replica stops until an operator takes it away.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ from cluster.limits import DISK_LOOK_MS, REPLICA_RETRY_MS
 from cluster.slave.follower_host import FollowerHost
 from cluster.slave.shard_copy import Ask, ShardCopy
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, QuarkparsecError, Unavailable
+from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Unavailable
 from quarkparsec.types import ShardId
 from quarkparsec.wire.attendance import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
@@ -95,10 +97,22 @@ class Replica:
             except Corrupt as damage:
                 log.warning("shard %d is copied anew: %s", self._shard_id, damage)
                 is_useless = True
+            except Incompatible as refusal:
+                await self._leave_alone(refusal)
             except (QuarkparsecError, TimeoutError, OSError) as error:
                 log.warning("the replica of shard %d has to wait: %s", self._shard_id, error)
                 self._waits_for = str(error)
                 await asyncio.sleep(REPLICA_RETRY_MS / 1000)
+
+    async def _leave_alone(self, refusal: Incompatible) -> None:
+        """Stop until the folder is gone, or another one."""
+        log.error("the replica of shard %d has stopped: %s", self._shard_id, refusal)
+        self._stage, self._waits_for = ReplicaStage.STOPPED, str(refusal)
+        refused = found = self._folders.inode(self._shard_id)
+        while found is not None and found == refused:
+            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            found = self._folders.inode(self._shard_id)
+        self._stage, self._waits_for = ReplicaStage.OPENING, ""
 
     async def _follow(self) -> bool:
         """Follow the leader until its writes are no longer enough. Returns False if the folder is another one now.
@@ -126,7 +140,7 @@ class Replica:
                 await asyncio.wait((host.driver.failed,), timeout=DISK_LOOK_MS / 1000)
                 if host.driver.failed.done():
                     host.driver.failed.result()
-                if not path.exists() or path.stat().st_ino != folder:
+                if self._folders.inode(self._shard_id) != folder:
                     log.warning("the folder of shard %d was moved or deleted", self._shard_id)
                     return False
             return True

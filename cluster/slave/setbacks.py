@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.disk.room import shortage
@@ -72,7 +71,7 @@ class Setbacks:
         setback = judge(shard_id, error, now_ms(), last, has_others=has_others)
         setback = setback._replace(words=self._without_paths(setback.words))
         self._last[shard_id] = setback
-        folder = _number(self._folders.shard(shard_id))
+        folder = self._folders.inode(shard_id)
         opened = self._open.pop(shard_id, folder)
         failed = folder if folder == opened else None  # it has already been replaced
         self._down[shard_id] = _DownShard(setback, failed)
@@ -82,7 +81,7 @@ class Setbacks:
     def note_open(self, shard_id: ShardId) -> None:
         """Record that a shard was opened."""
         self._down.pop(shard_id, None)
-        self._open[shard_id] = _number(self._folders.shard(shard_id))
+        self._open[shard_id] = self._folders.inode(shard_id)
 
     def forget(self, shard_id: ShardId) -> None:
         """Forget a shard that this slave no longer holds."""
@@ -101,7 +100,7 @@ class Setbacks:
         while True:
             await asyncio.sleep(DISK_LOOK_MS / 1000)
             for shard_id, opened in list(self._open.items()):
-                if opened is None or _number(self._folders.shard(shard_id)) != opened:
+                if opened is None or self._folders.inode(shard_id) != opened:
                     self._folder_gone(shard_id)
             for shard_id, down in list(self._down.items()):
                 if self._is_over(shard_id, down):
@@ -110,17 +109,9 @@ class Setbacks:
                     self._reopen(shard_id)
 
     def _is_over(self, shard_id: ShardId, down: _DownShard) -> bool:
-        folder = self._folders.shard(shard_id)
-        number = _number(folder)
+        number = self._folders.inode(shard_id)
         return down.setback.is_over(
             now_ms(),
-            has_room=number is not None and not shortage(folder.parent),
+            has_room=number is not None and not shortage(self._folders.path),
             is_replaced=number not in (None, down.folder),
         )
-
-
-def _number(folder: Path) -> int | None:
-    try:
-        return folder.stat().st_ino
-    except FileNotFoundError:
-        return None

@@ -28,9 +28,11 @@ class PlainHead(NamedTuple):
     granted: bytes
     """The headers that let a web page read the answer."""
 
-    def of_answer(self, size_bytes: int) -> bytes:
-        """The head of the answer."""
+    def of_answer(self, size_bytes: int, *, is_last: bool = False) -> bytes:
+        """The head of the answer. `is_last`: the connection closes after it."""
         start = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+        if is_last:
+            start += b"Connection: close\r\n"
         return b"%b%bContent-Length: %d\r\n\r\n" % (start, self.granted, size_bytes)
 
 

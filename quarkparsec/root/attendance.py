@@ -40,6 +40,7 @@ class _Present:
 
     leads: bool = False
     lag: int = 0
+    release: str = ""
     replicas: dict[ShardId, ReplicaView] = field(default_factory=dict)
 
 
@@ -52,7 +53,7 @@ class RollCall:
         """The result of the last look."""
         self._began_ms: Final = now_ms
         self._present: Final = {
-            ProcessId(each.kind, each.name): _Present(lag=each.lag)
+            ProcessId(each.kind, each.name): _Present(lag=each.lag, release=each.release)
             for each in before.processes
             if each.away_since_s is None
         }
@@ -64,14 +65,18 @@ class RollCall:
         self._awaited: Final = set(self._present)
         """Those who haven't connected to this master yet."""
 
-    def hear(self, process: ProcessId, *, leads: bool = False, lag: int = 0) -> None:
+    def hear(
+        self, process: ProcessId, *, leads: bool = False, lag: int = 0, release: str = ""
+    ) -> None:
         """A process is there."""
         self._awaited.discard(process)
-        self._present[process] = _Present(leads, lag)
+        self._present[process] = _Present(leads, lag, release)
 
-    def hear_of_replicas(self, slave: str, head: Epoch, replicas: Iterable[ReplicaReport]) -> None:
+    def hear_of_replicas(
+        self, slave: str, head: Epoch, replicas: Iterable[ReplicaReport], release: str = ""
+    ) -> None:
         """A slave reports, while the root chain's last block is `head`."""
-        self.hear(ProcessId("slave", slave))
+        self.hear(ProcessId("slave", slave), release=release)
         self._present[ProcessId("slave", slave)].replicas = {
             each.shard_id: ReplicaView(
                 slave,
@@ -118,7 +123,7 @@ class RollCall:
     def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:
         present = self._present.get(process)
         if present is not None:
-            return ProcessView(*process, present.leads, present.lag, None)
+            return ProcessView(*process, present.leads, present.lag, None, present.release)
         since_s = None if before is None else before.away_since_s
         return ProcessView(
             *process, leads=False, lag=0, away_since_s=now_s if since_s is None else since_s

@@ -17,22 +17,31 @@ from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.shard.blocks.genesis import genesis_header
 from quarkparsec.store import Batch, Store
 from quarkparsec.types import Epoch, Gas, ShardId, Wei
+from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, FORMAT_ROW, check_format
 
 
 def open_root_chain(
     store: Store, genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1
 ) -> RootStore:
-    """Open the root chain. An empty store first gets the genesis block, with `replicas` of each shard on `slaves`."""
+    """Open the root chain. An empty store first gets the genesis block, with `replicas` of each shard on `slaves`.
+
+    Raises Incompatible.
+    """
     chain = RootStore(store)
     if not chain.is_begun():
         store.write(first_batch(genesis, slaves, replicas), sync=True)
+    mark = store.get(FORMAT_ROW)
+    check_format("the root chain", mark or FIRST_MARK)
+    if mark is None:
+        store.write({FORMAT_ROW: FORMAT_MARK}, sync=True)
     return chain
 
 
 def first_batch(genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1) -> Batch:
     """The first rows of a root chain."""
     topology = first_topology(slaves, genesis.shard_count, replicas)
-    return block_batch(genesis_root_block(genesis)) | topology_batch(topology)
+    rows = block_batch(genesis_root_block(genesis)) | topology_batch(topology)
+    return {**rows, FORMAT_ROW: FORMAT_MARK}
 
 
 def genesis_root_block(genesis: Genesis) -> RootBlock:

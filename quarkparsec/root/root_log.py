@@ -5,6 +5,7 @@ its members; an epoch is committed as soon as etcd has its root block. Every mas
 database, in order, so any of them can continue the chain. The log holds these keys, below a prefix for the chain:
 
     leader             the master that leads; the key disappears if that master does
+    format             the data format (versions.py); each master writes it when it begins to lead
     first              the position at which the log began
     last               the position of the last entry
     left               the master that went on without the log, if one did
@@ -47,8 +48,10 @@ from quarkparsec.root.store import (
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, MemoryStore, Reader
 from quarkparsec.types import ShardId
+from quarkparsec.versions import FORMAT_MARK
 
 LEADER: Final = "leader"
+FORMAT: Final = "format"
 FIRST: Final = "first"
 LAST: Final = "last"
 LEFT: Final = "left"
@@ -138,6 +141,8 @@ def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) 
         LAST: position.encode(),
         **_group_lines(reader, batch),
     }
+    if TERM_ROW in batch:
+        puts[FORMAT] = FORMAT_MARK
     before = tuple({part_key(position.number, n): part} for n, part in enumerate(parts))
     is_time = position.number % TRIM_INTERVAL == 0
     return Append(

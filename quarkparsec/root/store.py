@@ -6,6 +6,7 @@
     TERM           → how often a master has been started here
     TICKETS        → tickets below this number may have been given out
     TOPOLOGY       → the last topology
+    FORMAT         → the data format (versions.py)
     POSITION       → the position in the root log, if there are several masters
 
 A root block and HEAD are written in one synced batch: that write is the commit point of the epoch. If the block

@@ -6,6 +6,7 @@ the error:
     DiskFull       room: the shard resumes as soon as the disk has room again
     Corrupt        repair: the database contradicts itself or the root chain, and would do so again. The shard is
                    reopened only when its database has been replaced
+    Incompatible   a restart with the release that wrote the database, which stays as it is
     Unavailable    time: the shard depends on others, such as its followers. It is reopened after the first delay
     anything else  time: a bug may not show again. The shard is reopened from its database after a delay, as after
                    a crash. The delay doubles each time; after several failures in a row, the shard stays down
@@ -17,7 +18,7 @@ from enum import Enum, auto
 from errno import ENOSPC
 from typing import Final, NamedTuple
 
-from quarkparsec.errors import Corrupt, DiskFull, Unavailable
+from quarkparsec.errors import Corrupt, DiskFull, Incompatible, Unavailable
 from quarkparsec.limits import SHARD_RESTART_DELAY_MS, SHARD_RESTARTS_MAX, SHARD_STEADY_MS
 from quarkparsec.types import ShardId
 
@@ -69,16 +70,18 @@ def judge(
 
     `has_others`: there are other replicas. One of them takes over, and a damaged one is copied anew.
     """
+    if isinstance(error, OSError) and error.errno == ENOSPC:
+        error = DiskFull(f"the disk is full: {error}")
     if isinstance(error, DiskFull):
         return Setback(Cure.ROOM, f"{error}; the shard resumes once there is room", now_ms)
+    if isinstance(error, Incompatible):
+        return Setback(Cure.RESTART, str(error), now_ms)
     if isinstance(error, Corrupt):
         advice = f"repair it with {REPAIR_SCRIPT} --shard {shard_id}"
         advice = (
             "another replica takes over, and this one is copied anew" if has_others else advice
         )
         return Setback(Cure.REPAIR, f"its database can't be used: {error}; {advice}", now_ms)
-    if isinstance(error, OSError) and error.errno == ENOSPC:
-        return judge(shard_id, DiskFull(f"the disk is full: {error}"), now_ms, before)
     if isinstance(error, Unavailable):
         return Setback(Cure.TIME, f"{error}; the shard will be reopened", now_ms, tries=1)
     words = f"it failed ({type(error).__name__}: {error})"

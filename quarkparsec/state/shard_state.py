@@ -50,8 +50,6 @@ from quarkparsec.state.tables import (
     HEAD_KEY,
     OLDEST_KEY,
     PLACE_KEY,
-    SCHEMA_KEY,
-    SCHEMA_VERSION,
     SWEEP_KEY,
     account_key,
     code_key,
@@ -72,6 +70,7 @@ from quarkparsec.types import (
     Wei,
     home_key,
 )
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 
 
 class SealedState(NamedTuple):
@@ -311,14 +310,14 @@ def create_state(
     batch[HEAD_KEY] = StateHead(Epoch(0), root).encode()
     batch[OLDEST_KEY] = encode_epoch(0)
     batch[PLACE_KEY], batch[SWEEP_KEY] = place.encode(), b""
-    batch[SCHEMA_KEY], batch[GENESIS_KEY] = SCHEMA_VERSION, genesis_hash
+    batch[FORMAT_ROW], batch[GENESIS_KEY] = FORMAT_MARK, genesis_hash
     store.write(batch, sync=True)
     return root
 
 
 def is_created(store: Reader) -> bool:
     """Whether the store has a state."""
-    return store.get(SCHEMA_KEY) is not None
+    return store.get(FORMAT_ROW) is not None
 
 
 def _deployed(

@@ -14,8 +14,6 @@ from quarkparsec.state.tables import (
     HEAD_KEY,
     OLDEST_KEY,
     PLACE_KEY,
-    SCHEMA_KEY,
-    SCHEMA_VERSION,
     SWEEP_KEY,
     code_key,
     decode_epoch,
@@ -23,6 +21,7 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32
+from quarkparsec.versions import FORMAT_ROW, check_format
 
 
 class StateHead(NamedTuple):
@@ -37,10 +36,11 @@ class StateHead(NamedTuple):
 
 
 def check_marks(reader: Reader, genesis_hash: Hash32) -> None:
-    """Raise Corrupt if the database belongs to another chain, or to a release with another layout."""
-    schema = reader.get(SCHEMA_KEY)
-    if schema != SCHEMA_VERSION:
-        raise Corrupt(f"the database has schema {schema!r}, not {SCHEMA_VERSION!r}")
+    """Raise Incompatible if the database has another format, and Corrupt if it belongs to another chain."""
+    mark = reader.get(FORMAT_ROW)
+    if mark is None:
+        raise Corrupt("the record of the data format is missing")
+    check_format("the database", mark)
     if reader.get(GENESIS_KEY) != genesis_hash:
         raise Corrupt("the database belongs to a chain with another genesis")
 

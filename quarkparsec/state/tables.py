@@ -1,7 +1,7 @@
 """The layout of a shard's database: every key that is ever written.
 
     table  rest of the key              value
-    m      name                         schema version, genesis hash, place, head, oldest epoch, sweep
+    m      name                         data format, genesis hash, place, head, oldest epoch, sweep
     a      recipient                    account, RLP
     s      recipient ‖ slot             storage word, big endian without leading zeros, never 0
     c      code hash                    code
@@ -34,7 +34,6 @@ from typing import Final
 
 from quarkparsec.types import Epoch, Hash32, Recipient, Slot
 
-SCHEMA_KEY: Final = b"m:schema"
 GENESIS_KEY: Final = b"m:genesis"
 HEAD_KEY: Final = b"m:head"
 """epoch (8 bytes) ‖ state root."""
@@ -45,8 +44,6 @@ PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""
 SWEEP_KEY: Final = b"m:sweep"
 """The recipient from which the sweep after the last split continues; b"" if it is finished."""
-
-SCHEMA_VERSION: Final = b"5"
 
 ACCOUNT: Final = b"a"
 STORAGE: Final = b"s"

@@ -93,6 +93,8 @@ class ProcessView(Struct, frozen=True, array_like=True):
     """How many root blocks a standby master lacks."""
     away_since_s: int | None
     """In seconds since 1970; None if it is there."""
+    release: str = ""
+    """Empty for a process that is away, and for etcd."""
 
 
 class Attendance(Query, frozen=True):

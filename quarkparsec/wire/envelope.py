@@ -12,7 +12,8 @@ A Failure names a class from errors.py. The process that asked raises the same e
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from contextlib import suppress
+from typing import Annotated, Final, get_args
 
 import msgspec
 
@@ -88,6 +89,26 @@ class Envelope(msgspec.Struct, frozen=True, array_like=True):
     message: Message
 
 
+class UnknownMessage(InvalidInput):
+    """A well-formed envelope has a kind of message that this release doesn't know."""
+
+    def __init__(self, envelope_id: int, kind: str) -> None:
+        super().__init__(f"unknown message: {kind!r}")
+        self.id: Final = envelope_id
+        self.kind: Final = kind
+
+
+class _AnyMessage(msgspec.Struct):
+    type: Annotated[str, msgspec.Meta(max_length=100)]
+
+
+class _AnyEnvelope(msgspec.Struct, array_like=True):
+    id: Annotated[int, msgspec.Meta(ge=NOTICE, lt=2**62)]
+    message: _AnyMessage
+
+
+_KNOWN: Final = frozenset(kind.__struct_config__.tag for kind in get_args(Message))
+
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(Envelope)
 
@@ -112,10 +133,14 @@ def encode_envelope(envelope: Envelope) -> bytes:
 
 
 def decode_envelope(payload: bytes) -> Envelope:
-    """Decode the payload of a frame. Raises InvalidInput."""
+    """Decode the payload of a frame. Raises UnknownMessage, or another InvalidInput."""
     try:
         return _decoder.decode(payload)
     except MALFORMED as error:
+        with suppress(*MALFORMED):
+            outline = msgspec.msgpack.decode(payload, type=_AnyEnvelope)
+            if outline.message.type not in _KNOWN:
+                raise UnknownMessage(outline.id, outline.message.type) from error
         raise InvalidInput(f"malformed message: {error}") from error
 
 

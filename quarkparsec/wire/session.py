@@ -5,8 +5,9 @@ Both ends know the cluster's secret. Until a peer has proved that, it can send o
     HELLO ──hello──▶ PROOF ──proof──▶ OPEN ──payloads──▶ OPEN
        └──────────────┴──── anything else ────▶ CLOSED
 
-1. Each end sends  hello = magic ‖ version ‖ genesis hash ‖ nonce ‖ role ‖ name  at once. If magic, version or genesis
-   hash differ, the session closes: processes of another chain or release can't join.
+1. Each end sends its hello at once. Every release must be able to read it, so its layout never changes:
+       magic ‖ protocol ‖ genesis hash ‖ nonce ‖ role ‖ oldest protocol ‖ data format ‖ release ‖ name
+   The session closes if the peer has another chain, or a release that doesn't work with this one (versions.py).
 2. Each end sends  proof = HMAC-SHA256(secret, label ‖ initiator's hello ‖ responder's hello). The label names the
    sender, so a proof can't be sent back to it. The hellos have both nonces, so a proof can't be used again.
 3. From then on, frames have tags. Each direction has its own key, derived in the same way (wire/frames.py).
@@ -17,20 +18,22 @@ The caller provides the nonces, because this module has no randomness.
 from __future__ import annotations
 
 import hmac
+import struct
 from enum import Enum
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput, InvariantBroken, Rejected, invariant
 from quarkparsec.limits import FRAME_BYTES_MAX, HANDSHAKE_FRAME_BYTES_MAX, PEER_NAME_BYTES_MAX
 from quarkparsec.types import Hash32
+from quarkparsec.versions import OUR_VERSIONS, Versions
 from quarkparsec.wire.frames import FrameAuthenticator, FrameBuffer, frame
 
 MAGIC: Final = b"QPRS"
-VERSION: Final = 5
-"""Increases with every release that changes the messages."""
 NONCE_BYTES: Final = 32
 SECRET_BYTES: Final = 32
-_FIXED_BYTES: Final = len(MAGIC) + 2 + 32 + NONCE_BYTES + 1
+_FIXED: Final = struct.Struct(f">4sH32s{NONCE_BYTES}sBHH32s")
+_FIRST_RELEASE: Final = Versions("0.1.0", 5, 5, 5)
+"""Its hello has only the protocol."""
 _INITIATOR: Final = b"initiator"
 _RESPONDER: Final = b"responder"
 
@@ -72,7 +75,9 @@ class Session:
         invariant(len(secret) == SECRET_BYTES, "the secret has 32 bytes")
         invariant(len(nonce) == NONCE_BYTES, "the nonce has 32 bytes")
         self.phase = Phase.HELLO
+        self.me: Final = me
         self.peer: Peer | None = None
+        self.peer_release = ""
         self._secret: Final = secret
         self._genesis_hash: Final = genesis_hash
         self._initiator: Final = initiator
@@ -124,7 +129,7 @@ class Session:
         return payloads
 
     def _on_hello(self, hello: bytes) -> None:
-        self.peer = _decode_hello(hello, self._genesis_hash)
+        self.peer, self.peer_release = _decode_hello(hello, self._genesis_hash)
         self._peer_hello = hello
         self._outgoing += frame(self._mac(b"proof", self._initiator))
         self.phase = Phase.PROOF
@@ -147,23 +152,27 @@ class Session:
 def _encode_hello(me: Peer, genesis_hash: Hash32, nonce: bytes) -> bytes:
     name = me.name.encode()
     invariant(len(name) <= PEER_NAME_BYTES_MAX, "a process name is short", name=me.name)
-    fixed = MAGIC + VERSION.to_bytes(2, "big") + genesis_hash + nonce
-    return fixed + bytes((me.role.value,)) + name
+    release, protocol, *others = OUR_VERSIONS
+    fields = (MAGIC, protocol, genesis_hash, nonce, me.role.value, *others, release.encode())
+    return _FIXED.pack(*fields) + name
 
 
-def _decode_hello(hello: bytes, genesis_hash: Hash32) -> Peer:
-    if len(hello) < _FIXED_BYTES or hello[:4] != MAGIC:
+def _decode_hello(hello: bytes, genesis_hash: Hash32) -> tuple[Peer, str]:
+    """The peer and its release. Raises HandshakeRefused."""
+    if hello.startswith(MAGIC + _FIRST_RELEASE.protocol.to_bytes(2, "big")):
+        raise HandshakeRefused(OUR_VERSIONS.conflict(_FIRST_RELEASE))
+    if len(hello) < _FIXED.size or not hello.startswith(MAGIC):
         raise HandshakeRefused("the peer isn't a QuarkParsec process")
-    version = int.from_bytes(hello[4:6], "big")
-    if version != VERSION:
-        raise HandshakeRefused(f"the peer uses protocol version {version}, this process {VERSION}")
-    if hello[6:38] != genesis_hash:
-        raise HandshakeRefused("the peer has another genesis file")
+    _, protocol, chain, _, role, protocol_min, data_format, padded = _FIXED.unpack_from(hello)
     try:
-        role = Role(hello[_FIXED_BYTES - 1])
-        name = hello[_FIXED_BYTES:].decode()
+        peer = Peer(Role(role), hello[_FIXED.size :].decode())
+        release = padded.rstrip(b"\0").decode()
     except ValueError as error:
         raise HandshakeRefused("the peer's role or name is malformed") from error
-    if len(name) > PEER_NAME_BYTES_MAX or not name.isprintable():
+    if len(peer.name) > PEER_NAME_BYTES_MAX or not (peer.name + release).isprintable():
         raise HandshakeRefused("the peer's name is malformed")
-    return Peer(role, name)
+    if conflict := OUR_VERSIONS.conflict(Versions(release, protocol, protocol_min, data_format)):
+        raise HandshakeRefused(f"{conflict} (the peer is {peer.name})")
+    if chain != genesis_hash:
+        raise HandshakeRefused("the peer has another genesis file")
+    return peer, release

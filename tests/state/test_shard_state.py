@@ -11,11 +11,11 @@ import pytest
 
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import Corrupt, InvariantBroken, PrunedHistory
+from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, PrunedHistory
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state, is_created
-from quarkparsec.state.tables import CHANGED, DIFF, SCHEMA_KEY, code_key
+from quarkparsec.state.tables import CHANGED, DIFF, code_key
 from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import (
     Epoch,
@@ -26,6 +26,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
+from quarkparsec.versions import FORMAT_ROW
 from tests.state.model import ModelEntry, fresh_store, reference_root
 from tests.state.opening import (
     HISTORY,
@@ -105,8 +106,8 @@ def test_another_chains_database_is_refused() -> None:
 
 def test_a_database_with_another_layout_is_refused() -> None:
     store = fresh_store({})
-    store.write({SCHEMA_KEY: b"0"}, sync=True)
-    with pytest.raises(Corrupt, match="schema"):
+    store.write({FORMAT_ROW: b"0"}, sync=True)
+    with pytest.raises(Incompatible, match="format 0, from an older release"):
         open_state(store)
 
 

@@ -15,15 +15,15 @@ from quarkparsec.state.tables import (
     GENESIS_KEY,
     HEAD_KEY,
     OLDEST_KEY,
-    SCHEMA_KEY,
     STORAGE,
     STORAGE_NODE,
     decode_epoch,
     encode_epoch,
 )
+from quarkparsec.versions import FORMAT_ROW
 
 STATE_TABLES = [ACCOUNT, STORAGE, CODE, ACCOUNT_NODE, STORAGE_NODE, DIFF, CHANGED]
-META_KEYS = [SCHEMA_KEY, GENESIS_KEY, HEAD_KEY, OLDEST_KEY]
+META_KEYS = [FORMAT_ROW, GENESIS_KEY, HEAD_KEY, OLDEST_KEY]
 
 
 def test_no_table_or_meta_key_is_a_prefix_of_another() -> None:

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import Hash32
+from quarkparsec.versions import Versions
 from quarkparsec.wire.frames import frame
 from quarkparsec.wire.session import HandshakeRefused, Peer, Phase, Role, Session
 
@@ -72,11 +73,37 @@ def test_a_peer_of_another_chain_is_refused() -> None:
         shake_hands(initiator(genesis=Hash32(b"h" * 32)), responder())
 
 
-def test_a_peer_of_another_version_is_refused() -> None:
-    hello = bytearray(initiator().bytes_to_send())
-    hello[9] += 1
-    with pytest.raises(HandshakeRefused, match="version"):
-        responder().receive(bytes(hello))
+def hello_of(release: bytes, protocol: int, protocol_min: int, data_format: int) -> bytes:
+    """A hello in the layout that every release keeps."""
+    start = b"QPRS" + bytes((0, protocol)) + GENESIS + b"n" * 32
+    numbers = bytes((2, 0, protocol_min, 0, data_format))
+    return frame(start + numbers + release.ljust(32, b"\0") + b"slave-0")
+
+
+@pytest.mark.parametrize(
+    ("hello", "words"),
+    [
+        (hello_of(b"1.9", 19, 18, 7), ""),
+        (hello_of(b"2.1", 21, 20, 7), ""),
+        (hello_of(b"1.8", 18, 17, 7), "1.8 with protocol version 18.*2.0 .* 20.*upgrade the peer"),
+        (hello_of(b"2.2", 22, 21, 7), "2.2 with protocol version 22.*2.0 .* 20.*upgrade this"),
+        (hello_of(b"2.1", 20, 19, 8), "2.1 with data format 8.*2.0 with data format 7"),
+        (frame(b"QPRS\0\5" + bytes(65)), "0.1.0 with protocol version 5.*2.0"),
+        (hello_of(b"1\nERROR", 18, 17, 7), "malformed"),
+    ],
+    ids=["the last", "the next", "too old", "too new", "other data", "the first", "a forged line"],
+)
+def test_only_neighbouring_releases_are_accepted(
+    hello: bytes, words: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quarkparsec.wire.session.OUR_VERSIONS", Versions("2.0", 20, 19, 7))
+    session = responder()
+    if words:
+        with pytest.raises(HandshakeRefused, match=words):
+            session.receive(hello)
+    else:
+        session.receive(hello)
+        assert (session.phase, session.peer) == (Phase.PROOF, SLAVE)
 
 
 def test_a_proof_that_is_sent_back_to_its_author_is_refused() -> None:

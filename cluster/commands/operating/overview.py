@@ -71,6 +71,15 @@ def _processes(view: View, now_s: float) -> Table:
         names = [_process(each, now_s) for each in view["processes"] if each["kind"] == kind]
         if names:
             table.add_row(heading, Text(", ").join(names))
+    releases: dict[str, list[str]] = {}
+    for each in view["processes"]:
+        if each.get("release"):  # a gateway of release 0.1.0 tells none
+            releases.setdefault(each["release"], []).append(each["name"])
+    for release, runners in sorted(releases.items()):
+        if len(releases) == 1:
+            table.add_row("release", Text(release))
+        else:
+            table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
     return table
 
 

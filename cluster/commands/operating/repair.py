@@ -8,7 +8,7 @@ verified. The slave then opens it by itself.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -27,7 +27,7 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.options import data_dir_option
 from quarkparsec.audit.restoring import Restoration
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks.store import BlockStore
@@ -106,6 +106,8 @@ class _Repairing:
 
     def restore(self, shard_id: ShardId, made: Path) -> Epoch:
         """Bring the database at `made`, which may be empty, to the root chain's head. Raises Corrupt."""
+        with suppress(Corrupt):
+            self._blocks_of(shard_id)  # refuses another release's database, which isn't damaged
         with closing(LevelDBStore(made)) as store:
             restoration = Restoration(self._genesis, self._chain, shard_id, store, self._blocks_of)
             return restoration.run(_track)

@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Final, Protocol, cast
 
 from cluster.limits import (
@@ -58,9 +60,12 @@ class HttpConnection(asyncio.Protocol):
     network: str
 
     def __init__(self, port: Port) -> None:
+        self.ending: Final = asyncio.Event()
+        """Set when the server stops: the running request is the last one."""
         self._port: Final = port
         self._loop: Final = asyncio.get_running_loop()
         self._general: asyncio.Protocol | None = None
+        self._is_general_busy = False
         self._received: Final = bytearray()
         self._head: PlainHead | None = None
         """That of the request whose body or answer is awaited."""
@@ -71,16 +76,28 @@ class HttpConnection(asyncio.Protocol):
         self._deadline_s = self._timer_s = math.inf
         self._timer: asyncio.TimerHandle | None = None
 
-    async def send(self, head: PlainHead, answer: bytes) -> None:
+    async def send(self, head: bytes, answer: bytes) -> None:
         """Send an answer piece by piece, as the client reads it."""
-        await self._write(head.of_answer(len(answer)) + answer[:HTTP_PIECE_BYTES])
+        await self._write(head + answer[:HTTP_PIECE_BYTES])
         for start in range(HTTP_PIECE_BYTES, len(answer), HTTP_PIECE_BYTES):
             await self._write(answer[start : start + HTTP_PIECE_BYTES])
 
-    def lift_deadline(self) -> None:
+    def end(self) -> None:
+        """Close the connection as soon as no request is running."""
+        self.ending.set()
+        if self._head is None and self._work is None and not self._is_general_busy:
+            self.transport.close()
+
+    @contextmanager
+    def general_request(self) -> Iterator[None]:
         """aiohttp has read a head. Its deadlines count now, but it has none for a client that doesn't read."""
         if self._has_read.is_set():
             self._cancel_timer()
+        self._is_general_busy = True
+        try:
+            yield
+        finally:
+            self._is_general_busy = False
 
     # --- what asyncio calls
 
@@ -155,6 +172,8 @@ class HttpConnection(asyncio.Protocol):
             await self._write(unavailable(str(error)))
         self._work = None
         self._allow(HTTP_KEEPALIVE_MS)
+        if self.ending.is_set():
+            self.transport.close()
         if self._received and not self.transport.is_closing():
             if len(self._received) <= SMALL_ANSWER_BYTES_MAX + PLAIN_HEAD_BYTES_MAX:
                 self.transport.resume_reading()

@@ -33,10 +33,9 @@ from cluster.limits import (
     HTTP_ANSWER_TIMEOUT_MS,
     HTTP_BODY_TIMEOUT_MS,
     HTTP_CONNECTIONS_MAX,
+    HTTP_DRAIN_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_LINGER_MS,
-    HTTP_PIECE_BYTES,
-    HTTP_PIECE_TIMEOUT_MS,
     PLAIN_HEADS_MAX,
     UNCOLLECTED_CONNECTIONS_MAX,
 )
@@ -111,6 +110,7 @@ class HttpServer:
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
         self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
         self._seats: Final[Seats[HttpConnection]] = Seats(connections_max)
+        self._somebody_left: Final = asyncio.Event()
         self._handed_over = 0
         """Connections that aiohttp has taken over."""
         self._listener: asyncio.Server | None = None
@@ -135,9 +135,17 @@ class HttpServer:
             raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
 
     async def stop(self) -> None:
-        """Close the port and all connections."""
+        """Close the port, let running requests finish for a while, and close all connections."""
         if self._listener is not None:
             self._listener.close()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(HTTP_DRAIN_MS / 1000):
+                await asyncio.sleep(0)  # those that were just accepted take their seats
+                for connection in list(self._seats):
+                    connection.end()
+                while self._seats:
+                    self._somebody_left.clear()
+                    await self._somebody_left.wait()
         for connection in list(self._seats):
             connection.transport.abort()
         await asyncio.sleep(0)  # they hear of it, and end their work
@@ -151,6 +159,7 @@ class HttpServer:
 
     def forget(self, connection: HttpConnection) -> None:
         self._seats.leave(connection)
+        self._somebody_left.set()
 
     def recognise(self, head: bytes) -> PlainHead | None:
         known = self._heads.get(head)
@@ -161,7 +170,9 @@ class HttpServer:
     async def serve(self, connection: HttpConnection, head: PlainHead, body: bytes) -> None:
         with self._holding(connection) as held:
             held.add(len(body))
-            await connection.send(head, await self._work(connection, self._answer, body, held))
+            answer = await self._work(connection, self._answer, body, held)
+            is_last = connection.ending.is_set()
+            await connection.send(head.of_answer(len(answer), is_last=is_last), answer)
 
     def general_protocol(self) -> asyncio.Protocol:
         self._handed_over += 1
@@ -173,7 +184,15 @@ class HttpServer:
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         connection = _connection_of(request)
-        connection.lift_deadline()
+        with connection.general_request():
+            response = await self._route(request, connection)
+        if connection.ending.is_set():
+            response.force_close()
+        return response
+
+    async def _route(
+        self, request: web.BaseRequest, connection: HttpConnection
+    ) -> web.StreamResponse:
         if self._news is not None and request.headers.get("Upgrade", "").lower() == "websocket":
             return await self._converse(request, self._news)
         refusal = refuse(_head(request), self._door)
@@ -234,7 +253,8 @@ class HttpServer:
             return web.Response(status=400, text="malformed WebSocket handshake")
         outbox = Outbox(connection.transport, self._room, connection.network)
         ask = partial(self._work_in_time, connection, answer_at)
-        await Conversation(outbox, news, ask, partial(self._holding, connection)).hold_with(socket)
+        hold = partial(self._holding, connection)
+        await Conversation(outbox, news, ask, hold, connection.ending).hold_with(socket)
         return socket
 
     # --- within
@@ -334,22 +354,16 @@ def _connection_of(request: web.BaseRequest) -> HttpConnection:
 async def _send(
     request: web.BaseRequest, answer: bytes, headers: dict[str, str]
 ) -> web.StreamResponse:
-    """Send an answer piece by piece. A client that doesn't read is disconnected."""
+    """Send an answer: aiohttp writes the head, and the connection the body."""
     response = web.StreamResponse(headers=headers)
     response.content_type = "application/json"
     response.content_length = len(answer)
-    pieces = memoryview(answer)
     with contextlib.suppress(ConnectionError):
-        try:
-            await response.prepare(request)
-            for start in range(0, len(answer), HTTP_PIECE_BYTES):
-                async with asyncio.timeout(HTTP_PIECE_TIMEOUT_MS / 1000):
-                    await response.write(pieces[start : start + HTTP_PIECE_BYTES])
-            async with asyncio.timeout(HTTP_PIECE_TIMEOUT_MS / 1000):
-                await response.write_eof()
-        except TimeoutError:
-            if request.transport is not None:
-                request.transport.abort()  # closing it would wait for the client
+        connection = _connection_of(request)
+        if connection.ending.is_set():
+            response.force_close()
+        await response.prepare(request)
+        await connection.send(b"", answer)
     return response
 
 

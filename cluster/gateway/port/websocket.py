@@ -2,6 +2,9 @@
 
 Each message is answered like the body of an HTTP request, with the same budget and the same room for large answers.
 In addition, the client can subscribe to news (cluster/gateway/port/news.py).
+
+When the gateway stops, running requests are answered and new ones refused. Then the socket closes with 1001, "going
+away".
 """
 
 from __future__ import annotations
@@ -11,11 +14,11 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, ExitStack
 from typing import Final
 
-from aiohttp import WSMsgType, web
+from aiohttp import WSCloseCode, WSMsgType, web
 
 from cluster.gateway.port.news import News
 from cluster.gateway.port.outbox import Outbox
-from cluster.limits import SOCKET_PARALLEL_MAX, SOCKET_PING_MS
+from cluster.limits import SOCKET_DRAIN_MS, SOCKET_PARALLEL_MAX, SOCKET_PING_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.method import Subscriber
@@ -23,6 +26,8 @@ from quarkparsec.jsonrpc.news.subjects import Subject
 from quarkparsec.jsonrpc.protocol import encode_refusal
 from quarkparsec.jsonrpc.quotas import AnswerBytes
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE, RpcError
+
+STOPPING: Final = "this gateway is stopping, connect again or use another one"
 
 Ask = Callable[[bytes, AnswerBytes, Subscriber], Awaitable[bytes]]
 """Answers a message. Raises TimeoutError, Unavailable."""
@@ -44,7 +49,11 @@ def new_socket() -> web.WebSocketResponse[bool]:
 class Conversation:
     """The requests and subscriptions of one client."""
 
-    def __init__(self, outbox: Outbox, news: News, ask: Ask, hold: Hold) -> None:
+    def __init__(
+        self, outbox: Outbox, news: News, ask: Ask, hold: Hold, ending: asyncio.Event
+    ) -> None:
+        """`ending` is set when the gateway stops."""
+        self._ending: Final = ending
         self._outbox: Final = outbox
         self._news: Final = news
         self._ask: Final = ask
@@ -54,6 +63,7 @@ class Conversation:
 
     async def hold_with(self, socket: web.WebSocketResponse[bool]) -> None:
         """Answer all messages until the client leaves. Then its work and its subscriptions end."""
+        goodbye = asyncio.create_task(self._go_away(socket))
         try:
             async for message in socket:
                 if message.type not in (WSMsgType.TEXT, WSMsgType.BINARY):
@@ -63,15 +73,28 @@ class Conversation:
                 self._requests.add(request)
                 request.add_done_callback(self._answered)
         finally:
-            for request in self._requests:
-                request.cancel()
-            self._news.leave(self._outbox)
+            goodbye.cancel()
+            self._fall_silent()
             self._outbox.close()
+
+    async def _go_away(self, socket: web.WebSocketResponse[bool]) -> None:
+        await self._ending.wait()
+        if self._requests:
+            await asyncio.wait(self._requests, timeout=SOCKET_DRAIN_MS / 1000)
+        self._fall_silent()
+        await socket.close(code=WSCloseCode.GOING_AWAY, message=STOPPING.encode(), drain=False)
+
+    def _fall_silent(self) -> None:
+        for request in self._requests:
+            request.cancel()
+        self._news.leave(self._outbox)
 
     async def _answer(self, message: bytes) -> None:
         with self._hold() as held, ExitStack() as until_answered:
             subscriber = _Subscriber(self._outbox, self._news, until_answered)
             try:
+                if self._ending.is_set():
+                    raise Unavailable(STOPPING)
                 if not held.add(len(message)):
                     raise Unavailable("too many large requests at once, try again in a moment")
                 answer = await self._ask(message, held, subscriber)

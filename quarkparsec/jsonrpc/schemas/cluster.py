@@ -60,6 +60,7 @@ _PROCESS: Final = record(
         "leads": BOOLEAN,
         "lag": QUANTITY,
         "awaySince": or_null(QUANTITY),
+        "release": or_null(TEXT),
     }
 )
 

@@ -19,6 +19,7 @@ def processes_view(processes: Iterable[ProcessView]) -> list[dict[str, Any]]:
             "leads": each.leads,
             "lag": quantity(each.lag),
             "awaySince": _moment(each.away_since_s),
+            "release": each.release or None,
         }
         for each in processes
     ]

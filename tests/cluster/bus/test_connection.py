@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from typing import Any, Final
 
 import pytest
+from msgspec import defstruct
 
 from cluster.bus import connection as bus
 from cluster.bus.connection import Connection, Credentials, connect, listen, stay_connected
@@ -187,6 +188,26 @@ def test_an_error_is_raised_at_the_requester(kind: type[QuarkparsecError]) -> No
             with pytest.raises(kind, match="the words"):
                 await connection.request(Follow())
             assert not connection.lost.is_set()
+
+    run(scene())
+
+
+def test_messages_of_a_newer_release_do_not_end_the_connection() -> None:
+    novelty: Any = defstruct("Novelty", [], tag=True)()
+
+    async def newer(message: Message) -> Any:
+        return novelty if message == Follow() else message
+
+    async def scene() -> None:
+        service = Recorder(newer)
+        async with connected(service) as connection:
+            connection.notify(novelty)
+            with pytest.raises(Unavailable, match=r"master runs release .* 'Novelty'"):
+                await connection.request(novelty)
+            with pytest.raises(Unavailable, match=r"slave-0 runs release .* 'Novelty'"):
+                await connection.request(Follow())
+            assert await connection.request(Nothing()) == Nothing()
+            assert not service.heard
 
     run(scene())
 

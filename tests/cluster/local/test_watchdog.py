@@ -24,7 +24,7 @@ class Stage(Watchdog):
     """A watchdog whose children run one line of Python instead of a cluster's processes."""
 
     def _command(self, child: Child) -> list[str]:
-        return [sys.executable, "-S", "-c", *child.arguments]
+        return [sys.executable, "-S", "-c", child.arguments[-1]]
 
 
 @pytest.fixture
@@ -146,3 +146,22 @@ def test_a_child_that_ignores_the_signal_is_killed(
     started = time.monotonic()
     assert not is_alive(asyncio.run(scene()))
     assert time.monotonic() - started < PATIENCE_S
+
+
+def test_a_slave_is_stopped_only_after_the_gateway(directory: DataDirectory) -> None:
+    def child(kind: str, drain_s: float) -> Child:
+        code = (
+            "import signal, sys, time; signal.pthread_sigmask(signal.SIG_BLOCK, [15]); "
+            "print(file=sys.stderr, flush=True); signal.sigwait([15]); "
+            f"time.sleep({drain_s}); print(time.monotonic(), file=sys.stderr)"
+        )
+        return Child(kind, (kind, code))
+
+    logs = [directory.logs / f"{name}.log" for name in ("gateway", "slave")]
+
+    async def scene() -> None:
+        async with stage(directory, child("slave", 0), child("gateway", 0.2))[0]:
+            await asyncio.gather(*map(written, logs))
+
+    asyncio.run(scene())
+    assert float(logs[0].read_text()) < float(logs[1].read_text())

@@ -12,6 +12,7 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from cluster.master.etcd import Etcd, delete, get, get_range, put
 from cluster.master.etcd_log import Claim, Deposed, EtcdLog, LogStore
+from quarkparsec.errors import Incompatible
 from quarkparsec.limits import LOG_ENTRIES_MAX, LOG_PART_BYTES
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.root_log import (
@@ -21,8 +22,9 @@ from quarkparsec.root.root_log import (
     position_batch,
     read_position,
 )
-from quarkparsec.root.store import tickets_batch
+from quarkparsec.root.store import term_batch, tickets_batch
 from quarkparsec.types import Hash32
+from quarkparsec.versions import FORMAT_MARK
 from tests.cluster.running_etcd import RunningEtcd
 from tests.root.two_shards import GENESIS, SLAVES
 
@@ -140,3 +142,14 @@ def test_etcd_keeps_only_the_last_entries(scene: Scene) -> None:
     for bound in range(TRIM_INTERVAL):
         scene.store.write(tickets_batch(bound), sync=True)
     assert scene.numbers() == list(range(count + 1, count + TRIM_INTERVAL + 1))
+
+
+def test_a_log_without_a_mark_gets_one_and_a_newer_log_is_refused(scene: Scene) -> None:
+    key = scene.log.leader_key.removesuffix("leader") + "format"
+    scene.etcd.commit([], [delete(key, key + "~")], [], 5_000)
+    assert scene.log.state().last is not None
+    scene.store.write(term_batch(2), sync=True)
+    assert scene.etcd.read([get(key)], 5_000)[0][0].value == FORMAT_MARK
+    scene.etcd.commit([], [put(key, b"99")], [], 5_000)
+    with pytest.raises(Incompatible, match="the root log in etcd has data format 99"):
+        scene.log.state()

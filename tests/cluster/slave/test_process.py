@@ -17,8 +17,8 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard.states import Idle
-from quarkparsec.state.tables import SCHEMA_KEY
 from quarkparsec.types import Epoch, ShardId, Stage
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 from quarkparsec.wire.copies import ReadPool
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import Round
@@ -91,7 +91,7 @@ def test_a_transaction_is_not_reported_as_unknown_while_a_corrupt_shard_is_down(
     async def scene() -> None:
         identity = make_identity(tmp_path)
         damaged = LevelDBStore(tmp_path / "slave-0" / "shard-0000")
-        damaged.write({SCHEMA_KEY: b"another"}, sync=True)
+        damaged.write({FORMAT_ROW: FORMAT_MARK}, sync=True)
         damaged.close()
         slave = open_slave(identity)
         assert list(slave.holdings.hosts) == [2]

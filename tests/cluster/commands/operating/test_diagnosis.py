@@ -152,3 +152,13 @@ def test_a_standby_that_copies_the_chain_is_told() -> None:
     view["processes"].append(process("master", "master-1") | {"lag": "0x400"})
     (said,) = diagnose(view, NOW_S)
     assert said == "master-1 is copying the root chain, and lacks 1,024 blocks."
+
+
+def test_an_unfinished_upgrade_is_shown_and_is_no_problem() -> None:
+    view, console = cluster(), Console(width=80)
+    for each in view["processes"]:
+        each["release"] = "0.3.0" if each["name"] == "slave-1" else "0.2.0"
+    with console.capture() as shown:
+        console.print(overview(view, diagnose(view, NOW_S), NOW_S))
+    assert "release 0.3.0  slave-1 " in shown.get()
+    assert "Everything works" in shown.get()

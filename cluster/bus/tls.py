@@ -1,0 +1,106 @@
+"""TLS 1.3 for the bus. Both ends prove themselves with the cluster's certificate (cluster/bus/certificate.py).
+
+A port speaks only TLS, unless its address in the configuration is a loopback address. Both ends know that address, so
+they negotiate nothing, and nobody can talk them out of it.
+
+Bytes are encrypted in memory, not by asyncio's transport. That would hide a connection until its handshake is over,
+and keep a buffer of its own. This way, the bus's limits on handshakes and on unsent bytes hold for TLS, too.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import ssl
+from functools import cache
+from typing import Final
+
+from quarkparsec.wire.session import HandshakeRefused
+
+_RECORD_BYTES: Final = 2**14
+"""The most that a record of TLS holds."""
+_PIECE_BYTES: Final = 2**18
+"""Encrypted at once. OpenSSL's buffer never shrinks."""
+
+_ADVICE: Final = "every host needs the same `secret` file"
+_REASONS: Final = {
+    "PEER_DID_NOT_RETURN_A_CERTIFICATE": "the peer has no TLS certificate, so it isn't a process of this cluster",
+    "TLSV1_ALERT_UNKNOWN_CA": f"the peer refuses our TLS certificate; {_ADVICE}",
+    "UNSUPPORTED_PROTOCOL": "the peer doesn't speak TLS 1.3",
+    "WRONG_VERSION_NUMBER": (
+        "the peer doesn't speak TLS: it runs release 0.1.0, has a loopback address for this port "
+        "in its cluster.json, or isn't a QuarkParsec process"
+    ),
+    "DECRYPTION_FAILED_OR_BAD_RECORD_MAC": "encrypted bytes were changed on their way",
+}
+
+
+class Tunnel:
+    """One end of an encrypted connection. It has no socket: bytes go in and come out."""
+
+    def __init__(self, secret: bytes, *, initiator: bool) -> None:
+        self.is_open = False
+        """Whether the peer has proved itself."""
+        self._incoming: Final = ssl.MemoryBIO()
+        self._outgoing: Final = ssl.MemoryBIO()
+        self._tls: Final = tls_context(secret, initiator=initiator).wrap_bio(
+            self._incoming, self._outgoing, server_side=not initiator
+        )
+        self._early = b""
+        """The hello of the session, which waits until the peer has proved itself."""
+        self.decrypt(b"")  # an initiator begins
+
+    def encrypt(self, plain: bytes) -> bytes:
+        """The bytes to send for `plain`, after those that TLS itself has to send."""
+        pieces = [self._outgoing.read()]
+        self._early += plain
+        if self.is_open:
+            whole, self._early = memoryview(self._early), b""
+            for start in range(0, len(whole), _PIECE_BYTES):
+                self._tls.write(whole[start : start + _PIECE_BYTES])
+                pieces.append(self._outgoing.read())
+        return b"".join(pieces)
+
+    def decrypt(self, received: bytes) -> bytes:
+        """What the peer has sent, as far as it is complete. Raises HandshakeRefused, which closes the tunnel."""
+        self._incoming.write(received)
+        pieces = []
+        try:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                if not self.is_open:
+                    self._tls.do_handshake()
+                    self.is_open = True
+                while self._incoming.pending:
+                    pieces.append(self._tls.read(_RECORD_BYTES))
+                    if not pieces[-1]:
+                        raise ssl.SSLZeroReturnError("the peer has ended it")
+        except ssl.SSLError as error:
+            self.is_open = False
+            raise HandshakeRefused(_explain(error)) from error
+        return b"".join(pieces)
+
+
+@cache
+def tls_context(secret: bytes, *, initiator: bool) -> ssl.SSLContext:
+    """The settings of one end. The key is never written to a disk."""
+    # The import takes time, which a cluster on one machine doesn't have to spend.
+    from cluster.bus.certificate import certificate_with_key
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT if initiator else ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_REQUIRED
+    if not initiator:
+        context.num_tickets = 0  # every connection is proved anew
+    with os.fdopen(os.memfd_create("certificate"), "wb", buffering=0) as file:
+        file.write(certificate_with_key(secret))
+        path = f"/proc/self/fd/{file.fileno()}"  # `ssl` reads keys only from paths
+        context.load_cert_chain(path)
+        context.load_verify_locations(path)
+    return context
+
+
+def _explain(error: ssl.SSLError) -> str:
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"the peer's TLS certificate isn't this cluster's ({error.verify_message}); {_ADVICE}"
+    return _REASONS.get(getattr(error, "reason", ""), f"TLS has failed: {error}")

@@ -1,0 +1,73 @@
+"""The versions of this release, and which others it works with.
+
+Two processes work together if neither is too old for the other, and both keep their data in the same format: replicas
+copy each other's rows as they are. Data in another format is refused and left alone. It isn't damaged.
+
+What a change means for these numbers:
+
+    a new message, or a new last field with a default    nothing; but expect peers that don't know it
+    the next release will rely on such an addition       raise PROTOCOL; that release raises PROTOCOL_MIN to it
+    any other change of a message, or of its meaning     raise PROTOCOL, and PROTOCOL_MIN to the same number
+    rows or files that the last release would misread    raise DATA_FORMAT
+
+After the last two, a cluster can't be upgraded while it runs. tests/wire/test_shapes.py checks the messages.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from quarkparsec.errors import Incompatible
+
+RELEASE: Final = "0.2.0"
+
+PROTOCOL: Final = 6
+PROTOCOL_MIN: Final = 6
+"""The oldest protocol that a peer may speak."""
+
+DATA_FORMAT: Final = 5
+"""Of the databases, the root log, and the other files in a data directory."""
+
+FORMAT_ROW: Final = b"m:schema"
+"""Where every database has its mark. No release may move it."""
+FORMAT_MARK: Final = b"%d" % DATA_FORMAT
+FIRST_MARK: Final = b"5"
+"""The format of root chains and root logs that have no mark: release 0.1.0 wrote none."""
+
+
+class Versions(NamedTuple):
+    """What a process tells its peers about its release."""
+
+    release: str
+    protocol: int
+    protocol_min: int
+    data_format: int
+
+    def conflict(self, peer: Versions) -> str:
+        """Why this process can't work with a peer, and what to do. Empty if it can."""
+        if peer.protocol < self.protocol_min or self.protocol < peer.protocol_min:
+            kind, theirs, ours = "protocol version", peer.protocol, self.protocol
+        elif peer.data_format != self.data_format:
+            kind, theirs, ours = "data format", peer.data_format, self.data_format
+        else:
+            return ""
+        return (
+            f"the peer runs release {peer.release} with {kind} {theirs}, and this process "
+            f"release {self.release} with {kind} {ours}. They can't work together: "
+            f"upgrade {'the peer' if theirs < ours else 'this process'}"
+        )
+
+
+OUR_VERSIONS: Final = Versions(RELEASE, PROTOCOL, PROTOCOL_MIN, DATA_FORMAT)
+
+
+def check_format(what: str, mark: bytes) -> None:
+    """Raise Incompatible unless this release reads data with this mark. `what` names the data."""
+    if mark == FORMAT_MARK:
+        return
+    writer = "an older" if mark.isdigit() and int(mark) < DATA_FORMAT else "a newer"
+    raise Incompatible(
+        f"{what} has data format {mark.decode(errors='replace')}, from {writer} release; "
+        f"release {RELEASE} reads only format {DATA_FORMAT}. "
+        f"It isn't damaged, and was left as it is: run the release that wrote it"
+    )

@@ -1,0 +1,207 @@
+"""A cluster is upgraded while it works, and data of another release is left alone.
+
+The next release is a copy of this code with a higher protocol, a new field, a new notice and a new request.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any, Final
+
+import plyvel
+import pytest
+import requests
+from msgspec.structs import replace
+from web3 import HTTPProvider, Web3
+
+from cluster.config import save_config
+from cluster.exit_status import INCOMPATIBLE
+from cluster.lifeline import tied_environment
+from cluster.local.launcher import processes
+from cluster.local.layout import DataDirectory
+from quarkparsec.versions import FORMAT_ROW, PROTOCOL, RELEASE
+from tests.cluster.bus.test_tls import ELSEWHERE
+from tests.cluster.local.test_layout import ORDINARY
+from tests.faults.rounds import Rounds
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.json_rpc import JsonRpc, Refused
+from tests.processes.running_cluster import ROOT, RunningCluster
+
+pytestmark = pytest.mark.processes
+
+NEXT: Final = "99.0.0"
+REFUSAL: Final = f"has data format 99, from a newer release; release {RELEASE} reads only format"
+
+CHANGES: Final = {
+    "quarkparsec/versions.py": {
+        f'"{RELEASE}"': f'"{NEXT}"',
+        f"PROTOCOL: Final = {PROTOCOL}": f"PROTOCOL: Final = {PROTOCOL + 1}",
+    },
+    "quarkparsec/wire/attendance.py": {
+        "\n\nclass Condition(": '    mood: str = "fine"\n\nclass Condition(',
+        "AttendanceMessage = ": "class Greet(Query, frozen=True): ...\nAttendanceMessage = Greet | ",
+    },
+    "cluster/bus/connection.py": {
+        "log = ": "from quarkparsec.wire.attendance import Greet\nlog = ",
+        "            await self._handler.opened(self)\n": """\
+            await self._handler.opened(self)
+            self.notify(Greet())
+            await self.request(Greet())
+        except Unavailable as error:
+            log.info("not greeted: %s", error)
+""",
+        "        elif envelope.id == NOTICE:\n": """\
+        elif isinstance(envelope.message, Greet):
+            if envelope.id & 1:
+                self._send(Envelope(envelope.id + 1, to_failure(Unavailable("hello"))))
+        elif envelope.id == NOTICE:
+""",
+    },
+}
+
+
+class MixedCluster:
+    """A cluster with three replicas and TLS, whose processes each run the code of some folder."""
+
+    def __init__(self, path: Path) -> None:
+        self.directory: Final = DataDirectory(path)
+        port = RunningCluster(path).port
+        config = self.directory.prepare(
+            ORDINARY._replace(replicas=3, slaves=3, rpc_port=port, admin_port=port + 1)
+        )
+        masters = [replace(one, host=ELSEWHERE) for one in config.masters]
+        slaves = [replace(one, host=ELSEWHERE) for one in config.slaves]
+        save_config(self.directory.config, replace(config, masters=masters, slaves=slaves))
+        self.urls: Final = [one.url for one in config.gateways]
+        self.arguments: Final = {child.name: child.arguments for child in processes(config)}
+        self.running: Final[dict[str, subprocess.Popen[bytes]]] = {}
+
+    def start(self, name: str, code: Path = ROOT) -> None:
+        command = [sys.executable, "-m", "cluster", *self.arguments[name]]
+        command += ["--config", str(self.directory.config)]
+        with (self.directory.logs / f"{name}.log").open("ab") as log:
+            self.running[name] = subprocess.Popen(
+                command, cwd=code, env=tied_environment(), stdout=log, stderr=log
+            )
+
+    def stop(self, name: str) -> None:
+        process = self.running.pop(name)
+        process.terminate()
+        assert process.wait(PATIENCE_S) == 0
+
+    def close(self) -> None:
+        for process in self.running.values():
+            process.kill()
+        while self.running:
+            self.running.popitem()[1].wait()
+
+    def web3(self) -> Web3:
+        return Web3(HTTPProvider(self.urls[0]))
+
+    def view(self) -> Any:
+        try:
+            return JsonRpc(self.urls[0]).ask("qp_getCluster")
+        except (requests.RequestException, Refused):
+            return {"processes": [], "shards": []}
+
+    def until_running(self, releases: dict[str, str]) -> None:
+        """Wait until the processes say that they run these releases, and all replicas work."""
+
+        def is_so() -> bool:
+            view = self.view()
+            said = {one["name"]: one["release"] for one in view["processes"] if one["release"]}
+            states = {one["state"] for shard in view["shards"] for one in shard["replicas"]}
+            return said == releases and states == {"leading", "following"}
+
+        wait_for(is_so, f"the cluster doesn't run {releases}")
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[MixedCluster]:
+    with closing(MixedCluster(tmp_path / "data")) as mixed:
+        for name in mixed.arguments:
+            mixed.start(name)
+        yield mixed
+
+
+def next_release(folder: Path) -> Path:
+    for package in ("cluster", "quarkparsec"):
+        shutil.copytree(ROOT / package, folder / package)
+    for name, changes in CHANGES.items():
+        text = (folder / name).read_text()
+        for old, new in changes.items():
+            assert old in text, f"{name} has changed; adapt CHANGES"
+            text = text.replace(old, new, 1)
+        (folder / name).write_text(text)
+    return folder
+
+
+def rows(database: Path, mark: bytes | None = None) -> dict[bytes, bytes]:
+    """All rows, after the database has got a mark."""
+    with plyvel.DB(str(database), create_if_missing=True) as opened:
+        if mark is not None:
+            opened.put(FORMAT_ROW, mark)
+        return dict(opened.iterator())
+
+
+def refuse_newer_replicas(cluster: MixedCluster) -> None:
+    """A slave finds databases of a newer release: one that it has led, and one that has followed."""
+
+    def refusals() -> int:
+        replicas = [one for shard in cluster.view()["shards"] for one in shard["replicas"]]
+        return sum(one["state"] == "stopped" and REFUSAL in one["reason"] for one in replicas)
+
+    folders = [cluster.directory.path / "slave-0" / f"shard-000{shard}" for shard in (0, 1)]
+    cluster.stop("slave-0")
+    marked = [rows(folder, b"99") for folder in folders]
+    cluster.start("slave-0")
+    wait_for(lambda: refusals() == len(folders), "the databases aren't refused")
+    assert [rows(folder) for folder in folders] == marked
+    for folder in folders:  # the operator gives them up, so they are copied anew
+        folder.rename(folder.with_suffix(".newer"))
+
+
+def test_a_cluster_is_upgraded_one_process_at_a_time_under_load(
+    cluster: MixedCluster, tmp_path: Path
+) -> None:
+    code = next_release(tmp_path / "next")
+    names = [f"{kind}-{host}" for host in (1, 0, 2) for kind in ("slave", "master", "gateway")]
+    releases = dict.fromkeys(names, RELEASE)
+    cluster.until_running(releases)
+    rounds = Rounds(cluster, cluster.urls)
+    try:
+        for name in names:
+            if name == "slave-0":
+                refuse_newer_replicas(cluster)
+                cluster.until_running(releases)
+            cluster.stop(name)
+            cluster.start(name, code)
+            rounds.measure(f"a {name[:-2]} is upgraded", [name])
+            releases[name] = NEXT
+            cluster.until_running(releases)
+        rounds.go_on()
+    finally:
+        rounds.crowd.stop()
+    rounds.check(cluster.directory.path, cluster.close)
+    said = (cluster.directory.logs / "slave-1.log").read_text()
+    assert f"not greeted: slave-2 runs release {RELEASE}, which doesn't know the message" in said
+
+
+def test_the_launcher_refuses_a_newer_root_chain_once_and_changes_nothing(tmp_path: Path) -> None:
+    launcher = RunningCluster(tmp_path / "data")
+    DataDirectory(launcher.data_dir).prepare(
+        ORDINARY._replace(rpc_port=launcher.port, admin_port=launcher.admin_port)
+    )
+    marked = rows(launcher.data_dir / "master-0", b"99")
+    command = [sys.executable, "scripts/run_cluster.py", "--data-dir", str(launcher.data_dir)]
+    command += ["--rpc-port", str(launcher.port), "--admin-port", str(launcher.admin_port)]
+    ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert ended.returncode == INCOMPATIBLE
+    assert f"Error: the database master-0 {REFUSAL}" in ended.stderr
+    assert "Restarting" not in ended.stdout
+    assert rows(launcher.data_dir / "master-0") == marked
