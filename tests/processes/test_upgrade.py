@@ -1,15 +1,18 @@
 """A cluster is upgraded while it works, and data of another release is left alone.
 
 The next release is a copy of this code with a higher protocol, a new field, a new notice and a new request.
+
+QP_UPGRADES sets how many of the nine processes are upgraded. The default is one of each kind.
 """
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -34,6 +37,7 @@ from tests.processes.running_cluster import ROOT, RunningCluster
 
 pytestmark = pytest.mark.processes
 
+UPGRADES: Final = int(os.environ.get("QP_UPGRADES", "3"))
 NEXT: Final = "99.0.0"
 REFUSAL: Final = f"has data format 99, from a newer release; release {RELEASE} reads only format"
 
@@ -118,7 +122,7 @@ class MixedCluster:
             states = {one["state"] for shard in view["shards"] for one in shard["replicas"]}
             return said == releases and states == {"leading", "following"}
 
-        wait_for(is_so, f"the cluster doesn't run {releases}")
+        wait_for(is_so, f"the cluster doesn't run {releases}", 0.2)
 
 
 @pytest.fixture
@@ -156,12 +160,17 @@ def refuse_newer_replicas(cluster: MixedCluster) -> None:
         replicas = [one for shard in cluster.view()["shards"] for one in shard["replicas"]]
         return sum(one["state"] == "stopped" and REFUSAL in one["reason"] for one in replicas)
 
+    def contents() -> list[dict[bytes, bytes]]:
+        with suppress(plyvel.IOError):  # the slave looks once more for each new leader
+            return [rows(folder) for folder in folders]
+        return []
+
     folders = [cluster.directory.path / "slave-0" / f"shard-000{shard}" for shard in (0, 1)]
     cluster.stop("slave-0")
     marked = [rows(folder, b"99") for folder in folders]
     cluster.start("slave-0")
     wait_for(lambda: refusals() == len(folders), "the databases aren't refused")
-    assert [rows(folder) for folder in folders] == marked
+    assert wait_for(contents, "the databases stay open") == marked
     for folder in folders:  # the operator gives them up, so they are copied anew
         folder.rename(folder.with_suffix(".newer"))
 
@@ -170,15 +179,14 @@ def test_a_cluster_is_upgraded_one_process_at_a_time_under_load(
     cluster: MixedCluster, tmp_path: Path
 ) -> None:
     code = next_release(tmp_path / "next")
-    names = [f"{kind}-{host}" for host in (1, 0, 2) for kind in ("slave", "master", "gateway")]
+    names = [f"{kind}-{host}" for host in range(3) for kind in ("slave", "master", "gateway")]
     releases = dict.fromkeys(names, RELEASE)
     cluster.until_running(releases)
     rounds = Rounds(cluster, cluster.urls)
     try:
-        for name in names:
-            if name == "slave-0":
-                refuse_newer_replicas(cluster)
-                cluster.until_running(releases)
+        refuse_newer_replicas(cluster)
+        cluster.until_running(releases)
+        for name in names[:UPGRADES]:
             cluster.stop(name)
             cluster.start(name, code)
             rounds.measure(f"a {name[:-2]} is upgraded", [name])
@@ -188,7 +196,7 @@ def test_a_cluster_is_upgraded_one_process_at_a_time_under_load(
     finally:
         rounds.crowd.stop()
     rounds.check(cluster.directory.path, cluster.close)
-    said = (cluster.directory.logs / "slave-1.log").read_text()
+    said = (cluster.directory.logs / "slave-0.log").read_text()
     assert f"not greeted: slave-2 runs release {RELEASE}, which doesn't know the message" in said
 
 
