@@ -102,5 +102,7 @@ def tls_context(secret: bytes, *, initiator: bool) -> ssl.SSLContext:
 
 def _explain(error: ssl.SSLError) -> str:
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"the peer's TLS certificate isn't this cluster's ({error.verify_message}); {_ADVICE}"
+        return (
+            f"the peer's TLS certificate isn't this cluster's ({error.verify_message}); {_ADVICE}"
+        )
     return _REASONS.get(getattr(error, "reason", ""), f"TLS has failed: {error}")

@@ -95,14 +95,26 @@ class Replica:
                     is_useless = False
                     self._copied()
             except Corrupt as damage:
-                log.warning("shard %d is copied anew: %s", self._shard_id, damage)
+                log.warning(
+                    "shard %d is copied anew: %s; if this repeats, check the disk",
+                    self._shard_id,
+                    damage,
+                )
                 is_useless = True
             except Incompatible as refusal:
                 await self._leave_alone(refusal)
             except (QuarkparsecError, TimeoutError, OSError) as error:
-                log.warning("the replica of shard %d has to wait: %s", self._shard_id, error)
-                self._waits_for = str(error)
-                await asyncio.sleep(REPLICA_RETRY_MS / 1000)
+                await self._wait(str(error) or "it took too long")
+
+    async def _wait(self, reason: str) -> None:
+        if reason != self._waits_for:
+            log.warning(
+                "the replica of shard %d has to wait: %s; if that lasts, run scripts/status.py",
+                self._shard_id,
+                reason,
+            )
+        self._waits_for = reason
+        await asyncio.sleep(REPLICA_RETRY_MS / 1000)
 
     async def _leave_alone(self, refusal: Incompatible) -> None:
         """Stop until the folder is gone, or another one."""
@@ -141,7 +153,10 @@ class Replica:
                 if host.driver.failed.done():
                     host.driver.failed.result()
                 if self._folders.inode(self._shard_id) != folder:
-                    log.warning("the folder of shard %d was moved or deleted", self._shard_id)
+                    log.warning(
+                        "the folder of shard %d was moved or deleted; it is copied anew by itself",
+                        self._shard_id,
+                    )
                     return False
             return True
         finally:

@@ -103,7 +103,9 @@ def test_a_man_in_the_middle_is_refused_before_he_hears_anything() -> None:
         service, seen = Recorder(), bytearray()
         his = trusting(OTHER_SECRET, initiator=False)
         async with master(service, LOOPBACK) as port, tapped(port, seen, his) as tap:
-            with pytest.raises(HandshakeRefused, match=r"isn't this cluster's.*same `secret` file"):
+            with pytest.raises(
+                HandshakeRefused, match=r"isn't this cluster's.*same `secret` file"
+            ):
                 await connect(ELSEWHERE, tap, credentials(SLAVE), Recorder())
         assert (seen, service.connections) == (b"", [])
 
