@@ -107,7 +107,7 @@ def test_a_man_in_the_middle_is_refused_before_he_hears_anything() -> None:
                 HandshakeRefused, match=r"isn't this cluster's.*same `secret` file"
             ):
                 await connect(ELSEWHERE, tap, credentials(SLAVE), Recorder())
-        assert (seen, service.connections) == (b"", [])
+        assert (bytes(seen), service.connections) == (b"", [])
 
     run(scene())
 
