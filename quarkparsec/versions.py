@@ -10,7 +10,7 @@ What a change means for these numbers:
     any other change of a message, or of its meaning     raise PROTOCOL, and PROTOCOL_MIN to the same number
     rows or files that the last release would misread    raise DATA_FORMAT
 
-After the last two, a cluster can't be upgraded while it runs. tests/wire/test_shapes.py checks the messages.
+After the last two, a cluster can't be upgraded while it runs. tests/wire/test_envelope_shapes.py checks the messages.
 """
 
 from __future__ import annotations

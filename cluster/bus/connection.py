@@ -204,7 +204,7 @@ class Connection(asyncio.Protocol):
                 self._read(payload)
         except (InvalidInput, Rejected) as error:
             complaints.warn(f"disconnecting a peer at {self._address}: {error}")
-            self._fault = error
+            self._fault = error.with_traceback(None)  # its frames would keep this connection
             self.close()
 
     def connection_lost(self, exc: Exception | None) -> None:

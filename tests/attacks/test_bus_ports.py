@@ -125,11 +125,11 @@ def test_a_missing_frame_closes_the_connection(intruder: Intruder) -> None:
         b"",
         b"\xc1",
         b"\x80\x04\x8c\x05posix\x8c\x06system\x93\x8c\x02id\x85R.",
-        b"\x92\x01\x81\xa4type\xa7Unknown",
+        b"\x92\x01\x81\xa4type\xa7Failure",
         b"\x92\x01\x82\xa4type\xa6Follow\xa1x" + b"\x91" * 100_000,
         b"\x92\xff\x81\xa4type\xa6Follow",
     ],
-    ids=["nothing", "no msgpack", "a pickle", "an unknown message", "depth", "a negative id"],
+    ids=["nothing", "no msgpack", "a pickle", "missing fields", "depth", "a negative id"],
 )
 def test_a_malformed_message_closes_the_connection(intruder: Intruder, payload: bytes) -> None:
     intruder.prove()
