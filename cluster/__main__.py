@@ -16,6 +16,7 @@ import click
 import uvloop
 
 from cluster import exit_status
+from cluster.advice import as_typed
 from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
@@ -172,7 +173,6 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
         events.info("%s", removed)
         sys.exit(exit_status.REMOVED)
     except Incompatible as refusal:
-        events.error("%s", refusal)
         _end(str(refusal), exit_status.INCOMPATIBLE)
     except QuarkparsecError as error:
         _end(str(error))
@@ -184,7 +184,7 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
 def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
     """Tell the launcher why this process exits."""
     events.error("%s; this process can't run until that is fixed", reason)
-    sys.stdout.write(f"{reason}\n")
+    sys.stdout.write(f"{as_typed(reason)}\n")
     sys.exit(status)
 
 

@@ -17,7 +17,10 @@ from typing import Any
 from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.gateway.port.admin import TokenGuard
+from cluster.gateway.page.files import PageFiles
+from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
+from cluster.gateway.page.playground import split_token
+from cluster.gateway.port.admin import SPLIT_PATH, TokenGuard
 from cluster.gateway.port.http_server import Answer, HttpServer
 from cluster.gateway.port.news import News
 from cluster.gateway.router import Router
@@ -35,7 +38,7 @@ from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS, methods_of
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
-from quarkparsec.jsonrpc.policy import Door, is_loopback
+from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.shortcuts import shortcuts_of
 from quarkparsec.types import ShardKey
@@ -66,8 +69,8 @@ async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) 
     router.root.measure = meter.measure
     async with open_node(identity, router) as node:
         news = News(node)
-        public = _public_server(config, node, news, meter, Scrapes(router, meter))
-        admin = _admin_server(identity, node)
+        public = _public_server(identity, config, node, news, meter, Scrapes(router, meter))
+        admin = _admin_server(identity, config, node)
         try:
             await public.start(config.host, config.port)
             # This is last: if it accepts this directory's token, the other port belongs to this cluster, too.
@@ -90,13 +93,21 @@ async def run_gateway(identity: Identity, name: str, stop: asyncio.Event) -> Non
 
 
 def _public_server(
-    config: GatewayConfig, node: ClusterNode, news: News, meter: GatewayMeter, scrapes: Scrapes
+    identity: Identity,
+    config: GatewayConfig,
+    node: ClusterNode,
+    news: News,
+    meter: GatewayMeter,
+    scrapes: Scrapes,
 ) -> HttpServer:
     """The server for wallets and tools, and for the owner of a development chain. Raises InvalidInput."""
     methods = METHODS if config.apis is None else methods_of(config.apis)
     if node.is_development:
         check_private(config.host)
         methods = {**methods, **DEVELOPMENT_METHODS}
+    if config.has_page:
+        shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
+        methods = {**methods, **page_methods(node, shelf)}
 
     def at_key(key: ShardKey) -> Answer:
         return _answer(KeyNode(node, key), methods, node, meter)
@@ -109,6 +120,7 @@ def _public_server(
         show_page=partial(page, node),
         budget=config.client_budget,
         news=news,
+        find_file=PageFiles(identity, config) if config.has_page else lambda _: None,
         scrape=scrapes.answer if config.metrics else None,
     )
 
@@ -122,11 +134,18 @@ def check_private(host: str) -> None:
         )
 
 
-def _admin_server(identity: Identity, node: ClusterNode) -> HttpServer:
+def _admin_server(identity: Identity, config: GatewayConfig, node: ClusterNode) -> HttpServer:
     """The server for operators. Each request needs a token."""
-    guard = TokenGuard(identity.folder / identity.config.token)
+    token = split_token(identity, config)
+    guard = TokenGuard(identity.folder / identity.config.token, token)
     answer = _answer(node, ADMIN_METHODS, node)
-    return HttpServer(answer, Door(), guard, connections_max=ADMIN_CONNECTIONS_MAX)
+    door, at_path = Door(), {}
+    if token is not None:
+        door = Door(origins=frozenset({LOCALHOST}), headers="Content-Type, Authorization")
+        at_path[SPLIT_PATH] = _answer(
+            node, {"admin_reshard": ADMIN_METHODS["admin_reshard"]}, node
+        )
+    return HttpServer(answer, door, guard, connections_max=ADMIN_CONNECTIONS_MAX, at_path=at_path)
 
 
 def _answer(

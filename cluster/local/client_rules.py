@@ -26,6 +26,7 @@ class ClientRules(NamedTuple):
     hosts: tuple[str, ...] | None = None
     apis: tuple[str, ...] | None = None
     budget: int | None = None
+    page: bool | None = None
     metrics: bool | None = None
 
 
@@ -69,6 +70,8 @@ _OPTIONS: Final = (
         "--host",
         "--http.addr",
         "host",
+        envvar="QUARKPARSEC_HOST",  # an image sets it, so that it holds whatever the arguments are
+        show_envvar=True,
         help="Address on which the JSON-RPC server listens. 0.0.0.0 lets other machines use it.",
         show_default="as before, or 127.0.0.1",
     ),
@@ -97,6 +100,12 @@ _OPTIONS: Final = (
         callback=_check_apis,
         help="Namespaces that the JSON-RPC server has.",
         show_default="as before, or all",
+    ),
+    click.option(
+        "--page/--no-page",
+        default=None,
+        help="Whether browsers get the live page at the JSON-RPC server's URL.",
+        show_default="as before, or they do",
     ),
     click.option(
         "--client-budget",

@@ -38,10 +38,12 @@ from benchmarks.options import (
     shards_option,
     slaves_option,
 )
+from benchmarks.page.command import page, picture
 from benchmarks.replication.command import replication
 from benchmarks.reshard.command import reshard
 from benchmarks.results import print_machine, save
 from benchmarks.scale.command import scale
+from benchmarks.standings import standings
 from benchmarks.store.command import store
 from cluster import exit_status
 from cluster.command import Group
@@ -171,7 +173,10 @@ main.add_command(door)
 main.add_command(gas)
 main.add_command(growth)
 main.add_command(lua)
+main.add_command(page)
+main.add_command(picture)
 main.add_command(replication)
 main.add_command(reshard)
 main.add_command(scale)
+main.add_command(standings)
 main.add_command(store)
