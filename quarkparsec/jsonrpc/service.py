@@ -202,6 +202,7 @@ class Service:
             client.pay(method.cost)
             arguments = read_arguments(method.arguments, request.params)
         except RpcError as error:
+            _drop_frames(error)
             return _Refusal(request.id, request.is_notification, error)
         if method.sees_client:
             arguments.insert(0, client)
@@ -248,6 +249,7 @@ class Service:
         if told is None:
             self._report_fault(calls[0].method.name, outcome)
             return RpcError(INTERNAL_ERROR, "internal error")
+        _drop_frames(outcome)
         return told
 
     def _encode(self, request: _Call | _Refusal, outcome: object) -> bytes:
@@ -263,6 +265,11 @@ class Service:
     def _encode_error(self, request_id: Id, error: RpcError) -> bytes:
         self._counts.errors[error.code] += 1
         return encode_error(request_id, error)
+
+
+def _drop_frames(error: Exception) -> None:
+    """An error that is kept as a value is in a cycle with its frames, which hold the whole request."""
+    error.__traceback__ = error.__cause__ = error.__context__ = None
 
 
 def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
