@@ -203,7 +203,7 @@ class Connection(asyncio.Protocol):
             for payload in payloads:
                 self._read(payload)
         except (InvalidInput, Rejected) as error:
-            complaints.warn(f"disconnecting a peer at {self._address}: {error}")
+            self._complain(str(error))
             self._fault = error.with_traceback(None)  # its frames would keep this connection
             self.close()
 
@@ -264,10 +264,14 @@ class Connection(asyncio.Protocol):
 
     def _handshake_timeout(self) -> None:
         if not self.ready.done():
-            complaints.warn(
-                f"disconnecting a peer at {self._address}: no handshake within {HANDSHAKE_TIMEOUT_MS} ms"
-            )
+            self._complain(f"no handshake within {HANDSHAKE_TIMEOUT_MS} ms")
             self.close()
+
+    def _complain(self, reason: str) -> None:
+        complaints.warn(
+            f"disconnecting a peer at {self._address}: {reason}; "
+            f"read its log if it belongs to this cluster, and otherwise block it with a firewall"
+        )
 
     def _read(self, payload: bytes) -> None:
         try:
