@@ -4,8 +4,6 @@ import os
 from pathlib import Path
 from typing import Final
 
-VERSION: Final = "0.1.0"
-
 ROOT: Final = Path(__file__).parent.parent
 """Where the project is: processes that are started from here import it from there. They run with `python -P`, or
 else a package named `cluster` in the working directory would come first."""
