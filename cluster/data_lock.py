@@ -42,6 +42,11 @@ def running_slaves(folder: Path, slaves: Iterable[str]) -> set[str]:
     return running
 
 
+def is_in_use(folder: Path) -> bool:
+    """Whether a launcher or a master runs in a data directory."""
+    return _is_held(folder / LOCK_FILE)
+
+
 def _is_held(path: Path) -> bool:
     if not path.exists():
         return False

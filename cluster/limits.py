@@ -306,6 +306,21 @@ SNAPSHOTS_MAX: Final = 8
 SNAPSHOT_IDLE_MS: Final = 30_000
 """An unused snapshot is released after this time. While it exists, LevelDB can't delete what was overwritten."""
 
+BACKUP_SNAPSHOTS_MAX: Final = SNAPSHOTS_MAX // 2
+"""The snapshots that a backup uses at each slave. The others are left to moves and replicas."""
+
+BACKUP_RETRY_MS: Final = 2_000
+"""The rest before a backup starts again: about as long as it takes to replace a leader."""
+
+BACKUP_RESERVE_BYTES: Final = 256 * 2**20
+"""A backup or a restore leaves this much of a disk free: twice what a cluster on that disk needs to accept work."""
+
+BACKUP_LINE_BYTES_MAX: Final = 1_024
+"""A line at the beginning of a backup. The description takes 200 bytes."""
+
+BACKUP_GENESIS_BYTES_MAX: Final = 512 * 2**20
+"""The genesis file in a backup, which is read as a whole. This is enough for five million accounts."""
+
 CLOSE_BEHIND_MS: Final = 250
 """A copy that can catch up within this time is close enough for the handover. The shard pauses for about as long."""
 

@@ -17,6 +17,13 @@ def sync_folder(path: Path) -> None:
     _sync(path, os.O_RDONLY | os.O_DIRECTORY)
 
 
+def sync_tree(folder: Path) -> None:
+    """Make a folder durable, with everything in it."""
+    for path in folder.rglob("*"):
+        _sync(path, os.O_RDONLY)
+    sync_folder(folder)
+
+
 def put_aside(folder: Path) -> None:
     """Rename a damaged folder. It replaces the one that was put aside before."""
     aside = folder.with_name(f"{folder.name}.damaged")

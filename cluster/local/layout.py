@@ -83,6 +83,7 @@ class DataDirectory:
         self.token: Final = self.path / "jwt.hex"
         self.logs: Final = self.path / "logs"
         self.run: Final = self.path / "run"
+        self.unfinished_restore: Final = self.path / "unfinished-restore"
 
     @property
     def chains(self) -> list[Path]:
@@ -96,6 +97,7 @@ class DataDirectory:
 
     def check_is_there(self) -> None:
         """Raise Unavailable if there is no cluster's configuration in the folder."""
+        self._check_no_restore()
         if not self.config.exists():
             raise Unavailable(
                 f"{self.path} is not the data directory of a cluster; choose the right one with --data-dir"
@@ -129,6 +131,7 @@ class DataDirectory:
 
     def prepare(self, options: Options) -> ClusterConfig:
         """Create what is missing, and return the configuration to run. Raises InvalidInput, Rejected, OSError."""
+        self._check_no_restore()
         if self.config.exists():
             self._check_chain(options)
             config = self._resume(options)
@@ -188,6 +191,12 @@ class DataDirectory:
         save_config(self.config, msgspec.structs.replace(config, slaves=slaves))
 
     # --- within
+
+    def _check_no_restore(self) -> None:
+        if self.unfinished_restore.exists():
+            raise Unavailable(
+                f"a restore into {self.path} has not finished; if it was killed, run it again"
+            )
 
     def _check_chain(self, options: Options) -> None:
         """Raise InvalidInput if the options ask for another chain than the one in the folder."""

@@ -50,6 +50,7 @@ from quarkparsec.wire.replication import FollowerReport, PoolPassedOn
 
 log = logging.getLogger("slave")
 
+TOPOLOGY_FILE: Final = "topology"
 _DIGEST_BYTES: Final = 8
 
 
@@ -82,7 +83,7 @@ class Holdings:
             self.reconcile,
         )
         """The shards that this slave follows."""
-        self._topology_path: Final = identity.folder / name / "topology"
+        self._topology_path: Final = identity.folder / name / TOPOLOGY_FILE
         self._topology: Topology | None = None
         self._retiring: Final[dict[ShardId, asyncio.Task[None]]] = {}
         """Tasks that close shards which have moved away or failed."""

@@ -1,4 +1,4 @@
-"""Answers another slave that copies a shard from here, while the shard keeps working.
+"""Answers another slave, or a backup, that copies a shard from here, while the shard keeps working.
 
 The rows come from a snapshot of the database. It costs nothing to make, but while it exists, the database keeps
 everything that was overwritten since. So an unused snapshot is released after a while, and the copy has to start
@@ -96,7 +96,10 @@ class Snapshots:
             )
         snapshot.timer.cancel()
         self._keep(copy, snapshot.reader, snapshot.total_bytes)
-        return await self._in_thread(lambda: _rows_after(snapshot, question.after))
+        rows = await self._in_thread(lambda: _rows_after(snapshot, question.after))
+        if not rows.last:  # otherwise finished copies would displace one that is under way
+            self.drop(*copy)
+        return rows
 
     def _make_room(self) -> None:
         while len(self._snapshots) >= SNAPSHOTS_MAX:

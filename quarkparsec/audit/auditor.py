@@ -100,17 +100,18 @@ class Auditor:
 
         With `replay`, or if the state of `first` is no longer kept, every block up to `last` is run again.
         """
-        for shard_id, slave, store in self._all_replicas():
-            self._catch_up(shard_id, slave, store)
-        numbers = self._track("root blocks", range(last + 1))
-        check_root_chain(self._chain, self._genesis, numbers, self.findings)
-        self.checked["root blocks"] = last + 1
-        self._check_bodies(first, last)
+        self._check_blocks(first, last)
         oldest = self._oldest_shown(first, last)
         replay |= first < oldest
         self._check_tables(max(oldest, last if replay else first), last)
         if replay:
             self._replay(first, last)
+
+    def check_stored(self) -> None:
+        """Check every block since genesis, and the last state. That needs no block to be run again."""
+        head = self.head()
+        self._check_blocks(Epoch(0), head)
+        self._check_tables(head, head)
 
     # --- the databases
 
@@ -164,6 +165,14 @@ class Auditor:
         return Epoch(epochs.start + bisect_left(epochs, True, key=shows))
 
     # --- blocks
+
+    def _check_blocks(self, first: Epoch, last: Epoch) -> None:
+        for shard_id, slave, store in self._all_replicas():
+            self._catch_up(shard_id, slave, store)
+        numbers = self._track("root blocks", range(last + 1))
+        check_root_chain(self._chain, self._genesis, numbers, self.findings)
+        self.checked["root blocks"] = last + 1
+        self._check_bodies(first, last)
 
     def _check_bodies(self, first: Epoch, last: Epoch) -> None:
         for number in self._track("shard blocks", range(max(first, 1), last + 1)):

@@ -65,13 +65,13 @@ class Restoration:
             if here in root.participants:
                 block = self._find_block(root, here)
                 follower.follow(
-                    block, self._root_hashes(follower.first_missing(block.header.number), number)
+                    block, self._chain.hashes(follower.first_missing(block.header.number), number)
                 )
             if self._divide_if_split(root):
                 follower = self._follower()
         if follower.header.hash != head.summaries[self._shard_id].block_hash:
             raise Corrupt("the restored shard isn't the one that the root chain names")
-        hashes = self._root_hashes(max(0, head.number - BLOCK_HASH_WINDOW), head.number)
+        hashes = self._chain.hashes(max(0, head.number - BLOCK_HASH_WINDOW), head.number)
         self._store.write(root_batch(self._store, head.number, hashes), sync=True)
         return head.number
 
@@ -130,7 +130,7 @@ class Restoration:
                 return block
         raise Corrupt(
             f"block {root.number} of shard {shard_id} can't be read any more; "
-            "restore a backup of the shard's folder that holds it"
+            "use a backup that holds it, or restore the whole cluster from an older one"
         )
 
     def _divide_if_split(self, root: RootBlock) -> bool:
@@ -148,9 +148,6 @@ class Restoration:
         if root is None:
             raise Corrupt(f"root block {number} is missing")
         return root
-
-    def _root_hashes(self, first: int, last: int) -> list[Hash32]:
-        return [self._root(number).hash for number in range(first, last + 1)]
 
 
 def _read(source: BlockStore, epoch: Epoch, block_hash: Hash32) -> ShardBlock | None:

@@ -7,6 +7,7 @@
     TICKETS        → tickets below this number may have been given out
     TOPOLOGY       → the last topology
     POSITION       → the position in the root log, if there are several masters
+    DEVELOPMENT    → the settings and snapshots of a development chain
 
 A root block and HEAD are written in one synced batch: that write is the commit point of the epoch. If the block
 splits the shards, the batch contains the new topology, too.
@@ -14,6 +15,7 @@ splits the shards, the batch contains the new topology, too.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
@@ -21,7 +23,7 @@ from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Batch, MemoryStore, Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32
 
 _BLOCK: Final = b"rb"
@@ -31,6 +33,9 @@ TERM_ROW: Final = b"rt"
 _TICKETS: Final = b"rk"
 TOPOLOGY_ROW: Final = b"rp"
 POSITION_ROW: Final = b"rl"
+DEVELOPMENT_ROW: Final = b"rd"
+
+_PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW)
 
 _NUMBER_BYTES: Final = 8
 
@@ -92,8 +97,12 @@ class RootStore:
     def last_hashes(self, count: int) -> list[Hash32]:
         """The hashes of the last `count` root blocks, in ascending order. Raises Corrupt if one is missing."""
         head = self.head().number
+        return self.hashes(max(0, head - count + 1), head)
+
+    def hashes(self, first: int, last: int) -> list[Hash32]:
+        """The hashes of the root blocks from `first` to `last`. Raises Corrupt if one is missing."""
         hashes = []
-        for epoch in range(max(0, head - count + 1), head + 1):
+        for epoch in range(first, last + 1):
             encoded = self._reader.get(_BLOCK + _encode(epoch))
             if encoded is None:
                 raise Corrupt(f"root block {epoch} is missing")
@@ -146,9 +155,32 @@ def topology_batch(topology: Topology) -> Batch:
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
     """The rows that, with the older root blocks, are the whole root chain."""
-    keys = [TERM_ROW, _TICKETS, TOPOLOGY_ROW, HEAD_ROW, _BLOCK + (reader.get(HEAD_ROW) or b"")]
+    keys = [*_PORTABLE, TOPOLOGY_ROW, HEAD_ROW, _BLOCK + (reader.get(HEAD_ROW) or b"")]
     found = {key: reader.get(key) for key in keys}
     return {key: value for key, value in found.items() if value is not None}
+
+
+def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
+    """What another cluster needs to continue the chain: nothing about processes, and nothing that can be derived."""
+    yield from reader.scan(_BLOCK, prefix_stop(_BLOCK))
+    yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
+
+
+def portable_batch(reader: Reader, rows: Iterable[tuple[bytes, bytes]]) -> Batch:
+    """What the next of these rows add to a chain. Raises Corrupt for any others, and for blocks out of order."""
+    chain = RootStore(reader)
+    due = chain.head().number + 1 if chain.is_begun() else 0
+    batch: Batch = {}
+    for key, value in rows:
+        if key in _PORTABLE:
+            batch[key] = value
+            continue
+        block = RootStore(MemoryStore({key: value})).block(Epoch(due))
+        if block is None or block.number != due:
+            raise Corrupt(f"something else is in the place of root block {due}")
+        batch |= block_batch(block)
+        due += 1
+    return batch
 
 
 def _encode(number: int) -> bytes:

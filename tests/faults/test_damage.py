@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
@@ -47,9 +46,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
 
 @pytest.fixture
 def backup(cluster: RunningCluster, tmp_path: Path) -> Path:
-    """Copy the shard's folder. Earlier writes are then in LevelDB's tables, and not only in its memory."""
+    """Back up the stopped cluster. Earlier writes are then in LevelDB's tables, and not only in its memory."""
     cluster.stop()
-    shutil.copytree(folder(cluster), tmp_path / "backup")
+    code, said = Operator(cluster).run_script("backup", str(tmp_path / "backup"))
+    assert code == 0, said
     cluster.start()
     wait_until(lambda: status(cluster)["available"])
     return tmp_path / "backup"
@@ -133,9 +133,7 @@ def test_flipped_bytes_stop_one_shard_and_a_backup_with_later_blocks_restores_it
     check_others_go_on(cluster)
     assert "scripts/repair.py --shard 2" in status(cluster)["trouble"]
     code, said = operator.run_script(*repair)
-    assert (code, "restore a backup of the shard's folder that holds it" in said) == (1, True), (
-        said
-    )
+    assert (code, "use a backup that holds it" in said) == (1, True), said
     assert not status(cluster)["available"]
     check_repaired(cluster, "--backup", str(backup))
     assert [cluster.pid(name) for name in cluster.names()] == processes

@@ -84,9 +84,9 @@ class Guide:
         """The folder with the repository on a host."""
         return self._folder / address(host) / FOLDER
 
-    def follow(self, title: str) -> None:
-        """Do all steps of one part of the guide."""
-        for step in steps(title):
+    def follow(self, title: str, skipped: int = 0) -> None:
+        """Do the steps of one part of the guide, after the first `skipped` ones."""
+        for step in list(steps(title))[skipped:]:
             for host in step.hosts:
                 self._do(host, step)
 
@@ -99,6 +99,10 @@ class Guide:
         for step in steps(MAIN_PART):
             if step.keeps_running:
                 self._do(host, step)
+
+    def enter(self, host: int, commands: str) -> None:
+        """Run commands on a host, and wait for them."""
+        self._do(host, Step((host,), commands, has_own_address=False, keeps_running=False))
 
     def interrupt(self) -> None:
         """Press Ctrl-C in every terminal, the last one first."""

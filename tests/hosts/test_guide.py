@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,7 @@ import pytest
 from web3 import HTTPProvider, Web3
 
 from cluster.config import ClusterConfig, load_config
-from tests.hosts.guide import MAIN_PART, README, Guide
+from tests.hosts.guide import HOSTS, MAIN_PART, README, Guide
 from tests.hosts.network import Network
 from tests.hosts.running_hosts import url, wait_until_whole
 from tests.processes.test_wallets import ALICE, CAROL, FEES, send
@@ -33,6 +34,26 @@ def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
         pay(host=3)
         found = web3(3).eth.get_transaction_receipt(receipt["transactionHash"])
         assert found == receipt
+        guide.interrupt()
+
+
+@pytest.mark.skipif(not os.environ.get("RESTORE_HOSTS"), reason="slow; set RESTORE_HOSTS=1")
+def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
+    with Network(3) as network:
+        guide = Guide(network, tmp_path)
+        guide.follow(MAIN_PART)
+        wait_until_whole()
+        receipt = pay(host=2)
+        guide.enter(1, "scripts/backup.py chain.qpbackup")
+        guide.interrupt()
+        guide.enter(1, "scripts/backup.py stale --retries 0 2>&1 | grep 'no master answers'")
+        for host in HOSTS:
+            guide.enter(host, "rm -rf data cluster.tgz genesis.json")
+        guide.follow("New hosts from a backup")
+        guide.follow(MAIN_PART, skipped=1)
+        wait_until_whole()
+        pay(host=3)
+        assert web3(3).eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
         guide.interrupt()
 
 

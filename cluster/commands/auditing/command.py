@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import click
 import orjson
 from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster import exit_status
 from cluster.command import Command
 from cluster.commands.auditing.opening import opened
+from cluster.commands.auditing.progress import progress_bars
 from cluster.commands.auditing.report import as_json, render
 from cluster.options import data_dir_option
 from quarkparsec.audit.auditor import Auditor, Databases
@@ -43,7 +42,7 @@ def main(data_dir: Path, epochs: str | None, everything: bool, is_json: bool) ->
     Exits with status 1 if it finds an error.
     """
     with opened(data_dir) as databases:
-        auditor = audit(databases, epochs, everything, Console(stderr=True))
+        auditor = audit(databases, epochs, everything)
     if is_json:
         click.echo(orjson.dumps(as_json(auditor), option=orjson.OPT_INDENT_2))
     else:
@@ -52,19 +51,9 @@ def main(data_dir: Path, epochs: str | None, everything: bool, is_json: bool) ->
         sys.exit(exit_status.FAILED)
 
 
-def audit(databases: Databases, epochs: str | None, everything: bool, console: Console) -> Auditor:
-    """Verify the epochs asked for, and show the progress on `console`."""
-    columns = (
-        TextColumn("{task.description}"),
-        BarColumn(),
-        MofNCompleteColumn(),
-        TimeElapsedColumn(),
-    )
-    with Progress(*columns, console=console, transient=True) as progress:
-
-        def track(stage: str, epochs: Sequence[int]) -> Iterable[int]:
-            return progress.track(epochs, description=stage)
-
+def audit(databases: Databases, epochs: str | None, everything: bool) -> Auditor:
+    """Verify the epochs asked for, and show the progress."""
+    with progress_bars() as track:
         auditor = Auditor(databases, track)
         first, last = _range(epochs, everything, auditor.head())
         auditor.check(first, last, replay=everything)

@@ -20,12 +20,13 @@ from rich.progress import track
 
 from cluster.command import Command
 from cluster.commands.auditing.copying import copy_database, is_database, still
+from cluster.commands.backups.unpacking import unpack_shard
 from cluster.disk.durable import sync_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
-from cluster.options import data_dir_option
+from cluster.options import UserPath, data_dir_option
 from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.store import RootStore
@@ -40,8 +41,8 @@ from quarkparsec.types import Epoch, ShardId
 )
 @click.option(
     "--backup",
-    type=click.Path(path_type=Path, exists=True, file_okay=False),
-    help="Earlier copy of the shard's folder to start from.",
+    type=UserPath(),
+    help="Backup of the cluster to start from.",
     show_default="start from genesis",
 )
 @data_dir_option
@@ -69,9 +70,7 @@ def repair(data_dir: Path, shard_id: ShardId, backup: Path | None) -> tuple[Epoc
         damaged = repairing.folder(shard_id)
         with _unused(damaged):
             made = Path(folder) / "made"
-            if backup is not None:
-                copy_database(backup, made)
-            epoch = repairing.restore(shard_id, made)
+            epoch = repairing.restore(shard_id, made, backup)
             return epoch, _replace(damaged, made)
 
 
@@ -104,8 +103,10 @@ class _Repairing:
             raise InvalidInput(f"{slave} does not exist; run this on the machine of that slave")
         return slave / shard_folder(shard_id)
 
-    def restore(self, shard_id: ShardId, made: Path) -> Epoch:
-        """Bring the database at `made`, which may be empty, to the root chain's head. Raises Corrupt."""
+    def restore(self, shard_id: ShardId, made: Path, backup: Path | None) -> Epoch:
+        """Create a database at `made`, and bring it to the root chain's head. Raises Corrupt, Rejected."""
+        if backup is not None:
+            unpack_shard(backup, shard_id, self._chain, made)
         with closing(LevelDBStore(made)) as store:
             restoration = Restoration(self._genesis, self._chain, shard_id, store, self._blocks_of)
             return restoration.run(_track)

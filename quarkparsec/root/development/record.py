@@ -5,19 +5,16 @@ A snapshot is only the number of a block. The history of the shards has the rest
 
 from __future__ import annotations
 
-from typing import Final
-
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
 from quarkparsec.errors import MALFORMED, Corrupt
 from quarkparsec.limits import SNAPSHOTS_MAX
+from quarkparsec.root.store import DEVELOPMENT_ROW
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch
 from quarkparsec.wire.development import Settings
-
-_ROW: Final = b"rd"
 
 
 class Snapshot(Struct, frozen=True, array_like=True):
@@ -69,12 +66,12 @@ class Record(Struct, frozen=True):
 
     def batch(self) -> Batch:
         """The row that stores it."""
-        return {_ROW: msgspec.msgpack.encode(self)}
+        return {DEVELOPMENT_ROW: msgspec.msgpack.encode(self)}
 
 
 def read_record(reader: Reader) -> Record:
     """The record in a database. Raises Corrupt."""
-    row = reader.get(_ROW)
+    row = reader.get(DEVELOPMENT_ROW)
     if row is None:
         return Record()
     try:

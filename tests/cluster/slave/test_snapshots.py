@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from cluster.slave.snapshots import Snapshots
+from quarkparsec.errors import Unavailable
 from quarkparsec.moving.following import BlockFollower
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.membership import Member
@@ -37,6 +40,8 @@ def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:
         assert not answering.done()
         host.driver.step(welcome(join))
         rows = await asyncio.wait_for(answering, PATIENCE_S)
+        with pytest.raises(Unavailable, match="was released"):  # with its last rows
+            await snapshots.answer(host, ReadRows(SHARD, question.move, b"a"))
         snapshots.close()
         host.close()
         assert isinstance(rows, Rows)

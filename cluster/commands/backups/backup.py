@@ -1,0 +1,159 @@
+"""The command line of `backup.py`.
+
+A backup is written in a folder whose name says that it is unfinished. It gets its own name only after it was read
+back and has passed the audit, and it never replaces another file.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import click
+
+from cluster.command import Command, NotTried
+from cluster.commands.auditing.progress import progress_bars
+from cluster.commands.backups.backup_file import (
+    Description,
+    cluster_mark,
+    open_backup,
+    write_backup,
+)
+from cluster.commands.backups.fetching import fetched
+from cluster.commands.backups.unpacking import describe, genesis_of, unpack
+from cluster.commands.backups.workspace import interruptible
+from cluster.disk.durable import sync_folder
+from cluster.genesis_file import read_genesis
+from cluster.identity import Identity, load_identity
+from cluster.limits import BACKUP_RETRY_MS
+from cluster.local.layout import DataDirectory
+from cluster.options import UserPath, data_dir_option
+from cluster.system_errors import explain
+from quarkparsec.audit.auditor import Track
+from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
+from quarkparsec.root.store import RootStore, portable_rows
+
+UNFINISHED_PREFIX: Final = "unfinished-backup-"
+SUFFIX: Final = ".qpbackup"
+
+
+class _Destination(UserPath):
+    """A path that ends with a slash is meant to be a folder. A Path would forget that."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        path = super().convert(value, param, ctx)
+        if os.fspath(value).endswith("/") and not path.is_dir():
+            self.fail(f"there is no folder {path}; create it first", param, ctx)
+        return path
+
+
+@click.command(cls=Command)
+@click.argument("path", type=_Destination())
+@data_dir_option
+@click.option(
+    "--verify",
+    "is_check",
+    is_flag=True,
+    help="Make no backup, but verify the one at PATH. This needs no cluster.",
+)
+@click.option(
+    "--retries",
+    type=click.IntRange(0),
+    default=10,
+    help="How often to start again if a process is away, or shards split or move.",
+)
+def main(path: Path, data_dir: Path, is_check: bool, retries: int) -> None:
+    """Back up a running or stopped cluster, and verify the backup.
+
+    PATH is a new file, or a folder, where the file is named after the chain, the time and the block. The backup has
+    everything up to one block, and no secrets. The chain doesn't pause. If the cluster has several hosts, run this on
+    any one of them.
+    """
+    try:
+        with interruptible(), progress_bars() as track:
+            if is_check:
+                with TemporaryDirectory(prefix=UNFINISHED_PREFIX) as folder:
+                    description = _verify(path, Path(folder), track)
+            else:
+                path, description = back_up(data_dir, path, retries, track)
+    except OSError as error:  # otherwise the data directory would be blamed
+        raise NotTried(explain(error, path)) from error
+    click.echo(f"{path} is a verified backup of {description}")
+
+
+def back_up(data_dir: Path, path: Path, retries: int, track: Track) -> tuple[Path, Description]:
+    """Make a backup at or in `path`, and return its file. Raises QuarkparsecError, OSError."""
+    directory = DataDirectory(data_dir)
+    directory.check_is_there()
+    identity = load_identity(directory.config)
+    folder = _folder_of(path, directory)
+    with TemporaryDirectory(prefix=UNFINISHED_PREFIX, dir=folder) as unfinished:
+        draft = Path(unfinished) / "draft"
+        _write_patiently(identity, draft, retries, track)
+        made = _verify(draft, draft.parent, track)
+        if path == folder:
+            now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+            path = folder / f"chain-{made.chain_id}-{now}-block-{made.block}{SUFFIX}"
+        _publish(draft, path)
+    return path, made
+
+
+def _folder_of(path: Path, directory: DataDirectory) -> Path:
+    """The folder that gets the backup. Raises InvalidInput."""
+    if path.resolve().is_relative_to(directory.path.resolve()):
+        raise InvalidInput(
+            f"{path} is in the data directory, and would be lost with it; choose another place"
+        )
+    if path.is_dir():
+        return path
+    _check_is_new(path)
+    if not path.parent.is_dir():  # a disk that isn't mounted, perhaps
+        raise InvalidInput(f"there is no folder {path.parent}; create it first")
+    return path.parent
+
+
+def _check_is_new(path: Path) -> None:
+    if os.path.lexists(path):
+        raise InvalidInput(f"{path} already exists; choose another name")
+
+
+def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track) -> None:
+    for left in reversed(range(retries + 1)):
+        try:
+            _write(identity, draft, track)
+        except Unavailable as error:
+            if isinstance(error, DiskFull) or not left:
+                raise
+            click.echo(f"Starting again, because {error}", err=True)
+            time.sleep(BACKUP_RETRY_MS / 1000)
+        else:
+            return
+
+
+def _write(identity: Identity, draft: Path, track: Track) -> None:
+    genesis = read_genesis(identity.folder / identity.config.genesis)
+    with fetched(identity, draft.parent, track) as (root, shards):
+        head = RootStore(root).head()
+        description = describe(identity.genesis, head, cluster_mark(identity.secret))
+        rows = [portable_rows(root), *(store.scan(b"", b"\xff") for store in shards.values())]
+        databases = (rows[number] for number in track("writing", range(len(rows))))
+        write_backup(draft, description, genesis, databases)
+
+
+def _verify(path: Path, folder: Path, track: Track) -> Description:
+    with open_backup(path) as backup:
+        unpack(backup, genesis_of(backup), folder, track)
+        return backup.description
+
+
+def _publish(draft: Path, path: Path) -> None:
+    """Give the backup its name. Unlike renaming, linking can't replace a file that has appeared meanwhile."""
+    try:
+        os.link(draft, path)
+    except OSError:  # also on a file system without links
+        _check_is_new(path)
+        draft.rename(path)
+    sync_folder(path.parent)

@@ -1,0 +1,197 @@
+"""The file of a backup. It is written and read piece by piece.
+
+    QuarkParsec backup 1    a line with the version of this format
+    {"chain_id": …}         a line that describes the backup, so that `head -2` shows it
+    sections                the genesis file, the rows of the root chain, and the rows of each shard
+    checksum                SHA-256 of everything before it
+
+A section is a series of pieces, and ends with the length 0. A piece is its length in four bytes, then data compressed
+by zlib. The file names no paths, so it can't choose where anything is written. It has no files of LevelDB either,
+whose parser isn't made for hostile input.
+
+The checksum is compared before anything but the version is believed. It finds accidents. Anybody can compute it, so
+the reader still limits every size, and the contents must still pass the audit.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import zlib
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from itertools import chain
+from pathlib import Path
+from typing import Annotated, BinaryIO, Final
+
+import msgspec
+
+from cluster.commands.backups.workspace import leave_room
+from cluster.limits import BACKUP_GENESIS_BYTES_MAX, BACKUP_LINE_BYTES_MAX, COPIED_ROWS_BYTES
+from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput, Rejected
+from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
+from quarkparsec.wire.copies import Row, pack_rows, unpack_rows
+
+FORMAT_VERSION: Final = 1
+
+_TITLE: Final = b"QuarkParsec backup "
+_LENGTH_BYTES: Final = 4
+_CHECKSUM_BYTES: Final = 32
+_FASTEST: Final = 1
+"""The compression level. Hashes and signatures don't shrink at any level."""
+
+
+class Description(msgspec.Struct, frozen=True):
+    """What a backup says of itself."""
+
+    chain_id: int
+    block: Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
+    block_hash: str
+    shards: Annotated[int, msgspec.Meta(ge=1, le=SHARDS_MAX)]
+    cluster: str
+    """The mark of the cluster that it was taken from."""
+
+    def __str__(self) -> str:
+        return f"chain {self.chain_id} up to block {self.block} ({self.block_hash})"
+
+
+def cluster_mark(secret: bytes) -> str:
+    """Tells clusters apart, and says nothing about their secrets, which are random."""
+    return hashlib.sha256(b"the mark of a cluster" + secret).hexdigest()[:16]
+
+
+def write_backup(
+    path: Path, description: Description, genesis: bytes, databases: Iterable[Iterable[Row]]
+) -> None:
+    """Write a new file durably. Only its owner can read it. Raises OSError, DiskFull."""
+    checksum = hashlib.sha256()
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        for part in _parts(description, genesis, databases):
+            leave_room(path.parent)
+            checksum.update(part)
+            file.write(part)
+        file.write(checksum.digest())
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def _parts(
+    description: Description, genesis: bytes, databases: Iterable[Iterable[Row]]
+) -> Iterator[bytes]:
+    yield b"%b%d\n%b\n" % (_TITLE, FORMAT_VERSION, msgspec.json.encode(description))
+    starts = range(0, len(genesis), COPIED_ROWS_BYTES)
+    text = (genesis[start : start + COPIED_ROWS_BYTES] for start in starts)
+    for section in chain([text], map(_packed, databases)):
+        for piece in section:
+            compressed = zlib.compress(piece, _FASTEST)
+            yield len(compressed).to_bytes(_LENGTH_BYTES, "big") + compressed
+        yield bytes(_LENGTH_BYTES)
+
+
+def _packed(rows: Iterable[Row]) -> Iterator[bytes]:
+    piece: list[Row] = []
+    size_bytes = 0
+    for key, value in rows:
+        piece.append((key, value))
+        size_bytes += len(key) + len(value)
+        if size_bytes >= COPIED_ROWS_BYTES:
+            yield pack_rows(piece)
+            piece, size_bytes = [], 0
+    yield pack_rows(piece)
+
+
+@contextmanager
+def open_backup(path: Path) -> Iterator[BackupReader]:
+    """Open a backup whose checksum is right. Raises Corrupt, Rejected, InvalidInput, OSError."""
+    if path.exists() and not path.is_file():
+        raise InvalidInput(f"{path} is not a file; name the file of one backup")
+    with path.open("rb") as file:
+        yield BackupReader(file)
+
+
+class BackupReader:
+    """Reads the databases of a backup in their order. All methods raise Corrupt."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file: Final = file
+        self._end: Final = os.fstat(file.fileno()).st_size - _CHECKSUM_BYTES
+        self._check_version()
+        self._check_sum()
+        self.description: Final = self._read_description()
+        self.genesis: Final = self._read_genesis()
+        """The text of the genesis file."""
+
+    def next_database(self) -> Iterator[list[Row]]:
+        """The rows of the next database, a piece at a time."""
+        for piece in self._section():
+            try:
+                yield unpack_rows(piece)
+            except InvalidInput as error:
+                raise self._damage("some rows are malformed") from error
+
+    def skip_databases(self, count: int) -> None:
+        """Pass over the next databases."""
+        for _ in range(count):
+            while length := self._read_length():
+                self._file.seek(length, os.SEEK_CUR)
+
+    def check_is_over(self) -> None:
+        """Nothing but the checksum may be left."""
+        if self._file.tell() != self._end:
+            raise self._damage("something follows the last shard")
+
+    def _check_version(self) -> None:
+        line = self._file.readline(BACKUP_LINE_BYTES_MAX)
+        found = re.fullmatch(_TITLE + rb"([0-9]{1,9})\n", line)
+        if found is None:
+            raise Corrupt(f"{self._file.name} is not a QuarkParsec backup")
+        if int(found[1]) != FORMAT_VERSION:
+            raise Rejected(
+                f"{self._file.name} has format {int(found[1])}, and this release reads format "
+                f"{FORMAT_VERSION}; use the release that made the backup"
+            )
+
+    def _check_sum(self) -> None:
+        place, checksum = self._file.tell(), hashlib.sha256()
+        self._file.seek(0)
+        for start in range(0, self._end, COPIED_ROWS_BYTES):
+            checksum.update(self._file.read(min(COPIED_ROWS_BYTES, self._end - start)))
+        if self._file.read(_CHECKSUM_BYTES) != checksum.digest():
+            raise self._damage("its checksum is wrong, so it was cut short or changed")
+        self._file.seek(place)
+
+    def _read_description(self) -> Description:
+        line = self._file.readline(BACKUP_LINE_BYTES_MAX)
+        try:
+            return msgspec.json.decode(line, type=Description)
+        except MALFORMED as error:
+            raise self._damage("its description is malformed") from error
+
+    def _read_genesis(self) -> bytes:
+        text = bytearray()
+        for piece in self._section():
+            text += piece
+            if len(text) > BACKUP_GENESIS_BYTES_MAX:
+                raise self._damage("its genesis file is too large")
+        return bytes(text)
+
+    def _section(self) -> Iterator[bytes]:
+        while length := self._read_length():
+            inflater = zlib.decompressobj()
+            try:
+                piece = inflater.decompress(self._file.read(length), FRAME_BYTES_MAX)
+            except zlib.error as error:
+                raise self._damage("a piece is malformed") from error
+            if not inflater.eof:
+                raise self._damage("a piece is too large, or incomplete")
+            yield piece
+
+    def _read_length(self) -> int:
+        length = int.from_bytes(self._file.read(_LENGTH_BYTES), "big")
+        if length > min(FRAME_BYTES_MAX, self._end - self._file.tell()):
+            raise self._damage("a piece is too large, or missing")
+        return length
+
+    def _damage(self, words: str) -> Corrupt:
+        return Corrupt(f"{self._file.name} is damaged: {words}")

@@ -1,0 +1,113 @@
+"""Questions to the leading master and to the slaves, from a command that waits for each answer.
+
+The connections live in a thread of their own. So they keep showing that they are alive while the command executes
+blocks or waits for its disk.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from typing import Final, TypeVar
+
+from cluster.bus.connection import Connection, connect
+from cluster.config import MasterConfig
+from cluster.identity import Identity
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.root.topology import SlavePlace, Topology
+from quarkparsec.types import ShardId
+from quarkparsec.wire.copies import CopyQuestion
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.root_queries import ReadRootChain, RootChain
+from quarkparsec.wire.session import Role
+
+Answer = TypeVar("Answer")
+
+NAME: Final = "backup"
+
+
+class BusClient:
+    """Connects when it first asks; a `PeerHandler` of the bus, whose deadlines bound every question."""
+
+    def __init__(self, identity: Identity) -> None:
+        self._identity: Final = identity
+        self._masters: Final = list(identity.config.masters)
+        """The one that answered last comes first."""
+        self._connections: Final[dict[str, Connection]] = {}
+        self._runner: Final = asyncio.Runner(loop_factory=asyncio.new_event_loop)
+        self._loop: Final = self._runner.get_loop()
+        self._is_over: Final = asyncio.Event()
+        self._thread: Final = threading.Thread(target=self._run, name="bus", daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._loop.call_soon_threadsafe(self._is_over.set)
+        self._thread.join()
+
+    def root_chain_after(self, epoch: int) -> RootChain:
+        """A part of the leading master's chain, as a standby reads it. Raises Unavailable, Rejected."""
+        reasons = []
+        for _ in range(len(self._masters)):
+            try:
+                return self._ask(self._masters[0], Role.MASTER, ReadRootChain(epoch), RootChain)
+            except Unavailable as error:
+                reasons.append(str(error))
+                self._masters.append(self._masters.pop(0))
+        raise Unavailable(f"no master answers: {reasons[0]}")
+
+    def ask_leader(self, topology: Topology, question: CopyQuestion, kind: type[Answer]) -> Answer:
+        """Ask the slave that leads a shard. Raises Unavailable, Rejected."""
+        name = topology.holder(ShardId(question.shard_id))
+        (slave,) = (each for each in topology.slaves if each.name == name)
+        try:
+            return self._ask(slave, Role.GATEWAY, question, kind)
+        except (Unavailable, InvalidInput) as error:  # the latter from one that only follows now
+            raise Unavailable(
+                f"shard {question.shard_id} can't be read from {name}: {error}"
+            ) from error
+
+    # --- what the bus calls
+
+    async def opened(self, connection: Connection) -> None:
+        """Whoever knows the secret may answer."""
+
+    async def answer(self, connection: Connection, message: Message) -> Message:
+        raise InvalidInput(f"a backup answers no requests, but got {type(message).__name__}")
+
+    def notice(self, connection: Connection, message: Message) -> None:
+        """A master announces its term. That doesn't matter here, because it answers only while it leads."""
+
+    def closed(self, connection: Connection) -> None:
+        """The next question connects again."""
+
+    # --- within
+
+    def _ask(
+        self, place: MasterConfig | SlavePlace, role: Role, question: Message, kind: type[Answer]
+    ) -> Answer:
+        asking = self._request(place, role, question)
+        answer = asyncio.run_coroutine_threadsafe(asking, self._loop).result()
+        if not isinstance(answer, kind):
+            raise Unavailable(f"{place.name} answered with {type(answer).__name__}")
+        return answer
+
+    async def _request(
+        self, place: MasterConfig | SlavePlace, role: Role, question: Message
+    ) -> Message:
+        connection = self._connections.get(place.name)
+        if connection is None or connection.lost.is_set():
+            credentials = self._identity.credentials(role, NAME)
+            connection = await connect(place.host, place.port, credentials, self)
+            self._connections[place.name] = connection
+        return await connection.request(question)
+
+    def _run(self) -> None:
+        with self._runner:
+            self._runner.run(self._close_at_the_end())
+
+    async def _close_at_the_end(self) -> None:
+        await self._is_over.wait()
+        for connection in self._connections.values():
+            connection.close()
+            await connection.lost.wait()  # in the next turn of the loop

@@ -1,0 +1,201 @@
+"""Copies of all databases of a cluster, at the end of one root block.
+
+A running cluster is read over the bus, and pauses for nothing:
+
+1. Each shard's leader sends a snapshot, as it does for a move. A slave keeps few snapshots, so if it has many shards,
+   they are copied in waves.
+2. As soon as the last snapshot is taken, the root chain's head becomes the block of the backup. No snapshot is later.
+3. The root chain is copied up to there, and each copy executes the blocks that it lacks (quarkparsec/audit/cut.py).
+
+A split before step 2, or a leader that is lost or moves while it sends, raises Unavailable: the caller starts again.
+
+A stopped cluster is read from its folders, but only if all its processes belong to this machine. One host of several
+can't know whether the others have gone on without it, and old data must not pass for a new backup.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, closing, contextmanager
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+from cluster.commands.auditing.opening import opened
+from cluster.commands.backups.bus_client import BusClient
+from cluster.commands.backups.workspace import new_databases, put
+from cluster.data_lock import is_in_use
+from cluster.disk.leveldb import LevelDBStore
+from cluster.identity import Identity
+from cluster.limits import BACKUP_SNAPSHOTS_MAX, FOLLOW_INTERVAL_MS
+from cluster.local.hosts import names_here
+from cluster.local.layout import DataDirectory
+from quarkparsec.audit.auditor import Databases, Track
+from quarkparsec.audit.catching_up import catch_up
+from quarkparsec.audit.cut import advance
+from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
+from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
+from quarkparsec.root.store import RootStore, block_batch
+from quarkparsec.root.topology import Topology
+from quarkparsec.state.stored import read_head, read_place
+from quarkparsec.store import MemoryStore, Reader
+from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.copies import BlocksAfter, ReadBlocksAfter, ReadRows, Rows, unpack_rows
+from quarkparsec.wire.moves import MoveId
+
+_AFTER_ALL: Final = 2**62
+"""No root blocks follow this epoch, so the master sends only its other rows."""
+
+
+class Fetched(NamedTuple):
+    """The shards are at the head of the root chain."""
+
+    root: Reader
+    shards: Mapping[ShardId, Reader]
+
+
+def fetched(identity: Identity, folder: Path, track: Track) -> AbstractContextManager[Fetched]:
+    """The copies, which are deleted at the end. Those of a running cluster are in `folder`.
+
+    Raises Unavailable if another attempt may succeed, and Corrupt, Rejected, InvalidInput.
+    """
+    config = identity.config
+    keepers = {each.name for each in (*config.masters, *config.slaves)}
+    if not is_in_use(identity.folder) and keepers <= names_here(config):
+        return _from_folders(identity.folder)
+    return _from_bus(identity, folder, track)
+
+
+# --- a stopped cluster
+
+
+@contextmanager
+def _from_folders(data_dir: Path) -> Iterator[Fetched]:
+    if not DataDirectory(data_dir).chains:
+        raise InvalidInput(f"{data_dir} holds no chain yet")
+    with opened(data_dir) as databases:
+        shards = {each: _complete_replica(databases, each) for each in databases.shards}
+        yield Fetched(databases.master, shards)
+
+
+def _complete_replica(databases: Databases, shard_id: ShardId) -> Reader:
+    chain = RootStore(databases.master)
+    head = chain.head().number
+    for store in databases.shards[shard_id].values():
+        faults: list[str] = []
+        is_complete = catch_up(databases.genesis, chain, shard_id, store, faults.append)
+        if is_complete and not faults and read_head(store).epoch <= head:
+            return store
+    raise Corrupt(
+        f"no replica of shard {shard_id} ends at block {head}, as the root chain does; "
+        "start the cluster, and back it up while it runs"
+    )
+
+
+# --- a running cluster
+
+
+@contextmanager
+def _from_bus(identity: Identity, folder: Path, track: Track) -> Iterator[Fetched]:
+    with (
+        closing(BusClient(identity)) as client,
+        TemporaryDirectory(dir=folder) as copies,
+        new_databases(Path(copies), _topology(client).shard_count) as (root, shards),
+    ):
+        rows = _fetch_snapshots(client, shards, track)
+        try:
+            _fetch_root_chain(client, root, rows)
+            for shard_id in map(ShardId, track("catching up", list(shards))):
+                blocks = partial(_blocks_after, client, shard_id)
+                advance(identity.genesis, RootStore(root), shard_id, shards[shard_id], blocks)
+        except Corrupt as error:
+            if identity.genesis.development:
+                raise Unavailable(f"the chain seems to have gone back: {error}") from error
+            raise
+        yield Fetched(root, shards)
+
+
+def _topology(client: BusClient) -> Topology:
+    return RootStore(MemoryStore(client.root_chain_after(_AFTER_ALL).rows)).topology()
+
+
+def _fetch_snapshots(
+    client: BusClient, shards: Mapping[ShardId, LevelDBStore], track: Track
+) -> Mapping[bytes, bytes]:
+    """Fill the shards' databases. Returns the rows that the master had right after the last snapshot was taken."""
+    copy_id = MoveId(0, secrets.randbits(32))  # no move has term 0
+    waves = _waves(_topology(client), shards)
+    rows: Mapping[bytes, bytes] = {}
+
+    def fetch(topology: Topology, last_keys: Mapping[ShardId, bytes]) -> dict[ShardId, bytes]:
+        """One more piece of each, so that no snapshot is idle for long. Returns those that aren't complete."""
+        left = {}
+        for shard_id, after in last_keys.items():
+            piece = client.ask_leader(topology, ReadRows(shard_id, copy_id, after), Rows)
+            put(shards[shard_id], dict(unpack_rows(piece.packed)))
+            if piece.last:
+                left[shard_id] = piece.last
+        return left
+
+    for number in track("copying shards", range(len(waves))):
+        topology = _topology(client)
+        left = fetch(topology, dict.fromkeys(waves[number], b""))
+        rows = client.root_chain_after(_AFTER_ALL).rows
+        _check_count(RootStore(MemoryStore(rows)).head().shard_count, len(shards))
+        while left:
+            left = fetch(topology, left)
+    for store in shards.values():
+        _check_count(read_place(store).shard_count, len(shards))
+    return rows
+
+
+def _waves(topology: Topology, shard_ids: Iterable[ShardId]) -> list[list[ShardId]]:
+    waves: dict[int, list[ShardId]] = defaultdict(list)
+    taken: Counter[str] = Counter()
+    for shard_id in shard_ids:
+        slave = topology.holder(shard_id)
+        waves[taken[slave] // BACKUP_SNAPSHOTS_MAX].append(shard_id)
+        taken[slave] += 1
+    return list(waves.values())
+
+
+def _check_count(found: int, expected: int) -> None:
+    if found != expected:
+        raise Unavailable("the shards were split while they were being copied")
+
+
+def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[bytes, bytes]) -> None:
+    """Copy the root blocks up to the head in `rows`, and these rows. Raises Corrupt if they don't lead there."""
+    head = RootStore(MemoryStore(rows)).head()
+    last: RootBlock | None = None
+    while last is None or last.number < head.number:
+        after = -1 if last is None else last.number
+        blocks = client.root_chain_after(after).blocks[: head.number - after]
+        if not blocks:
+            raise Corrupt(f"the master has no root block {after + 1}")
+        for block in map(RootBlock.decode, blocks):
+            put(store, block_batch(block))
+            last = block
+    if last.hash != head.hash:
+        raise Corrupt(f"the master has another root block {head.number} than before")
+    put(store, dict(rows))
+
+
+def _blocks_after(client: BusClient, shard_id: ShardId, epoch: Epoch) -> Iterator[ShardBlock]:
+    """A shard's next blocks, from whoever leads it now. It may not have applied the last one yet."""
+    waited_ms = 0
+    while waited_ms < CATCH_UP_TIMEOUT_MS:
+        question = ReadBlocksAfter(shard_id, epoch)
+        blocks = client.ask_leader(_topology(client), question, BlocksAfter).blocks
+        for block in map(ShardBlock.decode, blocks):
+            epoch = block.header.number
+            yield block
+        if not blocks:
+            time.sleep(FOLLOW_INTERVAL_MS / 1000)
+            waited_ms += FOLLOW_INTERVAL_MS
+    raise Unavailable(f"shard {shard_id} has not caught up with the root chain")

@@ -1,0 +1,235 @@
+"""The command line of `restore.py`: a new cluster that goes on from a backup.
+
+The data directory is either new, or one that `new_cluster.py` has written and that has never run. Either way, its
+secret is not the old cluster's, so the processes of the two refuse each other. Only the databases of this machine's
+processes are written. They depend on nothing but the backup and the configuration, so all hosts agree.
+
+Everything is built in a folder inside the data directory, and moved into place at the end. No cluster starts while
+that folder exists, so even a restore that was killed can't pass for a chain.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import click
+from msgspec.structs import replace
+
+from cluster.command import Command
+from cluster.commands.auditing.progress import progress_bars
+from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
+from cluster.commands.backups.unpacking import genesis_of, unpack
+from cluster.commands.backups.workspace import ROOT_FOLDER, interruptible, leave_room, put
+from cluster.config import ClusterConfig, load_config, save_config
+from cluster.data_lock import LOCK_FILE
+from cluster.disk.durable import sync_folder, sync_tree
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.shard_folders import shard_folder
+from cluster.identity import load_identity
+from cluster.local.hosts import names_here
+from cluster.local.layout import DataDirectory
+from cluster.local.shape import SLAVES, Doors, Replicas, new_config
+from cluster.options import UserPath, data_dir_option
+from cluster.slave.holdings import TOPOLOGY_FILE, save_topology
+from quarkparsec.audit.auditor import Track
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.store import RootStore, topology_batch
+from quarkparsec.root.topology import first_topology
+from quarkparsec.types import ShardId
+
+RPC_PORT: Final = 8545
+
+TOPOLOGY_VERSION: Final = 2**20
+"""Far above a new chain's. So restored slaves don't follow the empty master of a host that was forgotten."""
+
+
+class WantedShape(NamedTuple):
+    """The options for a new cluster on this machine; None for those that weren't given."""
+
+    slaves: int | None = None
+    replicas: Replicas | None = None
+    rpc_port: int | None = None
+
+
+@click.command(cls=Command)
+@click.argument("path", type=UserPath(), metavar="BACKUP")
+@data_dir_option
+@click.option(
+    "--slaves", type=click.IntRange(1, 64), help="Number of slave processes.", show_default="2"
+)
+@click.option(
+    "--replicas",
+    type=click.Choice(["1", "3", "5"]),
+    callback=lambda _, __, value: value and int(value),
+    help="How many processes have each piece of data.",
+    show_default="1",
+)
+@click.option(
+    "--rpc-port",
+    type=click.IntRange(1, 65_534),
+    help="Port of the JSON-RPC server. The ports between the processes follow from it.",
+    show_default=str(RPC_PORT),
+)
+@click.option(
+    "--print-genesis", is_flag=True, help="Restore nothing, but print the backup's genesis file."
+)
+def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> None:
+    """Verify a backup, and make a new cluster that goes on from it.
+
+    A new or empty data directory becomes a cluster on this machine. For several hosts, write a data directory with
+    scripts/new_cluster.py, copy it to all of them, and run this on each. Existing data is never replaced.
+    """
+    directory, shape = DataDirectory(data_dir), WantedShape(**options)
+    with interruptible(), open_backup(path) as backup:
+        if print_genesis:
+            click.echo(backup.genesis, nl=False)
+            return
+        genesis, is_host = genesis_of(backup), directory.config.exists()
+        with progress_bars() as track:
+            restore(backup, genesis, directory, shape, track)
+    click.echo(f"Verified and restored {backup.description}")
+    if is_host:
+        click.echo("Once all hosts have restored this block, start them as a new cluster")
+        return
+    flags = " --dev" if genesis.development else ""
+    if shape.rpc_port:
+        flags += f" --rpc-port {shape.rpc_port} --admin-port {shape.rpc_port + 1}"
+    click.echo(f"Start it with: scripts/run_cluster.py --data-dir {data_dir}{flags}")
+
+
+def restore(
+    backup: BackupReader,
+    genesis: Genesis,
+    directory: DataDirectory,
+    shape: WantedShape,
+    track: Track,
+) -> None:
+    """Fill a data directory. Raises QuarkparsecError, OSError."""
+    _check_is_unused(directory)
+    is_host = directory.config.exists()
+    if is_host:
+        config = _host_config(backup, genesis, directory, shape)
+    else:
+        config = _local_config(replace(genesis, shard_count=backup.description.shards), shape)
+    if genesis.development and config.replicas > 1:
+        raise InvalidInput("a development chain has one replica")
+    with _drafted(directory) as draft:
+        unpacked = draft.path / "unpacked"
+        unpacked.mkdir()
+        unpack(backup, genesis, unpacked, track)
+        _distribute(unpacked, draft.path, genesis, config)
+        shutil.rmtree(unpacked)
+        if not is_host:
+            draft.create(backup.genesis, genesis)
+            save_config(draft.config, config)
+
+
+# --- the configuration
+
+
+def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
+    replicas, port = shape.replicas or 1, shape.rpc_port or RPC_PORT
+    slaves = shape.slaves or max(replicas, min(SLAVES, genesis.shard_count))
+    return new_config(genesis, replicas, slaves, Doors(port, port + 1))
+
+
+def _host_config(
+    backup: BackupReader, genesis: Genesis, directory: DataDirectory, shape: WantedShape
+) -> ClusterConfig:
+    identity = load_identity(directory.config)
+    if shape != WantedShape():
+        raise InvalidInput(
+            f"{directory.config} says which processes there are; "
+            "leave out --slaves, --replicas and --rpc-port"
+        )
+    if identity.genesis.hash != genesis.hash:
+        raise Rejected(
+            f"{directory.path} is for another chain; --print-genesis shows the backup's genesis file"
+        )
+    if cluster_mark(identity.secret) == backup.description.cluster:
+        raise Rejected(
+            f"{directory.path} has the old cluster's secret, so old processes could join the "
+            "restored ones; use a new data directory (on several hosts, from scripts/new_cluster.py)"
+        )
+    if not names_here(identity.config):
+        raise InvalidInput(f"no address in {directory.config} belongs to this machine")
+    return identity.config
+
+
+# --- the data directory
+
+
+def _check_is_unused(directory: DataDirectory) -> None:
+    """Raise Rejected unless the folder is empty, or has a configuration and no databases."""
+    found = {path.name for path in directory.path.glob("*")}
+    found -= {LOCK_FILE, directory.unfinished_restore.name, "lost+found"}
+    if directory.config.exists():
+        config = load_config(directory.config)
+        found &= {each.name for each in (*config.masters, *config.slaves)}
+    if found:
+        raise Rejected(
+            f"{directory.path} already holds {min(found)}, and a restore replaces nothing; "
+            "choose another --data-dir, or move this one away"
+        )
+
+
+@contextmanager
+def _drafted(directory: DataDirectory) -> Iterator[DataDirectory]:
+    """An empty folder, whose contents move into the data directory if all goes well."""
+    draft, is_new = directory.unfinished_restore, not directory.path.exists()
+    with directory.lock() as lock:
+        lock.take_alone()
+        _check_is_unused(directory)  # another restore may have been faster
+        shutil.rmtree(draft, ignore_errors=True)
+        with ExitStack() as on_failure:
+            if is_new:
+                on_failure.callback(directory.path.rmdir)
+            on_failure.callback((directory.path / LOCK_FILE).unlink)
+            on_failure.callback(shutil.rmtree, draft, ignore_errors=True)
+            draft.mkdir()
+            yield DataDirectory(draft)
+            sync_tree(draft)
+            on_failure.pop_all()
+        for path in list(draft.iterdir()):
+            path.rename(directory.path / path.name)
+        sync_folder(directory.path)  # before the sign of an unfinished restore goes
+        draft.rmdir()
+        sync_folder(directory.path)
+        sync_folder(directory.path.parent)
+
+
+def _distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterConfig) -> None:
+    """Spread the shards as in a new cluster, and give each process of this machine its databases."""
+    with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
+        chain, contracts = RootStore(root), Directory(root, genesis)
+        topology = first_topology(config.places(), chain.head().shard_count, config.replicas)
+        topology = replace(topology, version=TOPOLOGY_VERSION)
+        put(root, topology_batch(topology))
+        for block in contracts.missing(chain):  # a master would do it, too, but start late
+            put(root, contracts.take(block))
+    here = names_here(config)
+    masters = [folder / master.name for master in config.masters if master.name in here]
+    _hand_out(unpacked / ROOT_FOLDER, masters)
+    for slave in here & {each.name for each in config.slaves}:
+        (folder / slave).mkdir()
+        save_topology(folder / slave / TOPOLOGY_FILE, topology)
+    for shard_id, group in enumerate(topology.groups):
+        name = shard_folder(ShardId(shard_id))
+        _hand_out(unpacked / name, [folder / each / name for each in here & set(group.replicas)])
+
+
+def _hand_out(database: Path, places: Sequence[Path]) -> None:
+    """Replicas get real copies: with hard links, one damaged byte would be in all of them."""
+    for place in places[1:]:
+        place.mkdir()
+        for file in database.iterdir():
+            leave_room(place)
+            shutil.copyfile(file, place / file.name)
+    if places:
+        database.rename(places[0])

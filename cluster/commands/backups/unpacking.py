@@ -1,0 +1,85 @@
+"""Turns a backup into databases, and believes them only if they pass the audit.
+
+A new backup, an old one and a restore all take this way. So a backup that is called verified has been restored once.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
+from cluster.commands.backups.workspace import new_databases, put
+from cluster.disk.leveldb import LevelDBStore
+from quarkparsec.audit.auditor import Auditor, Databases, Track
+from quarkparsec.audit.cut import detach
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.errors import Corrupt, InvalidInput, Rejected
+from quarkparsec.root.development.record import read_record
+from quarkparsec.root.store import RootStore, portable_batch
+from quarkparsec.store import MemoryStore
+from quarkparsec.types import Epoch, ShardId
+
+
+def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
+    """The description of a backup that ends with `head`."""
+    block_hash = f"0x{head.hash.hex()}"
+    return Description(genesis.chain_id, head.number, block_hash, head.shard_count, cluster)
+
+
+def genesis_of(backup: BackupReader) -> Genesis:
+    """The chain of a backup. Raises Corrupt."""
+    try:
+        return parse_genesis(backup.genesis)
+    except InvalidInput as error:
+        raise Corrupt(f"the genesis file in the backup is invalid: {error}") from error
+
+
+def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -> None:
+    """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull."""
+    said = backup.description
+    with new_databases(folder, said.shards) as (root, shards):
+        for rows in backup.next_database():
+            put(root, portable_batch(root, rows))
+        chain = RootStore(root)
+        if describe(genesis, chain.head(), said.cluster) != said:
+            raise Corrupt("the backup doesn't hold the chain that its description names")
+        read_record(root)  # a master wouldn't start with a malformed one
+        for shard_id in track("unpacking shards", list(shards)):
+            _fill(backup, shards[ShardId(shard_id)], chain)
+        backup.check_is_over()
+        replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
+        _audit(Databases(genesis, root, replicas, (), True, lambda _: MemoryStore()), track)
+
+
+def unpack_shard(path: Path, shard_id: ShardId, chain: RootStore, folder: Path) -> None:
+    """Create the database of one shard, or of the shard that it was split from since. The caller must verify it.
+
+    Raises Corrupt, DiskFull, or Rejected if the backup is not of `chain`.
+    """
+    with open_backup(path) as backup, closing(LevelDBStore(folder)) as store:
+        said = backup.description
+        root = chain.block(Epoch(said.block))
+        if root is None or f"0x{root.hash.hex()}" != said.block_hash:
+            raise Rejected(f"{path} ends with a block {said.block} that this chain doesn't have")
+        backup.skip_databases(1 + shard_id % said.shards)
+        _fill(backup, store, chain)
+
+
+def _fill(backup: BackupReader, store: LevelDBStore, chain: RootStore) -> None:
+    for rows in backup.next_database():
+        put(store, dict(rows))
+    detach(store, chain, Epoch(backup.description.block))
+
+
+def _audit(databases: Databases, track: Track) -> None:
+    auditor = Auditor(databases, track)
+    auditor.check_stored()
+    if auditor.findings.count:
+        first, more = auditor.findings.noted[0], auditor.findings.count - 1
+        shard = "" if first.shard_id is None else f" of shard {first.shard_id}"
+        others = f" (and {more:,} more)" if more else ""
+        raise Corrupt(
+            f"the backup fails the audit at block {first.epoch}{shard}: {first.words}{others}"
+        )

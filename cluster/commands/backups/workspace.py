@@ -1,0 +1,64 @@
+"""The folder in which a backup or a restore keeps its databases until they are verified.
+
+A running cluster may use the same disk. So the work ends before that cluster would have to refuse transactions.
+"""
+
+from __future__ import annotations
+
+import shutil
+import signal
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from typing import Final
+
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.shard_folders import shard_folder
+from cluster.limits import BACKUP_RESERVE_BYTES
+from cluster.open_files import allow_open_files
+from quarkparsec.errors import DiskFull
+from quarkparsec.store import Batch
+from quarkparsec.types import ShardId
+
+ROOT_FOLDER: Final = "root"
+
+
+@contextmanager
+def new_databases(
+    folder: Path, shard_count: int
+) -> Iterator[tuple[LevelDBStore, dict[ShardId, LevelDBStore]]]:
+    """Empty databases for a root chain and its shards. They are closed at the end, and stay in `folder`."""
+    allow_open_files()
+    leave_room(folder)
+    with ExitStack() as open_ones:
+
+        def create(name: str) -> LevelDBStore:
+            return open_ones.enter_context(closing(LevelDBStore(folder / name, shard_count)))
+
+        shard_ids = map(ShardId, range(shard_count))
+        yield create(ROOT_FOLDER), {each: create(shard_folder(each)) for each in shard_ids}
+
+
+def put(store: LevelDBStore, batch: Batch) -> None:
+    """Write to one of these databases. Raises DiskFull."""
+    leave_room(store.path)
+    store.write(batch, sync=False)
+
+
+def leave_room(folder: Path) -> None:
+    """Raise DiskFull if the rest of the disk should be left to a cluster."""
+    if shutil.disk_usage(folder).free < BACKUP_RESERVE_BYTES:
+        raise DiskFull(
+            f"the disk of {folder} has less than {BACKUP_RESERVE_BYTES // 2**20} MB left; "
+            "free some space or use another disk"
+        )
+
+
+@contextmanager
+def interruptible() -> Iterator[None]:
+    """Let `kill` act like Ctrl-C, so that unfinished work is deleted."""
+    before = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)

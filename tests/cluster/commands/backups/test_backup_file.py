@@ -1,0 +1,91 @@
+"""The file of a backup gives back what was written, or says that it can't."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import tracemalloc
+import zlib
+from pathlib import Path
+
+import pytest
+
+from cluster.commands.backups.backup_file import Description, open_backup, write_backup
+from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.wire.copies import Row
+
+SAID = Description(7, 3, "0x11", 1, "ab")
+DATABASES = [[(b"root", b"1")], [(b"a", b"2"), (b"b", b"")]]
+END = bytes(4)
+
+
+def read(path: Path) -> tuple[Description, bytes, list[list[Row]]]:
+    with open_backup(path) as backup:
+        databases = [
+            [row for rows in backup.next_database() for row in rows]
+            for _ in range(1 + backup.description.shards)
+        ]
+        backup.check_is_over()
+        return backup.description, backup.genesis, databases
+
+
+def piece(content: bytes) -> bytes:
+    compressed = zlib.compress(content, 1)
+    return len(compressed).to_bytes(4, "big") + compressed
+
+
+@pytest.fixture
+def path(tmp_path: Path) -> Path:
+    write_backup(tmp_path / "backup", SAID, b"{}", DATABASES)
+    return tmp_path / "backup"
+
+
+def test_what_was_written_is_read_and_only_by_its_owner(path: Path) -> None:
+    assert read(path) == (SAID, b"{}", DATABASES)
+    assert path.stat().st_mode & 0o077 == 0
+
+
+def test_a_flipped_bit_or_a_cut_at_any_byte_is_noticed(path: Path) -> None:
+    whole = path.read_bytes()
+    for place, byte in enumerate(whole):
+        flipped = whole[:place] + bytes([byte ^ 1 << place % 8]) + whole[place + 1 :]
+        for content in (flipped, whole[:place], whole + whole[place:]):
+            path.write_bytes(content)
+            with pytest.raises((Corrupt, Rejected)):
+                read(path)
+
+
+def test_a_later_format_is_refused_by_its_number(path: Path) -> None:
+    path.write_bytes(b"QuarkParsec backup 2\nwho knows")
+    with pytest.raises(Rejected, match="has format 2, and this release reads format 1"):
+        read(path)
+
+
+def test_a_right_checksum_does_not_excuse_malformed_contents(path: Path) -> None:
+    lines = b"".join(path.read_bytes().splitlines(keepends=True)[:2])
+    for content, words in (
+        (lines.replace(b'"shards":1', b'"shards":99999'), "description is malformed"),
+        (lines + piece(bytes(FRAME_BYTES_MAX + 1)), "too large"),
+        (lines + b"\xff" * 4, "too large"),
+        (lines + b"\0\0\0\2no", "piece is malformed"),
+        (lines + END + piece(b"../../etc/passwd"), "rows are malformed"),
+        (lines + END * 2, "missing"),
+        (lines + END * 4, "follows the last shard"),
+    ):
+        path.write_bytes(content + hashlib.sha256(content).digest())
+        with pytest.raises(Corrupt, match=words):
+            read(path)
+
+
+def test_memory_does_not_grow_with_the_file(tmp_path: Path) -> None:
+    rows = ((b"%d" % number, os.urandom(2**16)) for number in range(384))
+    tracemalloc.start()
+    try:
+        write_backup(tmp_path / "large", SAID, b"", [rows])
+        with open_backup(tmp_path / "large") as backup:
+            assert sum(map(len, backup.next_database())) == 384
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < (tmp_path / "large").stat().st_size / 2
