@@ -19,6 +19,7 @@ from typing import Any, Final, NamedTuple
 import click
 from msgspec.structs import replace
 
+from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.commands.auditing.progress import progress_bars
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
@@ -100,7 +101,7 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
     flags = " --dev" if genesis.development else ""
     if shape.rpc_port:
         flags += f" --rpc-port {shape.rpc_port} --admin-port {shape.rpc_port + 1}"
-    click.echo(f"Start it with: scripts/run_cluster.py --data-dir {data_dir}{flags}")
+    click.echo(as_typed(f"Start it with: scripts/run_cluster.py --data-dir {data_dir}{flags}"))
 
 
 def restore(
