@@ -26,7 +26,7 @@ from cluster.open_files import allow_open_files
 from cluster.options import log_options
 from cluster.stop_signal import stop_signal
 from cluster.system_errors import explain
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import Incompatible, QuarkparsecError
 
 SWITCH_INTERVAL_S: Final = 0.0005
 """How long another thread can hold the interpreter while the event loop waits. Python's default, 5 ms, would delay
@@ -172,6 +172,8 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
     except Removed as removed:
         events.info("%s", removed)
         sys.exit(exit_status.REMOVED)
+    except Incompatible as refusal:
+        _end(str(refusal), exit_status.INCOMPATIBLE)
     except QuarkparsecError as error:
         _end(str(error))
     except OSError as error:
@@ -179,11 +181,11 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
         _end(explain(error, config.parent))
 
 
-def _end(reason: str) -> NoReturn:
+def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
     """Tell the launcher why this process exits."""
     events.error("%s; this process can't run until that is fixed", reason)
     sys.stdout.write(f"{as_typed(reason)}\n")
-    sys.exit(exit_status.FAILED)
+    sys.exit(status)
 
 
 async def _until_signal(identity: Identity, name: str, work: Work) -> None:

@@ -12,9 +12,9 @@ from typing import Any, Final
 import click
 
 from cluster.advice import as_typed
-from cluster.exit_status import NOT_TRIED
+from cluster.exit_status import INCOMPATIBLE, NOT_TRIED
 from cluster.system_errors import explain
-from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected
+from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Rejected
 
 CONTEXT_SETTINGS: Final = {
     "help_option_names": ["-h", "--help"],
@@ -27,6 +27,12 @@ class NotTried(click.ClickException):
     """The command could not do its work, for a reason outside it."""
 
     exit_code = NOT_TRIED
+
+
+class WrongRelease(click.ClickException):
+    """The data needs another release."""
+
+    exit_code = INCOMPATIBLE
 
 
 class Command(click.Command):
@@ -44,6 +50,8 @@ class Command(click.Command):
             return super().invoke(ctx)
         except BrokenPipeError:  # `| head`; click ends quietly
             raise
+        except Incompatible as error:
+            raise WrongRelease(str(error)) from error
         except (Rejected, Corrupt) as error:
             raise click.ClickException(as_typed(str(error))) from error
         except QuarkparsecError as error:

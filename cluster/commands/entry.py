@@ -11,8 +11,8 @@ from typing import Final
 
 import click
 
-from cluster import VERSION
 from cluster.command import Group
+from quarkparsec.versions import RELEASE
 
 SUBCOMMANDS: Final = {
     "run": "cluster.local.launcher:main",
@@ -48,7 +48,7 @@ class _Subcommands(Group):
 
 
 @click.group(cls=_Subcommands, subcommand_metavar="[COMMAND] [ARGS]...")
-@click.version_option(VERSION, message="quarkparsec %(version)s")
+@click.version_option(RELEASE, message="quarkparsec %(version)s")
 def main() -> None:
     """A sharded EVM blockchain node. Without a command, it runs a chain.
 

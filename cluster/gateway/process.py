@@ -12,7 +12,6 @@ import time
 from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
-from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
 from cluster.config import GatewayConfig
@@ -43,6 +42,7 @@ from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.shortcuts import shortcuts_of
 from quarkparsec.types import ShardKey
+from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
 
 log = logging.getLogger("gateway")
@@ -53,7 +53,7 @@ async def open_node(identity: Identity, router: Router) -> AsyncIterator[Cluster
     """A node that is connected to the master and to every slave while the context lasts."""
     admission = Admission(router, impersonates=identity.genesis.development)
     links = asyncio.create_task(router.run())
-    node = ClusterNode(identity, router, admission, _version())
+    node = ClusterNode(identity, router, admission, RELEASE)
     try:
         yield node
     finally:
@@ -78,9 +78,8 @@ async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) 
             log.info("JSON-RPC on http://%s:%d", config.host, config.port)
             await stop.wait()
         finally:
+            await asyncio.gather(public.stop(), admin.stop())
             news.close()
-            await public.stop()
-            await admin.stop()
 
 
 async def run_gateway(identity: Identity, name: str, stop: asyncio.Event) -> None:
@@ -183,10 +182,3 @@ async def _together(work: Sequence[Coroutine[Any, Any, list[bytes]]]) -> Sequenc
 
 def _report_fault(method: str, fault: Exception) -> None:
     log.error("%s failed; %s", method, REPORT_BUG, exc_info=fault)
-
-
-def _version() -> str:
-    try:
-        return version("quarkparsec")
-    except PackageNotFoundError:  # run from a checkout
-        return "0.1.0"

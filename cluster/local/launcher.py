@@ -46,7 +46,7 @@ from cluster.options import (
 )
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Incompatible, Rejected, Unavailable
 
 
 @click.command(cls=Command)
@@ -185,10 +185,14 @@ async def run(
     stop = stop_signal()
     children = processes(config)
     reports: list[asyncio.Task[None]] = []
-    async with Watchdog(console, directory, children, logs):
+    async with Watchdog(console, directory, children, logs) as watchdog:
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(_announce(console, directory, config, start_timeout_s))
-        await asyncio.wait((stopped, announced), return_when=asyncio.FIRST_COMPLETED)
+        ends: list[asyncio.Future[Any]] = [stopped, announced, watchdog.refusal]
+        await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        if watchdog.refusal.done():
+            announced.cancel()
+            raise Incompatible(watchdog.refusal.result())
         if announced.done():
             head = announced.result()
             has_others = len(config.masters) > 1

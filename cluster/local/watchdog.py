@@ -2,6 +2,9 @@
 
 quarkparsec/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are still there
 after a while. If this process dies before it can stop them, they are killed.
+
+Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
+A child that refuses another release's data isn't restarted.
 """
 
 from __future__ import annotations
@@ -43,7 +46,10 @@ class Watchdog:
         self._directory: Final = directory
         self._children: Final = children
         self._logs: Final = logs
+        self._is_stopping = False
         self._tasks: list[asyncio.Task[None]] = []
+        self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
+        """The words of the first child that has refused its data."""
 
     async def __aenter__(self) -> Self:
         files = [LogFile(self._log(child), self._logs) for child in self._children]
@@ -58,9 +64,11 @@ class Watchdog:
         trace: TracebackType | None,
     ) -> None:
         self._following.cancel()  # it is no news that the processes lose each other now
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        children = list(zip(self._children, self._tasks, strict=True))
+        self._is_stopping = True
+        for first in ("gateway", "master"):
+            await _cancel([task for child, task in children if child.arguments[0] == first])
+        await _cancel(self._tasks)
 
     async def over(self) -> None:
         """Wait until every child has exited for good."""
@@ -86,6 +94,13 @@ class Watchdog:
                 self._directory.forget_slave(child.name)
                 self._console.print(f"{child.name} was removed from the cluster")
                 return
+            if ended.status == exit_status.INCOMPATIBLE:
+                self._warn(f"{child.name} {ended.describe()}. It isn't restarted")
+                if not self.refusal.done():
+                    self.refusal.set_result(ended.reason)
+                return
+            if self._is_stopping:
+                return
             lived_ms = (loop.time() - started) * 1000
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
             self._tell(child, ended, delay_ms)
@@ -94,13 +109,10 @@ class Watchdog:
     def _tell(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
         when = f" in {delay_ms} ms" if delay_ms else ""
         where = f". See {self._log(child)}" if ended.is_own_fault else ""
-        self._console.print(
-            f"{child.name} {ended.describe()}. Restarting it{when}{where}",
-            style="yellow",
-            markup=False,
-            highlight=False,
-            soft_wrap=True,
-        )
+        self._warn(f"{child.name} {ended.describe()}. Restarting it{when}{where}")
+
+    def _warn(self, words: str) -> None:
+        self._console.print(words, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
     async def run(self, child: Child) -> ProcessExit:
         """Run a process once, and wait for its end. Raises OSError if it can't be started."""
@@ -129,6 +141,12 @@ class Watchdog:
 
     def _log(self, child: Child) -> Path:
         return self._directory.logs / f"{child.name}.log"
+
+
+async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def _stop(process: asyncio.subprocess.Process) -> None:

@@ -6,6 +6,7 @@
     TERM           → how often a master has been started here
     TICKETS        → tickets below this number may have been given out
     TOPOLOGY       → the last topology
+    FORMAT         → the data format (versions.py)
     POSITION       → the position in the root log, if there are several masters
     DEVELOPMENT    → the settings and snapshots of a development chain
 

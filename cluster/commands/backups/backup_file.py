@@ -29,8 +29,9 @@ import msgspec
 
 from cluster.commands.backups.workspace import leave_room
 from cluster.limits import BACKUP_GENESIS_BYTES_MAX, BACKUP_LINE_BYTES_MAX, COPIED_ROWS_BYTES
-from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput, Rejected
+from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput
 from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
+from quarkparsec.versions import check_format
 from quarkparsec.wire.copies import Row, pack_rows, unpack_rows
 
 FORMAT_VERSION: Final = 1
@@ -51,6 +52,8 @@ class Description(msgspec.Struct, frozen=True):
     shards: Annotated[int, msgspec.Meta(ge=1, le=SHARDS_MAX)]
     cluster: str
     """The mark of the cluster that it was taken from."""
+    data_format: int
+    """Of its rows (quarkparsec/versions.py)."""
 
     def __str__(self) -> str:
         return f"chain {self.chain_id} up to block {self.block} ({self.block_hash})"
@@ -103,7 +106,7 @@ def _packed(rows: Iterable[Row]) -> Iterator[bytes]:
 
 @contextmanager
 def open_backup(path: Path) -> Iterator[BackupReader]:
-    """Open a backup whose checksum is right. Raises Corrupt, Rejected, InvalidInput, OSError."""
+    """Open a backup whose checksum is right. Raises Corrupt, Incompatible, InvalidInput, OSError."""
     if path.exists() and not path.is_file():
         raise InvalidInput(f"{path} is not a file; name the file of one backup")
     with path.open("rb") as file:
@@ -119,6 +122,7 @@ class BackupReader:
         self._check_version()
         self._check_sum()
         self.description: Final = self._read_description()
+        check_format(file.name, b"%d" % self.description.data_format)
         self.genesis: Final = self._read_genesis()
         """The text of the genesis file."""
 
@@ -147,7 +151,7 @@ class BackupReader:
         if found is None:
             raise Corrupt(f"{self._file.name} is not a QuarkParsec backup")
         if int(found[1]) != FORMAT_VERSION:
-            raise Rejected(
+            raise Incompatible(
                 f"{self._file.name} has format {int(found[1])}, and this release reads format "
                 f"{FORMAT_VERSION}; use the release that made the backup"
             )

@@ -8,7 +8,7 @@ verified. The slave then opens it by itself.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -28,7 +28,7 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
 from quarkparsec.audit.restoring import Restoration
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks.store import BlockStore
@@ -105,6 +105,8 @@ class _Repairing:
 
     def restore(self, shard_id: ShardId, made: Path, backup: Path | None) -> Epoch:
         """Create a database at `made`, and bring it to the root chain's head. Raises Corrupt, Rejected."""
+        with suppress(Corrupt):
+            self._blocks_of(shard_id)  # refuses another release's database, which isn't damaged
         if backup is not None:
             unpack_shard(backup, shard_id, self._chain, made)
         with closing(LevelDBStore(made)) as store:

@@ -18,9 +18,10 @@ import pytest
 import requests
 from click.testing import CliRunner
 
-from cluster import ROOT, VERSION
+from cluster import ROOT
 from cluster.advice import subcommand_of
 from cluster.commands.entry import SUBCOMMANDS, main
+from quarkparsec.versions import RELEASE
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.running_cluster import RunningCluster
 
@@ -70,8 +71,8 @@ def test_the_package_has_every_file_of_the_node(command: Path) -> None:
 
 
 def test_the_command_and_the_package_have_one_version(command: Path, tmp_path: Path) -> None:
-    assert run(tmp_path, command, "--version") == f"quarkparsec {VERSION}"
-    assert (library(command.parent.parent) / f"quarkparsec-{VERSION}.dist-info").exists()
+    assert run(tmp_path, command, "--version") == f"quarkparsec {RELEASE}"
+    assert (library(command.parent.parent) / f"quarkparsec-{RELEASE}.dist-info").exists()
 
 
 def test_help_and_errors_name_commands_that_are_installed(command: Path, tmp_path: Path) -> None:

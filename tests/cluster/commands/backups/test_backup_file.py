@@ -9,13 +9,15 @@ import zlib
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.commands.backups.backup_file import Description, open_backup, write_backup
-from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.errors import Corrupt, Incompatible
 from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.versions import DATA_FORMAT
 from quarkparsec.wire.copies import Row
 
-SAID = Description(7, 3, "0x11", 1, "ab")
+SAID = Description(7, 3, "0x11", 1, "ab", DATA_FORMAT)
 DATABASES = [[(b"root", b"1")], [(b"a", b"2"), (b"b", b"")]]
 END = bytes(4)
 
@@ -52,14 +54,20 @@ def test_a_flipped_bit_or_a_cut_at_any_byte_is_noticed(path: Path) -> None:
         flipped = whole[:place] + bytes([byte ^ 1 << place % 8]) + whole[place + 1 :]
         for content in (flipped, whole[:place], whole + whole[place:]):
             path.write_bytes(content)
-            with pytest.raises((Corrupt, Rejected)):
+            with pytest.raises((Corrupt, Incompatible)):
                 read(path)
 
 
 def test_a_later_format_is_refused_by_its_number(path: Path) -> None:
     path.write_bytes(b"QuarkParsec backup 2\nwho knows")
-    with pytest.raises(Rejected, match="has format 2, and this release reads format 1"):
+    with pytest.raises(Incompatible, match="has format 2, and this release reads format 1"):
         read(path)
+
+
+def test_rows_of_a_later_release_are_not_called_damaged(tmp_path: Path) -> None:
+    write_backup(tmp_path / "later", replace(SAID, data_format=DATA_FORMAT + 1), b"{}", DATABASES)
+    with pytest.raises(Incompatible, match="from a newer release"):
+        read(tmp_path / "later")
 
 
 def test_a_right_checksum_does_not_excuse_malformed_contents(path: Path) -> None:
