@@ -26,6 +26,8 @@ SUBCOMMANDS: Final = {
     "reshard": "cluster.commands.operating.reshard:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",
+    "backup": "cluster.commands.backups.backup:main",
+    "restore": "cluster.commands.backups.restore:main",
     "repair": "cluster.commands.operating.repair:main",
     "log": "cluster.__main__:log",
 }
