@@ -228,8 +228,8 @@ HISTORY_GLANCED_BLOCKS: Final = 12
 GLANCE_TIMEOUT_MS: Final = 1_000
 """After this time, blocks are reported without what a shard has to say about them."""
 
-CENSUS_PAUSE_MS: Final = 100
-"""The pause after a shard has summed as many balances as it does at once: about 20 times as long as that takes."""
+CENSUS_REST_RATIO: Final = 20
+"""A census rests this many times as long as a shard took for a full answer, so it slows down on a busy chain."""
 
 CENSUS_TURN_MS: Final = 1_000
 """A census begins at most this often, and a long one looks this often whether anybody still watches."""

@@ -16,7 +16,7 @@ from cluster.driver import now_ms
 from cluster.limits import (
     ACTIVITY_GLANCED_BLOCKS,
     ACTIVITY_PAUSE_MS,
-    CENSUS_PAUSE_MS,
+    CENSUS_REST_RATIO,
     CENSUS_TURN_MS,
     GLANCE_TIMEOUT_MS,
     QUESTION_PAUSE_MS,
@@ -119,10 +119,12 @@ class SupplyWatch:
         while (question := census.question()) is not None:
             if now_ms() >= self._turn_ends_ms:
                 return
+            asked_ms = now_ms()
             answer = await self._node.ask(question)
             census.take(answer)
             share = 1 if answer.last else answer.accounts / SUMMED_ACCOUNTS_MAX
-            await asyncio.sleep((QUESTION_PAUSE_MS + share * CENSUS_PAUSE_MS) / 1000)
+            rest_ms = min(CENSUS_REST_RATIO * (now_ms() - asked_ms), CENSUS_TURN_MS)
+            await asyncio.sleep((QUESTION_PAUSE_MS + share * rest_ms) / 1000)
         self._running = None
         if self._node.bookmarks.find(begun) == begun.epoch:  # else it was reverted
             self._result = census.view()

@@ -20,7 +20,7 @@ from rich.console import Console
 
 from benchmarks.cpu_time import cpu_times_s
 from benchmarks.funded_chain import run_funded, write_funded_genesis
-from benchmarks.load.command import funded_wallets, run, workload_of
+from benchmarks.load.command import workload_of
 from benchmarks.load.plan import LoadPlan
 from benchmarks.load.report import LoadReport
 from benchmarks.local_cluster import LocalCluster, running_cluster
@@ -29,14 +29,11 @@ from benchmarks.page.browser import HEIGHT_PX, WIDTH_PX, Tab, open_tab
 from benchmarks.results import figures, print_machine, save
 from cluster.local.admin_port import admin_client
 from cluster.options import UserPath
-from quarkparsec.crypto.mnemonic import TEST_MNEMONIC
 
 PAYMENTS: Final = 30
 PRETENDED_PER_S: Final = 5_000
 SETTLING_S: Final = 10
 """A browser has things of its own to do after its start."""
-
-_BUSY_ROWS: Final = " + ".join(["li:has(.tile)"] * 6)
 
 PICTURE: Final = Path(__file__).parents[3] / "cluster" / "gateway" / "page" / "picture.webp"
 
@@ -69,7 +66,7 @@ def page(json_path: Path | None, shards: int, transactions: int, seconds: int) -
     show_default="the README's",
 )
 def picture(output: Path) -> None:
-    """Take a picture of the live page: a minute of payments, and a split."""
+    """Take a picture of the live page: a minute of its demo traffic, and a split."""
     with running_cluster([]) as local:
         output.write_bytes(asyncio.run(_take_picture(local)))
 
@@ -137,19 +134,11 @@ async def _frames(name: str, tab: Tab) -> dict[str, float]:
 async def _take_picture(local: LocalCluster) -> bytes:
     async with open_tab() as tab, admin_client(local.data_dir) as admin:
         await tab.visit(local.url)
-        workload = workload_of("transfer", cross_shard=60)
-        plan = LoadPlan(
-            local.url, 120_000, workload, 10, in_flight=4, probes=0, backlog=60, timeout_s=70
-        )
-        load = asyncio.create_task(
-            asyncio.to_thread(run, plan, funded_wallets(TEST_MNEMONIC, ()), Console())
-        )
-        await tab.evaluate(f"probe.until('{_BUSY_ROWS}')")
+        await tab.evaluate("document.querySelector('#traffic').click()")
         await asyncio.sleep(52)
         await admin.call("admin_reshard", 8)
         await asyncio.sleep(3)
         await tab.evaluate("probe.freeze()")
         clip = {"x": 0, "y": 0, "width": WIDTH_PX, "height": HEIGHT_PX, "scale": 1.5}
         taken = await tab.order("Page.captureScreenshot", format="webp", quality=88, clip=clip)
-        await load
         return b64decode(taken["data"])
