@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
+from msgspec import structs
 
 from quarkparsec.runners.outcome import Done
 from quarkparsec.state.tables import account_key, storage_prefix
@@ -48,10 +49,10 @@ def test_a_correct_epoch_is_accepted() -> None:
 @pytest.mark.parametrize(
     "change",
     [
-        lambda done: done._replace(status=1 - done.status),
-        lambda done: done._replace(gas_used=Gas(done.gas_used + 1)),
-        lambda done: done._replace(logs=done.logs + done.logs[:1]),
-        lambda done: done._replace(output=done.output + b"\0"),
+        lambda done: structs.replace(done, status=1 - done.status),
+        lambda done: structs.replace(done, gas_used=Gas(done.gas_used + 1)),
+        lambda done: structs.replace(done, logs=done.logs + done.logs[:1]),
+        lambda done: structs.replace(done, output=done.output + b"\0"),
     ],
     ids=["status", "gas", "logs", "output"],
 )
