@@ -76,11 +76,14 @@ class Neighbourhood(NamedTuple):
     def may_follow_transfer(self, candidate: Candidate) -> bool:
         """Whether lane 3 can take the transaction after a transfer of the same sender.
 
-        Within the shard, no destination checks the key of a credit. So only payments to a home account qualify.
+        Within the shard, no destination checks the key of a credit. So only payments to a home account qualify. It
+        must be somebody else's, because the sender's next transaction wouldn't see the credit yet.
         """
         transaction = candidate.transaction
         is_for_home = transaction.to_key is None and not candidate.needs
-        return self.is_transfer(candidate) if is_for_home else self.crosses(candidate)
+        if is_for_home and transaction.to != transaction.sender:
+            return self.is_transfer(candidate)
+        return self.crosses(candidate)
 
     def needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
         """What the transaction needs outside the shard that executes it, as far as this shard knows."""

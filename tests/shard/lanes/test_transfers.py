@@ -88,6 +88,14 @@ def test_a_transfer_within_the_shard_follows_one_that_leaves_without_any_ticket(
     assert [shards.balance(who.recipient) - ETHER for who in people] == [1, 2, 3]
 
 
+def test_money_that_a_sender_pays_to_itself_is_there_for_its_next_transfer() -> None:
+    shards = Neighbours()
+    amounts = ((DORA, 1), (ALICE, ETHER // 2), (EVE, ETHER // 2))
+    sent = [transfer(nonce, who.recipient, wei) for nonce, (who, wei) in enumerate(amounts)]
+    settled = shards.run(*sent)
+    assert [settled.done(each).receipt.status for each in sent] == [1, 1, 1]
+
+
 def test_a_transfer_creates_a_missing_account_at_its_home() -> None:
     shards = Neighbours()
     nobody = recipient(77, home=0x1002)
