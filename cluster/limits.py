@@ -234,6 +234,9 @@ CENSUS_REST_RATIO: Final = 20
 CENSUS_TURN_MS: Final = 1_000
 """A census begins at most this often, and a long one looks this often whether anybody still watches."""
 
+HISTORY_PAUSE_MS: Final = 250
+"""Between two readings of the recent past for the page. One takes some 10 ms, and anybody may ask for it."""
+
 SOURCES_MAX: Final = 2_000
 """Contracts whose sources a gateway keeps. It looks at all their sizes before it adds one."""
 
@@ -307,6 +310,9 @@ SCRAPE_KEPT_MS: Final = 1_000
 
 LOG_FILE_BYTES_MAX: Final = 8 * 2**20
 """A log file, and as much again for the one before it: 100,000 lines in all."""
+
+CONSOLE_WAIT_MS: Final = 1_000
+"""A console that takes nothing for this long isn't being read. The log files still have everything."""
 
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""

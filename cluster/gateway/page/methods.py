@@ -9,14 +9,22 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 import orjson
 
+from cluster.driver import now_ms
 from cluster.gateway.port.observation import LiveNode, read_activity
-from cluster.limits import HISTORY_GLANCED_BLOCKS, SOURCE_TEXTS_MAX, SOURCES_BYTES_MAX, SOURCES_MAX
+from cluster.limits import (
+    HISTORY_GLANCED_BLOCKS,
+    HISTORY_PAUSE_MS,
+    SOURCE_TEXTS_MAX,
+    SOURCES_BYTES_MAX,
+    SOURCES_MAX,
+)
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.solidity_metadata import find_sources, metadata_hash
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -67,12 +75,30 @@ class SourceShelf:
         return self._folder / f"{named.hex()}.json"
 
 
+class SharedHistory:
+    """Reads the recent past once for all who wait. It begins after they have asked, so it lacks no block."""
+
+    def __init__(self, read: Callable[[], Awaitable[object]]) -> None:
+        self._read: Final = read
+        self._next: asyncio.Task[orjson.Fragment] | None = None
+        self._due_ms = 0
+
+    async def get(self) -> orjson.Fragment:
+        """The result of the next reading. Raises its errors."""
+        if self._next is None:
+            self._next = asyncio.create_task(self._read_when_due())
+        return await asyncio.shield(self._next)  # a client that leaves doesn't end it
+
+    async def _read_when_due(self) -> orjson.Fragment:
+        await asyncio.sleep((self._due_ms - now_ms()) / 1000)
+        self._next, self._due_ms = None, now_ms() + HISTORY_PAUSE_MS
+        return orjson.Fragment(orjson.dumps(await self._read()))
+
+
 def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
     """The methods, by name."""
     turn = asyncio.Lock()  # strangers get one thread, because a master may need the others
-
-    async def get_history(_: Node) -> list[dict[str, Any]]:
-        return await read_activity(cluster, -1, HISTORY_GLANCED_BLOCKS)
+    history = SharedHistory(lambda: read_activity(cluster, -1, HISTORY_GLANCED_BLOCKS))
 
     async def get_sources(node: Node, contract: Recipient) -> Any:
         named = await _named_by(node, contract)
@@ -86,7 +112,7 @@ def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
 
     address, texts = Argument("address", parse_recipient), Argument("texts", _parse_texts)
     methods = (
-        Method("page_getHistory", get_history, (), Cost.TRACE),
+        Method("page_getHistory", lambda _: history.get(), (), Cost.TRACE),
         Method("page_getSources", get_sources, (address,), Cost.SEARCH),
         Method("page_addSources", add_sources, (address, texts), Cost.TRACE),
     )

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
+import itertools
 from pathlib import Path
 
 import orjson
 import pytest
 
 from cluster.gateway.page import methods
-from cluster.gateway.page.methods import SourceShelf
+from cluster.gateway.page.methods import SharedHistory, SourceShelf
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.gateway.solidity_metadata import ipfs_hash
@@ -42,3 +44,17 @@ def test_the_shelf_and_each_contract_have_a_limit(
     shelf.add(*build("a" * 1_000))
     with pytest.raises(Rejected, match="no room"):
         shelf.add(*build("b" * 1_000))
+
+
+def test_a_crowd_shares_one_reading_of_the_past_and_latecomers_get_a_new_one() -> None:
+    readings = itertools.count()
+
+    async def read() -> int:
+        return next(readings)
+
+    async def scene() -> bytes:
+        history = SharedHistory(read)
+        crowd = await asyncio.gather(*(history.get() for _ in range(3)))
+        return orjson.dumps([*crowd, await history.get()])
+
+    assert asyncio.run(scene()) == b"[0,0,0,1]"
