@@ -5,21 +5,27 @@ reads what is new, and prints the important lines. So `docker logs` and the jour
 
 A full file is copied to `NAME.log.1`, which replaces the copy before it, and then emptied. That also works for etcd,
 and for what a crash writes. A line that arrives in the microseconds between the two steps is lost.
+
+A console that nobody reads loses lines. Otherwise a full pipe, or Ctrl-S, would keep the launcher from restarting
+processes.
 """
 
 from __future__ import annotations
 
 import contextlib
+import io
 import os
+import select
 import shutil
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TextIO
 
 from rich.console import Console
 
-from cluster.limits import LOG_FILE_BYTES_MAX, LOG_READ_BYTES_MAX
+from cluster.limits import CONSOLE_WAIT_MS, LOG_FILE_BYTES_MAX, LOG_READ_BYTES_MAX
 from cluster.logs import INDENT, LEVELS, LogLine, LogOptions, level_of
 
 
@@ -73,9 +79,36 @@ class LogFile:
         self._read_bytes = 0
 
 
+class ImpatientOutput(io.StringIO):
+    """Passes text on to a stream, or drops it while the stream's reader takes none."""
+
+    def __init__(self, stream: TextIO) -> None:
+        super().__init__()
+        self._stream: Final = stream
+        self._is_stuck = False
+
+    def isatty(self) -> bool:
+        return self._stream.isatty()
+
+    def write(self, text: str) -> int:
+        size = select.PIPE_BUF // 4  # a pipe with any room has room for so many characters
+        for start in range(0, len(text), size):
+            with contextlib.suppress(
+                io.UnsupportedOperation
+            ):  # a stream in memory always has room
+                wait_s = 0 if self._is_stuck else CONSOLE_WAIT_MS / 1000
+                self._is_stuck = not select.select([], [self._stream], [], wait_s)[1]
+            if self._is_stuck:
+                break
+            self._stream.write(text[start : start + size])
+            self._stream.flush()
+        return len(text)
+
+
 def open_console(options: LogOptions) -> Console:
     """The console of a launcher."""
-    return _JsonConsole() if options.format == "json" else Console(soft_wrap=True)
+    kind = _JsonConsole if options.format == "json" else Console
+    return kind(file=ImpatientOutput(sys.stdout), soft_wrap=True)
 
 
 def print_record(console: Console, line: str) -> None:

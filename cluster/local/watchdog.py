@@ -123,7 +123,7 @@ class Watchdog:
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
                 env={**tied_environment(), "PYTHONPATH": str(ROOT)},
-                process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: compactor.py
+                process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
             )
         with contextlib.suppress(OSError):  # the disk is full; nothing depends on this file
             (self._directory.run / f"{child.name}.pid").write_text(f"{process.pid}\n")

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 from pathlib import Path
 
 import pytest
 
 from cluster.local import log_files
-from cluster.local.log_files import LogFile
+from cluster.local.log_files import ImpatientOutput, LogFile
 from cluster.logs import LogLine, LogOptions
 
 
@@ -54,3 +55,14 @@ def test_a_file_stays_small_while_its_process_keeps_it_open(
     newer, older = (each.read_text() for each in sorted(tmp_path.iterdir()))
     assert "".join(records).endswith(older + newer)
     assert 1_000 < len(older + newer) < 2_100
+
+
+def test_a_console_that_nobody_reads_holds_up_nothing_and_works_again_later() -> None:
+    reading, writing = os.pipe()
+    with os.fdopen(reading, "rb", buffering=0) as reader, os.fdopen(writing, "w") as writer:
+        output = ImpatientOutput(writer)
+        for _ in range(1_000):
+            output.write("…" * 5_000)
+        assert set(reader.read(2**21).decode()) == {"…"}
+        output.write("again")
+        assert reader.read(2**21) == b"again"
