@@ -33,7 +33,7 @@ export function followLinks() {
   const field = find("#search input");
   addEventListener("hashchange", open);
   addEventListener("keydown", (event) => {
-    if (event.key !== "/" || event.target.matches("input")) return;
+    if (event.key !== "/" || event.target.matches("#sheet input")) return;
     event.preventDefault();
     leave();
     field.focus();

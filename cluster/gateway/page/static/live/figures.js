@@ -14,9 +14,11 @@ const seconds = new Map();
 const drawThroughput = chart("#throughput", 190);
 const drawReceipt = chart("#receipt", 295);
 let timer = null;
+let isOutdated = false;
 
 export function forget() {
   seconds.clear();
+  isOutdated = true;
 }
 
 export function add({ shards, samples, heardMs }) {
@@ -31,6 +33,8 @@ export function add({ shards, samples, heardMs }) {
 }
 
 export function draw() {
+  if (isOutdated) drawLines();
+  isOutdated = false;
   show("#head", number(chain.head), `final on ${counted(chain.shardCount, "shard")}`);
 }
 
@@ -55,7 +59,7 @@ function drawLines() {
   const medians = minute.map((second) => median(second?.timesMs ?? []));
   const known = medians.filter((ms) => ms !== undefined);
   show("#throughput", `${number(counts.at(-1))} tx/s`, `last minute's peak ${number(Math.max(...counts))}`);
-  if (known.length) show("#receipt", duration(known.at(-1)), `median, peak ${duration(Math.max(...known))}`);
+  if (known.length) show("#receipt", duration(known.at(-1)), `worst median ${duration(Math.max(...known))}`);
   else show("#receipt", "–", "none sent here lately");
   drawThroughput(counts);
   drawReceipt(medians);
