@@ -68,8 +68,8 @@ class _DurablePipeline(ShardPipeline):
 
 class _RecordingStore(LevelDBStore):
     def __init__(self, path: Path) -> None:
-        super().__init__(path)
         self.traffic = StoreTraffic()
+        super().__init__(path)
 
     def get(self, key: bytes) -> bytes | None:
         value = super().get(key)

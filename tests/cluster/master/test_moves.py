@@ -90,7 +90,7 @@ async def refusal(cluster: MovingCluster, operation: AddSlave) -> QuarkparsecErr
     [
         ("genesis", "the peer has another genesis"),
         ("secret", "the peer doesn't know the cluster's secret"),
-        ("version", "the peer uses protocol version 1, this process"),
+        ("version", "with protocol version 1, and this process"),
         ("name", "belongs to slave slave-7, not to slave slave-2"),
         ("role", "belongs to gateway slave-2, not to slave slave-2"),
         ("absent", "can't connect to 127.0.0.1"),
