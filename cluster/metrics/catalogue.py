@@ -42,7 +42,7 @@ class Metric(Enum):
     # --- the chain
     CHAIN_UP = "gauge", "", "1 if a master leads, answers, and accepts new work."
     BLOCK_NUMBER = "gauge", "", "The latest block that this gateway has heard of."
-    BLOCK_TIMESTAMP_SECONDS = "gauge", "", "Its time. An idle chain makes no blocks."
+    BLOCK_TIMESTAMP_SECONDS = "gauge", "", "Its time. An idle chain may make no blocks."
     BASE_FEE_WEI = "gauge", "", "Its base fee."
     SHARDS_WITH_WORK = "gauge", "", "Shards with transactions that the next epoch can include."
 
