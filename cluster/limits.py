@@ -286,6 +286,12 @@ load."""
 STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
 """LevelDB's default. Smaller buffers make so many small tables that merging them costs more than they save."""
 
+SLOW_SEEK_US: Final = 200
+"""An iterator that needs longer to find that a key is missing has passed many deleted rows. It usually needs 10."""
+
+SEEK_REST_FACTOR: Final = 20
+"""For this many times as long, lookups then do without it. So deleted rows can't take more than 5 % of the time."""
+
 # --- the epoch's clockwork
 
 CLOCK_READ_MS: Final = 500

@@ -26,14 +26,15 @@ import errno
 import os
 import sys
 import threading
-from collections.abc import Iterator, Mapping
-from functools import cache
+from collections.abc import Callable, Iterator, Mapping
+from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import plyvel
 
+from cluster.disk.cursor import Cursor
 from cluster.disk.manifest import CURRENT
 from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_BUFFER_BYTES_MIN, STORE_CACHE_BYTES
 from quarkparsec.cache import share_of_room
@@ -55,15 +56,15 @@ _AFTER_EVERY_KEY: Final = b"\xff" * 64
 class LevelDBReader:
     """Reads from a database or from one of its snapshots."""
 
-    def __init__(self, source: Any) -> None:
+    def __init__(self, source: Any, look_up: Callable[[bytes], bytes | None]) -> None:
         self._source = source
+        self._look_up: Final = look_up
 
     def get(self, key: bytes) -> bytes | None:
         try:
-            value: bytes | None = self._source.get(key, verify_checksums=True)
+            return self._look_up(key)
         except plyvel.Error as error:
             raise Damaged(f"LevelDB cannot read: {_message(error)}") from error
-        return value
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         try:
@@ -81,7 +82,9 @@ class LevelDBStore(LevelDBReader):
         self.path: Final = path
         path.mkdir(parents=True, exist_ok=True)
         start_compactor()
-        super().__init__(_open(path, sharers))
+        database = _open(path, sharers)
+        self._cursor: Final = Cursor(database)
+        super().__init__(database, self._cursor.get)
         try:
             if (mark := self.get(FORMAT_ROW)) is not None:
                 check_format(f"the database {path.name}", mark)
@@ -93,7 +96,10 @@ class LevelDBStore(LevelDBReader):
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
         try:
-            with self._source.write_batch(transaction=True, sync=sync) as writer:
+            with (
+                self._cursor.put_away(),
+                self._source.write_batch(transaction=True, sync=sync) as writer,
+            ):
                 for key, value in batch.items():
                     if value is None:
                         writer.delete(key)
@@ -115,10 +121,12 @@ class LevelDBStore(LevelDBReader):
         self._source.compact_range(start=_AFTER_EVERY_KEY, stop=_AFTER_EVERY_KEY)
 
     def snapshot(self) -> LevelDBReader:
-        return LevelDBReader(self._source.snapshot())
+        snapshot = self._source.snapshot()
+        return LevelDBReader(snapshot, partial(snapshot.get, verify_checksums=True))
 
     def close(self) -> None:
-        self._source.close()
+        with self._cursor.put_away():
+            self._source.close()
 
 
 def _open(path: Path, sharers: int) -> Any:

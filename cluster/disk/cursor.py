@@ -1,0 +1,73 @@
+"""Looks keys up in LevelDB with an iterator, so that reads cause no compactions.
+
+LevelDB's own lookup counts how often it has to ask more than one table. After about a hundred such reads, it merges
+that table into the next level, and no option turns this off. With ten million accounts, these merges cost more than
+executing the transactions. The seeks of an iterator aren't counted.
+
+LevelDB's own lookup is still used where an iterator would be worse:
+
+- Another thread is using the iterator, or is writing. A reader never waits for it.
+- The iterator has met damage. That may be in a table that doesn't have the key.
+- A seek was slow. If a key is missing, the iterator passes all deleted rows up to the next key, and anybody can make
+  many of those.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from time import monotonic
+from typing import Any, Final
+
+import plyvel
+
+from cluster.limits import SEEK_REST_FACTOR, SLOW_SEEK_US
+
+
+class Cursor:
+    """The lookups in one open database."""
+
+    def __init__(self, database: Any) -> None:
+        self._database: Final = database
+        self._iterator: Any = None
+        """It shows what the last write has left."""
+        self._lock: Final = threading.Lock()
+        self._rests_until_s = 0.0
+
+    def get(self, key: bytes) -> bytes | None:
+        """The value of `key`, or None. Raises plyvel's errors."""
+        if monotonic() >= self._rests_until_s and self._lock.acquire(blocking=False):
+            try:
+                return self._seek(key)
+            except plyvel.Error:
+                self._drop()
+            finally:
+                self._lock.release()
+        value: bytes | None = self._database.get(key, verify_checksums=True)
+        return value
+
+    @contextmanager
+    def put_away(self) -> Iterator[None]:
+        """Have no iterator while the database changes or closes."""
+        with self._lock:
+            self._drop()
+            yield
+
+    def _seek(self, key: bytes) -> bytes | None:
+        if self._iterator is None:
+            self._iterator = self._database.raw_iterator(verify_checksums=True)
+        iterator, began_s = self._iterator, monotonic()
+        iterator.seek(key)
+        if iterator.valid() and iterator.key() == key:
+            value: bytes = iterator.value()
+            return value
+        took_s = monotonic() - began_s
+        if took_s * 1_000_000 > SLOW_SEEK_US:
+            self._rests_until_s = began_s + took_s * SEEK_REST_FACTOR
+        return None
+
+    def _drop(self) -> None:
+        if self._iterator is not None:
+            self._iterator.close()
+            self._iterator = None

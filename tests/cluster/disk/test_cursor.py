@@ -1,0 +1,135 @@
+"""Lookups with an iterator give the answers of LevelDB's own, and cause no compactions."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import plyvel
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from benchmarks.cpu_time import wait_for_compactions
+from cluster.disk.cursor import Cursor
+from cluster.disk.leveldb import LevelDBStore
+from quarkparsec.errors import Damaged
+
+KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
+FEW_KEYS: Final = [b"a", b"aa", b"ab", b"b", b"c"]
+BATCHES: Final = st.dictionaries(st.sampled_from(FEW_KEYS), st.none() | st.binary(max_size=3))
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[LevelDBStore]:
+    with closing(LevelDBStore(tmp_path)) as opened:
+        yield opened
+
+
+def _write_table(store: LevelDBStore, rows: dict[bytes, bytes]) -> Path:
+    before = set(store.path.glob("*.ldb"))
+    store.write(rows, sync=False)
+    store.flush()
+    (table,) = set(store.path.glob("*.ldb")) - before
+    return table
+
+
+@given(st.lists(st.tuples(BATCHES, st.booleans()), max_size=5))
+def test_every_lookup_shows_the_last_write(
+    steps: list[tuple[dict[bytes, bytes | None], bool]],
+) -> None:
+    expected = dict[bytes, bytes | None].fromkeys(FEW_KEYS)
+    with TemporaryDirectory() as folder, closing(LevelDBStore(Path(folder))) as store:
+        for batch, flushes in steps:
+            store.write(batch, sync=False)
+            if flushes:
+                store.flush()
+            expected |= batch
+            assert {key: store.get(key) for key in FEW_KEYS} == expected
+
+
+def test_a_thread_that_reads_meanwhile_leaves_no_old_view_behind(store: LevelDBStore) -> None:
+    done = threading.Event()
+
+    def read() -> None:
+        while not done.is_set():
+            store.get(b"a")
+
+    reader = threading.Thread(target=read)
+    reader.start()
+    try:
+        for value in KEYS:
+            store.write({b"a": value}, sync=False)
+            assert store.get(b"a") == value
+    finally:
+        done.set()
+        reader.join()
+
+
+@pytest.mark.parametrize(
+    ("lookup", "merges"),
+    [(lambda store: store.get, False), (lambda store: store.snapshot().get, True)],
+    ids=["iterator", "LevelDB's own"],
+)
+def test_only_the_lookups_of_leveldb_make_it_merge_tables(
+    store: LevelDBStore, lookup: Callable[[LevelDBStore], Any], merges: bool
+) -> None:
+    tables = {_write_table(store, dict.fromkeys(KEYS[start::2], b"x")) for start in (0, 1)}
+    assert set(map(lookup(store), KEYS)) == {b"x"}
+    wait_for_compactions()
+    assert (set(store.path.glob("*.ldb")) != tables) == merges
+
+
+def test_damage_never_uncovers_an_older_value_and_spares_other_keys(tmp_path: Path) -> None:
+    with closing(LevelDBStore(tmp_path)) as store:
+        _write_table(store, dict.fromkeys(KEYS, b"old" * 30))
+        table = _write_table(store, dict.fromkeys(KEYS, b"new" * 30))
+    damaged = bytearray(table.read_bytes())
+    damaged[len(damaged) // 2] ^= 1
+    table.write_bytes(damaged)
+    lost = 0
+    with closing(LevelDBStore(tmp_path)) as store:
+        for key in KEYS:
+            try:
+                assert store.get(key) == b"new" * 30
+            except Damaged:
+                lost += 1
+    assert 0 < lost < 50  # one block of the table
+
+
+class _Counted:
+    """A database that counts LevelDB's own lookups."""
+
+    def __init__(self, database: Any) -> None:
+        self.raw_iterator = database.raw_iterator
+        self._get = database.get
+        self.lookups = 0
+
+    def get(self, key: bytes, **options: bool) -> Any:
+        self.lookups += 1
+        return self._get(key, **options)
+
+
+def test_the_iterator_rests_after_a_slow_search_for_a_missing_key(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now_s = 0.0
+
+    def clock() -> float:
+        nonlocal now_s
+        now_s += 1
+        return now_s
+
+    monkeypatch.setattr("cluster.disk.cursor.monotonic", clock)
+    with closing(plyvel.DB(str(tmp_path), create_if_missing=True)) as database:
+        database.put(b"there", b"1")
+        counted = _Counted(database)
+        cursor = Cursor(counted)
+        assert (cursor.get(b"there"), cursor.get(b"missing"), counted.lookups) == (b"1", None, 0)
+        assert (cursor.get(b"there"), cursor.get(b"missing"), counted.lookups) == (b"1", None, 2)
+        now_s += 100
+        assert (cursor.get(b"there"), counted.lookups) == (b"1", 2)
