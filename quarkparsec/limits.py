@@ -119,8 +119,8 @@ SHARDS_AT_EASE: Final = 4
 """A process gives this many shards caches and buffers of full size, about 400 MB each. More shards share the same
 memory."""
 
-TRIE_CACHE_NODES_MAX: Final = 200_000
-"""Decoded trie nodes that a shard caches: about 200 MB, the upper levels of a million accounts."""
+TRIE_CACHE_NODES_MAX: Final = 400_000
+"""Encoded trie nodes that a shard caches: about 200 MB, the upper levels of some million accounts."""
 
 LIST_SHAPES_MAX: Final = 512
 """Cached subtrees for the roots of transactions and receipts. The full ones in a block of 5,000 are 330."""

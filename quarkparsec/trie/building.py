@@ -30,6 +30,7 @@ from quarkparsec.trie.nodes import (
     Reference,
     encode,
     hash_reference,
+    leaf_path,
     nibbles,
     pack,
     shared_length,
@@ -127,7 +128,7 @@ def _shape_of(paths: Sequence[tuple[bytes, int]], depth: int) -> _Shape:
     if len(paths) > 1:
         return _subtree(paths, depth)
     path, index = paths[0]
-    return _Shape(rlp.encode_bytes(pack(path[depth:], is_leaf=True)), index)
+    return _Shape(leaf_path(path[depth:]), index)
 
 
 @lru_cache(LIST_SHAPES_MAX)

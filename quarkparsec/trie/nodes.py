@@ -14,7 +14,7 @@ Nodes keep their references encoded, so a branch is encoded by a single join.
 
 No key is a prefix of another (keys are hashes or RLP), so a branch never holds a value.
 
-Nodes are values: to change a branch, copy it. `decode` is strict, so `encode(decode(x)) == x` whenever it returns.
+`decode` is strict, so `encode(decode(x)) == x` whenever it returns.
 
 The store keeps each node under its path. A node that is read is checked against the hash in its parent, so a store
 that mixes two states is always noticed.
@@ -114,7 +114,18 @@ INLINE_BYTES_MAX: Final = 31
 _HASH_PREFIX: Final = b"\xa0"
 _HASH_PREFIX_BYTE: Final = 0xA0
 _LIST_PREFIX_MIN: Final = 0xC0
-_HASH_OR_EMPTY: Final = re.compile(rb"\xa0.{32}|\x80", re.DOTALL)
+
+# Nearly all branches have no inline children. A pattern takes such a branch apart much faster than a loop.
+_LIST_PREFIX: Final = rb"(?:[\xc0-\xf7]|\xf8.|\xf9..)"
+_CHILD: Final = rb"(?:\xa0.{32}|\x80)"
+_CHILDREN: Final = re.compile(_LIST_PREFIX + (b"(%b)" % _CHILD) * BRANCH_WIDTH, re.DOTALL)
+_AROUND_CHILD: Final = [
+    re.compile(
+        b"%b(%b{%d}+)(%b)(%b{%d}+)" % (_LIST_PREFIX, _CHILD, nibble, _CHILD, _CHILD, 16 - nibble),
+        re.DOTALL,
+    )
+    for nibble in range(16)
+]
 
 
 def hash_reference(node_hash: Hash32) -> Reference:
@@ -135,19 +146,19 @@ def encode(node: Node) -> bytes:
     if isinstance(node, list):
         return rlp.wrap_list(b"".join(node))
     if isinstance(node, Leaf):
-        packed = rlp.encode_bytes(pack(node.path, is_leaf=True))
-        return rlp.wrap_list(packed + rlp.encode_bytes(node.value))
+        return rlp.wrap_list(leaf_path(node.path) + rlp.encode_bytes(node.value))
     return rlp.wrap_list(rlp.encode_bytes(pack(node.path, is_leaf=False)) + node.child)
+
+
+def leaf_path(path: bytes) -> bytes:
+    """The first member of a leaf, encoded. A branch could only begin with it after a collision of hashes."""
+    return rlp.encode_bytes(pack(path, is_leaf=True))
 
 
 def decode(encoded: bytes) -> Node:
     """Read the output of `encode`. Raises InvalidInput for anything else."""
-    if encoded.endswith(EMPTY):  # most nodes that are read are branches without inline children
-        guessed: Branch = _HASH_OR_EMPTY.findall(encoded, rlp.list_payload_offset(encoded))
-        if len(guessed) == BRANCH_WIDTH and encode(guessed) == encoded:
-            return _branch(guessed)
-    if leaf := _long_leaf(encoded):
-        return leaf
+    if (branch := children_of(encoded)) and encode(branch) == encoded:
+        return _branch(branch)
     members = rlp.split_list(encoded)
     if len(members) == BRANCH_WIDTH:
         for member in members[:-1]:
@@ -162,16 +173,16 @@ def decode(encoded: bytes) -> Node:
     return _extension(path, members[1])
 
 
-def _long_leaf(encoded: bytes) -> Leaf | None:
-    """Read a leaf whose length, and that of its value, take one more byte each. All accounts have such a leaf."""
-    size = len(encoded)
-    if size < 64 or encoded[0] != 0xF8 or encoded[1] != size - 2 or not 0x82 <= encoded[2] <= 0xA1:
-        return None
-    stop = 3 + encoded[2] - 0x80
-    if encoded[stop] != 0xB8 or not 55 < encoded[stop + 1] == size - stop - 2:
-        return None
-    path, is_leaf = unpack(encoded[3:stop])
-    return Leaf(path, encoded[stop + 2 :]) if is_leaf else None
+def children_of(encoded: bytes) -> Branch | None:
+    """The members of a branch without inline children; None for any other node. It checks less than `decode`."""
+    found = _CHILDREN.fullmatch(encoded)
+    return found and list(found.groups())
+
+
+def around_child(encoded: bytes, nibble: int) -> tuple[bytes, ...] | None:
+    """The same in three pieces: the members before one child, that child, and those after it."""
+    found = _AROUND_CHILD[nibble].fullmatch(encoded)
+    return found and found.groups()
 
 
 def _branch(members: list[bytes]) -> Branch:
@@ -215,8 +226,8 @@ Read = Callable[[bytes], Union[bytes, None]]
 """path → the encoded node that is stored there, or None."""
 
 
-class NodeCache(Cache[Reference, Node]):
-    """Up to `nodes_max` decoded nodes, by reference.
+class NodeCache(Cache[Reference, bytes]):
+    """Up to `nodes_max` encoded nodes, by reference.
 
     The reference to a stored node is its hash, so an entry never becomes wrong, even if the update that added it is
     dropped. For the same reason, the tries of all accounts can share one cache.
@@ -238,34 +249,33 @@ class NodeSource:
     def load(self, reference: Reference, path: bytes) -> Node:
         """The node that a parent refers to, at its path. Raises Corrupt if the store has another one or none."""
         if not is_hash_reference(reference):
-            return _decode_stored(reference, path)
-        node = self._cache.get(reference)
-        if node is None:
-            node = self._read_checked(reference, path)
-            self._cache.put(reference, node)
-        return node
+            return decode_stored(reference, path)
+        encoded = self._cache.get(reference)
+        if encoded is None:
+            encoded = self._read_checked(reference, path)
+            self._cache.put(reference, encoded)
+        return decode_stored(encoded, path)
 
-    def take(self, reference: Reference, path: bytes) -> Node:
-        """Load a node that is about to change, and remove it from the cache.
+    def take(self, reference: Reference, path: bytes) -> bytes:
+        """The encoding of a stored node that is about to change. It leaves the cache.
 
         Otherwise the cache would fill with old versions of nodes. If the change is dropped, the node is read again.
         """
-        if not is_hash_reference(reference):
-            return _decode_stored(reference, path)
         return self._cache.pop(reference) or self._read_checked(reference, path)
 
-    def keep(self, reference: Reference, node: Node) -> None:
+    def keep(self, reference: Reference, encoded: bytes) -> None:
         """Cache a new node, whether it is stored yet or not."""
-        self._cache.put(reference, node)
+        self._cache.put(reference, encoded)
 
-    def _read_checked(self, reference: Reference, path: bytes) -> Node:
+    def _read_checked(self, reference: Reference, path: bytes) -> bytes:
         encoded = self._read(path)
         if encoded is None or hash_reference(keccak(encoded)) != reference:
             raise Corrupt(f"trie: the node at {path.hex()} doesn't match the hash in its parent")
-        return _decode_stored(encoded, path)
+        return encoded
 
 
-def _decode_stored(encoded: bytes, path: bytes) -> Node:
+def decode_stored(encoded: bytes, path: bytes) -> Node:
+    """Decode the node at `path`. Raises Corrupt, because we wrote it ourselves."""
     try:
         return decode(encoded)
     except InvalidInput as error:

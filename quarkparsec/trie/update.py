@@ -15,6 +15,9 @@ The pass returns nodes, not references. A parent *settles* its children (encodes
 only once it knows that it remains a branch; otherwise parent and child become one node. So no node is hashed in vain,
 and no key ever has two paths.
 
+*The short way.* Most changes delete nothing. Then every branch on their way remains one, and a leaf that gets a new
+value stays where it is. These nodes are settled at once, and only a part of their encoding is replaced.
+
 *Which paths are written.* Opening a stored node in order to change it marks its path as deleted. Settling a node
 replaces that mark with the new encoding. Any mark that is left belongs to a node that has moved, disappeared or
 become inline.
@@ -23,10 +26,11 @@ become inline.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Final, Union
+from typing import Final, TypeGuard, Union
 
+from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.trie.building import build, groups
+from quarkparsec.trie.building import Item, build, groups
 from quarkparsec.trie.nodes import (
     BRANCH_WIDTH,
     EMPTY,
@@ -37,9 +41,13 @@ from quarkparsec.trie.nodes import (
     Node,
     NodeSource,
     Reference,
+    around_child,
+    children_of,
+    decode_stored,
     encode,
     hash_reference,
     is_hash_reference,
+    leaf_path,
     shared_length,
 )
 from quarkparsec.types import Hash32
@@ -72,7 +80,8 @@ class Update:
         """The node that replaces `child`, or None if nothing is left of it."""
         if child == EMPTY:
             return self._build(items, depth)
-        node = self._open(child, items[0][0][:depth]) if isinstance(child, bytes) else child
+        path = items[0][0][:depth]
+        node = decode_stored(self._open(child, path), path) if isinstance(child, bytes) else child
         if isinstance(node, list):
             return self._change_branch(node, items, depth)
         if isinstance(node, Leaf):
@@ -120,18 +129,51 @@ class Update:
         return self._join(branch, changed, items[0][0][:depth])
 
     def _change_branch(self, branch: Branch, items: Sequence[Change], depth: int) -> Node | None:
-        if len(items) == 1:  # nearly always the case, except near the root
-            key, branch = items[0][0], branch.copy()
-            child = self._change(branch[key[depth]], items, depth + 1)
-            if child is None:
-                return self._join(branch, {key[depth]: None}, key[:depth])
-            branch[key[depth]] = self._settle(child, key[: depth + 1])
-            return branch
+        if _deletes_nothing(items):
+            return self._put_children(branch, items, depth)
         changed = {
             nibble: self._change(branch[nibble], group, depth + 1)
             for nibble, group in groups(items, depth)
         }
-        return self._join(branch.copy(), changed, items[0][0][:depth])
+        return self._join(branch, changed, items[0][0][:depth])
+
+    # --- the short way
+
+    def _put_children(self, branch: Branch, items: Sequence[Item], depth: int) -> Branch:
+        for nibble, group in groups(items, depth):
+            branch[nibble] = (
+                self._put_one(branch[nibble], group[0], depth + 1)
+                if len(group) == 1
+                else self._put_many(branch[nibble], group, depth + 1)
+            )
+        return branch
+
+    def _put_many(self, child: Reference, items: Sequence[Item], depth: int) -> Reference:
+        path = items[0][0][:depth]
+        encoded = self._open(child, path)
+        if branch := children_of(encoded):
+            return self._settle(self._put_children(branch, items, depth), path)
+        return self._put_otherwise(encoded, items, depth)
+
+    def _put_one(self, child: Reference, item: Item, depth: int) -> Reference:
+        key, value = item
+        path = key[:depth]
+        encoded = self._open(child, path)
+        if depth < len(key) and (parts := around_child(encoded, key[depth])):
+            before, below, after = parts
+            payload = before + self._put_one(below, item, depth + 1) + after
+            return self._store(rlp.wrap_list(payload), path)
+        rest = leaf_path(key[depth:])
+        if encoded == EMPTY or encoded.startswith(rest, rlp.list_payload_offset(encoded)):
+            return self._store(rlp.wrap_list(rest + rlp.encode_bytes(value)), path)
+        return self._put_otherwise(encoded, (item,), depth)
+
+    def _put_otherwise(self, encoded: bytes, items: Sequence[Item], depth: int) -> Reference:
+        """Take the long way from a node that has been opened."""
+        path = items[0][0][:depth]
+        child = encoded if encoded == EMPTY else decode_stored(encoded, path)
+        node = self._change(child, items, depth)
+        return EMPTY if node is None else self._settle(node, path)
 
     # --- children and parents
 
@@ -157,7 +199,7 @@ class Update:
             node = self._nodes.load(child, path + step)
             if isinstance(node, list):
                 return Extension(step, child)
-            self._leave(child, path + step)
+            self._open(child, path + step)
             return self._prepend(step, node, path)
         return None
 
@@ -173,23 +215,23 @@ class Update:
 
     # --- the store
 
-    def _open(self, reference: Reference, path: bytes) -> Node:
-        """Load a node that is about to change."""
-        self._leave(reference, path)
+    def _open(self, reference: Reference, path: bytes) -> bytes:
+        """The encoding of a node that is about to change, or EMPTY."""
+        if not is_hash_reference(reference):
+            return reference
+        self._writes[path] = None
         return self._nodes.take(reference, path)
 
-    def _leave(self, reference: Reference, path: bytes) -> None:
-        if is_hash_reference(reference):
-            self._writes[path] = None
-
     def _settle(self, node: Node, path: bytes) -> Reference:
+        return self._store(encode(node), path)
+
+    def _store(self, encoded: bytes, path: bytes) -> Reference:
         """Note a finished node for writing, unless it is inline. Returns the reference to it."""
-        encoded = encode(node)
         if len(encoded) <= INLINE_BYTES_MAX:
             return encoded
         reference = hash_reference(keccak(encoded))
         self._writes[path] = encoded
-        self._nodes.keep(reference, node)
+        self._nodes.keep(reference, encoded)
         return reference
 
     def _settle_root(self, node: Node | None) -> Hash32:
@@ -199,8 +241,12 @@ class Update:
         encoded = encode(node)
         root = keccak(encoded)
         self._writes[b""] = encoded
-        self._nodes.keep(hash_reference(root), node)
+        self._nodes.keep(hash_reference(root), encoded)
         return root
+
+
+def _deletes_nothing(items: Sequence[Change]) -> TypeGuard[Sequence[Item]]:
+    return all(value is not None for _, value in items)
 
 
 def _children(branch: Branch, changed: Mapping[int, Node | None]) -> dict[int, Child]:

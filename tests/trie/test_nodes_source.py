@@ -46,7 +46,7 @@ def test_a_node_that_is_kept_needn_t_be_stored() -> None:
     source = NodeSource(lambda _: None, NodeCache(10))
     with pytest.raises(Corrupt):
         source.load(REFERENCE, b"")
-    source.keep(REFERENCE, LEAF)
+    source.keep(REFERENCE, encode(LEAF))
     assert source.load(REFERENCE, b"") == LEAF
 
 
@@ -54,10 +54,9 @@ def test_a_node_that_is_taken_to_be_changed_makes_room() -> None:
     cache = NodeCache(10)
     source = NodeSource(lambda _: encode(LEAF), cache)
     source.load(REFERENCE, b"")
-    assert source.take(REFERENCE, b"") == LEAF
+    assert source.take(REFERENCE, b"") == encode(LEAF)
     assert len(cache) == 0
-    assert source.take(REFERENCE, b"") == LEAF
-    assert source.take(encode(Leaf(b"\x01", b"short")), b"") == Leaf(b"\x01", b"short")
+    assert source.take(REFERENCE, b"") == encode(LEAF)
 
 
 def test_a_taken_node_must_be_the_right_one_too() -> None:
