@@ -107,6 +107,15 @@ LOCATION_CACHE_MAX: Final = 200_000
 SUBMITTED_CACHE_MAX: Final = 200_000
 """Transactions whose shards a gateway remembers: a minute at full load."""
 
+INTAKE_TURN_MS: Final = 120
+"""After a block, a gateway lets batches in for this long. Token transfers then make an epoch of about 0.2 seconds."""
+
+INTAKE_PAUSE_MS: Final = 250
+"""Then they wait at most this long for the next block: as long as a shard may spend on them."""
+
+INTAKE_FREE_TRANSACTIONS: Final = 256
+"""So many are let in for each block without any pause. They can't make it much longer."""
+
 OFFERS_MAX: Final = 20_000
 """Accepted transactions that a gateway remembers, to offer them again to a new leader: usually 4 MB."""
 

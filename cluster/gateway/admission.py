@@ -3,7 +3,8 @@
 Transactions that arrive at the same time are handled together: one call to the thread pool for many, and one message
 for each slave. libsecp256k1 runs outside the interpreter lock, so two threads can recover senders while the event
 loop serves other requests. A few senders are recovered on the loop itself. Transactions that come alone have a queue
-of their own, so a wallet doesn't wait behind thousands that others have sent in batches.
+of their own, so a wallet doesn't wait behind thousands that others have sent in batches. Batches pause while
+a block is late (quarkparsec/gateway/intake.py).
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
@@ -13,6 +14,7 @@ because its pool may be gone (quarkparsec/gateway/offers.py).
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
@@ -30,6 +32,7 @@ from cluster.limits import (
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
+from quarkparsec.gateway.intake import Intake
 from quarkparsec.gateway.offers import Offers
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.types import Hash32, ShardId, ShardKey
@@ -78,7 +81,8 @@ class Admission:
         self._impersonates: Final = impersonates
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
         self._alone: Final = _Entrance(self._admit_batch)
-        self._in_batches: Final = _Entrance(self._admit_batch)
+        self._in_batches: Final = _Entrance(self._admit_in_turn)
+        self._intake: Final = Intake()
         self._offers: Final = Offers()
         self._repeated: Final[set[asyncio.Task[None]]] = set()
         """Tasks that offer transactions again."""
@@ -122,6 +126,13 @@ class Admission:
         """Submit transactions again, a few at a time. Most are refused, because they are in a block by now."""
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
             await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
+
+    async def _admit_in_turn(self, batch: list[_Raw]) -> None:
+        router = self._router
+        with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
+            while pause_ms := self._intake.take(now_ms(), router.root.head().number, len(batch)):
+                await asyncio.wait_for(router.news.wait(), pause_ms / 1000)
+        await self._admit_batch(batch)
 
     async def _admit_batch(self, batch: list[_Raw]) -> None:
         verdicts = [verdict for _, verdict in batch]

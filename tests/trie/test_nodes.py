@@ -8,7 +8,18 @@ from hypothesis import strategies as st
 
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
-from quarkparsec.trie.nodes import EMPTY, Branch, Extension, Leaf, Node, decode, encode, pack
+from quarkparsec.trie.nodes import (
+    EMPTY,
+    Branch,
+    Extension,
+    Leaf,
+    Node,
+    around_child,
+    children_of,
+    decode,
+    encode,
+    pack,
+)
 
 PATHS = st.binary(max_size=64).map(lambda path: bytes(nibble & 15 for nibble in path))
 HASHES = st.binary(min_size=32, max_size=32).map(lambda node_hash: b"\xa0" + node_hash)
@@ -16,8 +27,10 @@ LEAVES = st.builds(Leaf, PATHS, st.binary(min_size=1, max_size=100))
 SHORT_LEAVES = st.builds(Leaf, PATHS.map(lambda path: path[:9]), st.binary(min_size=1, max_size=9))
 CHILDREN = HASHES | SHORT_LEAVES.map(encode)
 EXTENSIONS = st.builds(Extension, PATHS.filter(bool), HASHES)
-BRANCHES = st.lists(st.just(EMPTY) | CHILDREN, min_size=16, max_size=16).filter(
-    lambda children: children.count(EMPTY) <= 14
+BRANCHES = (
+    st.sampled_from([CHILDREN, HASHES])
+    .flatmap(lambda children: st.lists(st.just(EMPTY) | children, min_size=16, max_size=16))
+    .filter(lambda children: children.count(EMPTY) <= 14)
 )
 NODES: st.SearchStrategy[Node] = (
     LEAVES | EXTENSIONS | BRANCHES.map(lambda branch: [*branch, EMPTY])
@@ -27,6 +40,18 @@ NODES: st.SearchStrategy[Node] = (
 @given(NODES)
 def test_a_node_reads_back(node: Node) -> None:
     assert decode(encode(node)) == node
+
+
+@given(NODES, st.integers(0, 15))
+def test_only_a_branch_without_inline_children_is_taken_apart_by_a_pattern(
+    node: Node, nibble: int
+) -> None:
+    encoded = encode(node)
+    if isinstance(node, list) and {len(child) for child in node} <= {1, 33}:
+        pieces = b"".join(node[:nibble]), node[nibble], b"".join(node[nibble + 1 :])
+        assert (children_of(encoded), around_child(encoded, nibble)) == (node, pieces)
+    else:
+        assert (children_of(encoded), around_child(encoded, nibble)) == (None, None)
 
 
 def test_the_leaf_of_an_account_is_read_strictly_whichever_byte_is_altered() -> None:

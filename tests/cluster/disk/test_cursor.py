@@ -11,10 +11,10 @@ from typing import Any, Final
 
 import plyvel
 import pytest
+from benchmarks.cpu_time import wait_for_compactions
 from hypothesis import given
 from hypothesis import strategies as st
 
-from benchmarks.cpu_time import wait_for_compactions
 from cluster.disk.cursor import Cursor
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Damaged

@@ -88,3 +88,22 @@ def test_a_single_transaction_does_not_wait_behind_batches(
             assert isinstance(batch[-1], Rejected)
 
     asyncio.run(scene())
+
+
+def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the_pause(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, value in (("TURN_MS", 0), ("FREE_TRANSACTIONS", 2), ("PAUSE_MS", 3_600_000)):
+        monkeypatch.setattr(f"quarkparsec.gateway.intake.INTAKE_{name}", value)
+    raws = [transfer(ALICE, BOB, nonce) for nonce in range(5)]
+
+    async def scene() -> None:
+        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (_, admission):
+            await admission.submit(raws[1:3])  # they wait for nonce 0, so no block is made
+            paused = asyncio.create_task(admission.submit(raws[3:]))
+            assert not (await asyncio.wait([paused], timeout=0.2))[0]
+            await admit(admission, raws[0])
+            async with asyncio.timeout(30):
+                assert not any(isinstance(each, Exception) for each in await paused)
+
+    asyncio.run(scene())

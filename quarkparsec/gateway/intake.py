@@ -1,0 +1,33 @@
+"""How long a gateway lets batches of transactions in while it waits for a block.
+
+A gateway can admit calls of contracts faster than the shards execute them. Then each block would be larger than the
+last, and a wallet's transaction would wait for two very long ones. So when the next block is late, batches wait for
+it at the gateway, where transactions that come alone pass them. The shards lose nothing: their pools already have
+enough for the block after that.
+
+There is at most one pause for each block. So a chain that makes no blocks still fills its pools.
+"""
+
+from __future__ import annotations
+
+from quarkparsec.limits import INTAKE_FREE_TRANSACTIONS, INTAKE_PAUSE_MS, INTAKE_TURN_MS
+from quarkparsec.types import Epoch
+
+
+class Intake:
+    """The batches that one gateway has let in since the last block."""
+
+    def __init__(self) -> None:
+        self._head: Epoch | None = None
+        self._since_ms = 0
+        self._count = 0
+
+    def take(self, now_ms: int, head: Epoch, count: int) -> int:
+        """Let `count` transactions in and return 0, or return how long they wait unless a block comes sooner."""
+        if head != self._head:
+            self._head, self._since_ms, self._count = head, now_ms, 0
+        paused_ms = now_ms - self._since_ms - INTAKE_TURN_MS
+        if self._count >= INTAKE_FREE_TRANSACTIONS and 0 <= paused_ms < INTAKE_PAUSE_MS:
+            return INTAKE_PAUSE_MS - paused_ms
+        self._count += count
+        return 0
