@@ -481,6 +481,15 @@ QUICK_INPUT_BYTES_MAX: Final = 1_024
 QUICK_OUTPUT_BYTES_MAX: Final = 4_096
 """What a call in a bundle may return. Larger answers need room in the gateway, one by one."""
 
+READ_AHEAD_CALLS_MIN: Final = 3
+"""Further calls of a function in a bundle for which a forecast of their storage words pays off."""
+
+READ_AHEAD_WORDS_MAX: Final = 8
+"""Words that are forecast for one call. For a full bundle, that takes a quarter of its time."""
+
+READ_AHEAD_MS: Final = 0.5
+"""How long a slave goes on reading words for one question of a sandbox. Its event loop does nothing else meanwhile."""
+
 CALL_WAIT_MS_MAX: Final = 5_000
 """How long one may take in all, with waiting for a core and for the state of other shards."""
 

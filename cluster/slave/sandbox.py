@@ -36,6 +36,7 @@ from quarkparsec.calls.messages import (
     ChainParameters,
     FromSandbox,
     Get,
+    GetWords,
     SandboxAnswer,
     SandboxQuery,
     SandboxQuestion,
@@ -44,12 +45,16 @@ from quarkparsec.calls.messages import (
     Scan,
     Scanned,
     Value,
+    Words,
 )
 from quarkparsec.calls.remote_reader import DutyCycle
+from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.limits import ASKING_MS, FRAME_BYTES_MAX, SCANNED_ROWS_MIN
+from quarkparsec.limits import ASKING_MS, FRAME_BYTES_MAX, READ_AHEAD_MS, SCANNED_ROWS_MIN
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
+from quarkparsec.state.view import StateView
 from quarkparsec.store import Reader
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import Ask, ReadLogs
@@ -174,7 +179,7 @@ class Sandbox(asyncio.Protocol):
 
     async def _reply(
         self, snapshot: Reader, question: SandboxQuestion
-    ) -> tuple[Value | Scanned | Message, float]:
+    ) -> tuple[Value | Words | Scanned | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
         if isinstance(question, Ask):
             return await self._pass_on(question), ASKING_MS
@@ -283,7 +288,9 @@ async def _is_done(work: asyncio.Task[Any], wait_ms: float) -> bool:
     return bool(done)
 
 
-async def _read(snapshot: Reader, question: Get | Scan) -> tuple[Value | Scanned, float]:
+async def _read(
+    snapshot: Reader, question: Get | GetWords | Scan
+) -> tuple[Value | Words | Scanned, float]:
     """Rows, and the milliseconds for which reading them blocked others."""
     if isinstance(question, Scan) and question.rows_max > SCANNED_ROWS_MIN:
         work = asyncio.get_running_loop().run_in_executor(None, _scan_apart, snapshot, question)
@@ -294,7 +301,19 @@ async def _read(snapshot: Reader, question: Get | Scan) -> tuple[Value | Scanned
     began_ms = _now_ms()
     if isinstance(question, Get):
         return Value(snapshot.get(question.key)), _now_ms() - began_ms
+    if isinstance(question, GetWords):
+        return _words(snapshot, question, began_ms + READ_AHEAD_MS), _now_ms() - began_ms
     return _scan(snapshot, question), _now_ms() - began_ms
+
+
+def _words(snapshot: Reader, question: GetWords, end_ms: float) -> Words:
+    view, words = StateView(snapshot, question.epoch), []
+    for key in question.keys:
+        word = view.storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:]))
+        words.append(scalar_bytes(word))
+        if _now_ms() > end_ms:
+            break
+    return Words(words)
 
 
 def _scan_apart(snapshot: Reader, question: Scan) -> tuple[Scanned, float]:

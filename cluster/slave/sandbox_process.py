@@ -27,7 +27,7 @@ import msgspec
 
 from cluster.lifeline import end_with
 from cluster.limits import SANDBOX_MEMORY_BYTES_MAX
-from quarkparsec.calls.execution import execute, execute_quickly, find
+from quarkparsec.calls.execution import execute, find
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -39,6 +39,7 @@ from quarkparsec.calls.messages import (
     ToSandbox,
     TraceQuery,
 )
+from quarkparsec.calls.quick import execute_quickly
 from quarkparsec.calls.rehearsal import rehearse
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
 from quarkparsec.calls.simulation import simulate

@@ -7,6 +7,7 @@ time and memory, and the slave spends only a fixed share of its time on each san
 
 messages       what a slave and a sandbox send to each other
 execution      answers the queries, in the sandbox
+quick          answers bundles of simple calls there
 simulation     answers eth_simulateV1 there
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/

@@ -46,6 +46,8 @@ class ClusterState:
         """Under which keys accounts were found. The others are in this shard."""
         self._codes: Final[dict[Hash32, bytes]] = {}
         """Codes that came from other shards."""
+        self.words_here: Final[dict[bytes, int]] = {}
+        """Words of `here` that were read in advance, by recipient ‖ slot."""
 
     def account(self, recipient: Recipient) -> Account | None:
         found = self._where_it_lives(recipient)
@@ -58,7 +60,8 @@ class ClusterState:
         """A word of an account that has been read before."""
         key = self._keys.get(recipient)
         if key is None or self._here.place.owns(key):
-            return self._here.storage(recipient, slot)
+            known = self.words_here.get(recipient + slot)
+            return self._here.storage(recipient, slot) if known is None else known
         ((_, word),) = self._ask(Lend(recipient, key, self._epoch, (slot,))).slots
         return int.from_bytes(word, "big")
 

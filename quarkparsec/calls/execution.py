@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable
 from typing import Final
 
@@ -12,7 +11,7 @@ from quarkparsec.calls.overriding import override
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.errors import Elsewhere, Rejected
-from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX, QUICK_OUTPUT_BYTES_MAX
+from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.access_list import list_accesses
 from quarkparsec.runners.evm.call import CallMessage, CallResult, call
@@ -61,30 +60,6 @@ def execute(
     except OutOfTime as error:
         raise Rejected(TIMED_OUT) from error
     return CallAnswer(b"", gas, "")
-
-
-def execute_quickly(
-    chain: ChainParameters,
-    reader: Reader,
-    ask: AskShard,
-    query: queries.QuickCalls,
-    out_of_time: Callable[[], bool],
-) -> queries.Outputs:
-    """Run calls until the time is over. They share what they have read, because each one is undone.
-
-    Raises Elsewhere, Unavailable, PrunedHistory.
-    """
-    epoch = Epoch(query.upon.epoch)
-    journal = Journal(ClusterState(view_of(reader, query, epoch), epoch, ask), EVERYWHERE)
-    block = block_of(chain, reader, query.upon)
-    outputs: list[bytes | None] = [None] * len(query.calls)
-    with contextlib.suppress(OutOfTime, Rejected):
-        for index, (simple, key) in enumerate(query.calls):
-            wanted = CallMessage(simple.sender, simple.to, key, simple.gas_limit, data=simple.data)
-            result = call(journal, wanted, block, out_of_time)
-            if result.error is None and len(result.output) <= QUICK_OUTPUT_BYTES_MAX:
-                outputs[index] = result.output
-    return queries.Outputs(outputs)
 
 
 def scene_of(

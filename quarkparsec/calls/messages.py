@@ -6,6 +6,8 @@
     SandboxTask         ─>
                         <─    Get or Scan          for each row that it needs
     Value or Scanned    ─>
+                        <─    GetWords             for storage words that it will probably need
+    Words               ─>
                         <─    Ask                  for each account of another shard
     Answer or Failure   ─>
                         <─    the query's answer, or a Failure
@@ -21,7 +23,7 @@ import msgspec
 
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.types import Gas, Recipient
+from quarkparsec.types import Epoch, Gas, Recipient
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import (
     AccessesAnswer,
@@ -108,6 +110,20 @@ class Value(msgspec.Struct, frozen=True, tag=True):
     value: bytes | None
 
 
+class GetWords(msgspec.Struct, frozen=True, tag=True):
+    """Read the words that some slots had after an epoch. Answered by Words."""
+
+    epoch: Epoch
+    keys: list[bytes]
+    """Each is recipient ‖ slot."""
+
+
+class Words(msgspec.Struct, frozen=True, tag=True):
+    """The first of these words: at least one, and as many as the slave had time for."""
+
+    words: list[bytes]
+
+
 class Scan(msgspec.Struct, frozen=True, tag=True):
     """Read at most `rows_max` rows with start ≤ key < stop, in order. Answered by Scanned."""
 
@@ -123,8 +139,8 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
     are_all: bool
 
 
-SandboxQuestion = Get | Scan | Ask
-ToSandbox = ChainParameters | SandboxTask | Value | Scanned | Answer | Failure
+SandboxQuestion = Get | GetWords | Scan | Ask
+ToSandbox = ChainParameters | SandboxTask | Value | Words | Scanned | Answer | Failure
 SandboxAnswer = (
     CallAnswer | Outputs | AccessesAnswer | Simulated | NeedsAnswer | LogsAnswer | Traces | Failure
 )

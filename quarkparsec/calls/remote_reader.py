@@ -18,11 +18,13 @@ from typing import Final
 from quarkparsec.cache import Cache
 from quarkparsec.calls.messages import (
     Get,
+    GetWords,
     SandboxQuestion,
     SandboxTask,
     Scan,
     Scanned,
     Value,
+    Words,
 )
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import (
@@ -37,7 +39,7 @@ from quarkparsec.limits import (
 from quarkparsec.questions.accounts import Lend
 from quarkparsec.questions.table import encode_question, read_answer
 from quarkparsec.state.tables import ACCOUNT, CODE, HEAD_KEY, PLACE_KEY, STORAGE
-from quarkparsec.types import shard_of
+from quarkparsec.types import Epoch, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.queries import Answer, Ask
 
@@ -88,6 +90,16 @@ class RemoteReader:
                 return
             start = answer.rows[-1][0] + b"\x00"
             rows_max = min(4 * rows_max, SCANNED_ROWS_MAX)
+
+    def words(self, epoch: Epoch, keys: list[bytes]) -> dict[bytes, int]:
+        """The words after an epoch, by recipient ‖ slot. That takes far fewer questions than one for each."""
+        words: list[bytes] = []
+        while len(words) < len(keys):
+            answer = self._ask(GetWords(epoch, keys[len(words) :]))
+            if not isinstance(answer, Words):
+                raise InvalidInput(f"reads were answered with {type(answer).__name__}")
+            words += answer.words
+        return {key: int.from_bytes(word, "big") for key, word in zip(keys, words, strict=True)}
 
     def _remembered(self, cache: Cache[bytes, bytes], name: bytes, key: bytes) -> bytes | None:
         value = cache.get(name)
