@@ -1,15 +1,15 @@
 """Reads the latest state for the shortcuts of JSON-RPC (quarkparsec/jsonrpc/shortcuts.py).
 
-What the gateway hasn't heard since the latest block travels in bundles: first to the master's directory, if it is
-unknown where an account lives, and then to the shards. Calls of different clients never share a bundle, because
-clients take turns in the sandboxes.
+What the gateway hasn't heard since the latest block travels to the shards in bundles. Nearly all accounts live at
+home, so that is asked first. The master's directory is only needed for contracts. Calls of different clients never
+share a bundle, because clients take turns in the sandboxes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from cluster.gateway.bundles import Bundles
 from cluster.gateway.remote_calls import surroundings_of
@@ -17,9 +17,10 @@ from cluster.gateway.router import Router
 from cluster.limits import KNOWN_ANSWERS_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.questions.accounts import Purse, ReadPurses
+from quarkparsec.questions.accounts import Purse, ReadPurses, ReadPursesAtHome
+from quarkparsec.questions.question import ShardQuestion
 from quarkparsec.questions.table import encode_question, read_answer
-from quarkparsec.types import Recipient, ShardId, ShardKey, shard_of
+from quarkparsec.types import Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Answer, Ask, Outputs, QuickCalls, SimpleCall
 from quarkparsec.wire.root_queries import Location
 
@@ -30,6 +31,10 @@ CallRoute = tuple[ShardId, str]
 """A shard and a client."""
 KeyedCall = tuple[SimpleCall, ShardKey]
 """A call and the key of its frames."""
+
+
+class _Away:
+    """What its home says of a contract that lives elsewhere."""
 
 
 class QuickReads:
@@ -70,6 +75,9 @@ class _StateAfter:
         self._reading: Final[Bundles[ShardId, Recipient, Purse]] = Bundles(
             partial(_ask_shard, router, block)
         )
+        self._visiting: Final[Bundles[ShardId, Recipient, Purse | _Away]] = Bundles(
+            partial(_ask_home, router, block)
+        )
         self._calling: Final[Bundles[CallRoute, KeyedCall, bytes]] = Bundles(
             partial(_ask_sandbox, router, block)
         )
@@ -77,11 +85,16 @@ class _StateAfter:
     async def purses(self, recipients: Sequence[Recipient]) -> Mapping[Recipient, Purse]:
         found, missing = _look_up(self._purses, recipients)
         if missing:
-            located = (await self._locate(missing)).items()
-            routed = [(self._shard_of(location.shard_key), each) for each, location in located]
-            for recipient, purse in (await self._reading.ask(routed)).items():
-                self._purses.put(recipient, purse)
-                found[recipient] = purse
+            count, away = self.block.shard_count, []
+            homes = [(shard_of(home_key(each), count), each) for each in missing]
+            for recipient, purse in (await self._visiting.ask(homes)).items():
+                if isinstance(purse, _Away):
+                    away.append(recipient)
+                else:
+                    self._purses.put(recipient, purse)
+                    found[recipient] = purse
+            if away:
+                found |= await self._purses_away(away)
         return found
 
     async def outputs(
@@ -102,6 +115,14 @@ class _StateAfter:
             for (call, _), output in (await self._calling.ask(routed)).items():
                 self._outputs.put(call, output)
                 found[call] = output
+        return found
+
+    async def _purses_away(self, contracts: Sequence[Recipient]) -> dict[Recipient, Purse]:
+        located = (await self._locate(contracts)).items()
+        routed = [(self._shard_of(location.shard_key), each) for each, location in located]
+        found = await self._reading.ask(routed)
+        for recipient, purse in found.items():
+            self._purses.put(recipient, purse)
         return found
 
     async def _locate(self, recipients: Sequence[Recipient]) -> dict[Recipient, Location]:
@@ -129,7 +150,18 @@ async def _ask_directory(router: Router, _: None, recipients: list[Recipient]) -
 async def _ask_shard(
     router: Router, block: RootBlock, shard_id: ShardId, recipients: list[Recipient]
 ) -> list[Purse]:
-    question = ReadPurses(shard_id, block.number, recipients)
+    return await _ask(router, block, ReadPurses(shard_id, block.number, recipients))
+
+
+async def _ask_home(
+    router: Router, block: RootBlock, shard_id: ShardId, recipients: list[Recipient]
+) -> list[Purse | _Away]:
+    purses = await _ask(router, block, ReadPursesAtHome(shard_id, block.number, recipients))
+    return [purse or _Away() for purse in purses]
+
+
+async def _ask(router: Router, block: RootBlock, question: ShardQuestion[Any, Known]) -> Known:
+    shard_id = question.shard_id
     asked = Ask(shard_id, block.shard_count, encode_question(question))
     return read_answer(question, (await router.slaves.ask_replica(shard_id, asked, Answer)).value)
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
@@ -29,8 +30,11 @@ from quarkparsec.wire.borrowing import EntryCopy
 SentProof = tuple[bytes, list[bytes], list[tuple[bytes, list[bytes]]]]
 """The encoded account (b"" if there is none), its proof, and the word and the proof of each slot."""
 
+SentPurse = tuple[bytes, int]
+"""A balance and a nonce."""
 
-class Purse(NamedTuple):
+
+class Purse(Struct, frozen=True, gc=False):
     """What wallets want to know of an account."""
 
     balance: int
@@ -63,8 +67,8 @@ class ReadAccount(StateQuestion[bytes | None, Account | None], frozen=True):
         return None if sent is None else Account.decode(sent)
 
 
-class ReadPurses(ShardQuestion[list[tuple[bytes, int]], list[Purse]], frozen=True):
-    """Read the balances and nonces of accounts that live in one shard."""
+class PursesQuestion(ShardQuestion[Sent, Result], frozen=True):
+    """A question about the balances and nonces of accounts after an epoch."""
 
     epoch: Epoch
     recipients: Sequence[Recipient]
@@ -73,15 +77,41 @@ class ReadPurses(ShardQuestion[list[tuple[bytes, int]], list[Purse]], frozen=Tru
     def since(self) -> Epoch:
         return self.epoch
 
-    def answer(self, shard: Shard) -> list[tuple[bytes, int]]:
+
+class ReadPurses(PursesQuestion[list[SentPurse], list[Purse]], frozen=True):
+    """Read the balances and nonces of accounts that live in one shard."""
+
+    def answer(self, shard: Shard) -> list[SentPurse]:
+        return list(map(_sent_purse, map(shard.view(self.epoch).account, self.recipients)))
+
+    def read(self, sent: list[SentPurse]) -> list[Purse]:
+        return list(map(_read_purse, sent))
+
+
+class ReadPursesAtHome(PursesQuestion[list[SentPurse | None], list[Purse | None]], frozen=True):
+    """The same for accounts that have their home in one shard; None for contracts that live elsewhere.
+
+    A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
+    """
+
+    def answer(self, shard: Shard) -> list[SentPurse | None]:
         view = shard.view(self.epoch)
-        accounts = (ReadAccount(each, self.epoch).seen(view) for each in self.recipients)
         return [
-            (scalar_bytes(each.balance), each.nonce) if each else (b"", 0) for each in accounts
+            _sent_purse(each) if each is None or view.place.owns(each.shard_key) else None
+            for each in map(view.account, self.recipients)
         ]
 
-    def read(self, sent: list[tuple[bytes, int]]) -> list[Purse]:
-        return [Purse(int.from_bytes(balance, "big"), nonce) for balance, nonce in sent]
+    def read(self, sent: list[SentPurse | None]) -> list[Purse | None]:
+        return [None if each is None else _read_purse(each) for each in sent]
+
+
+def _sent_purse(account: Account | None) -> SentPurse:
+    return (b"", 0) if account is None else (scalar_bytes(account.balance), account.nonce)
+
+
+def _read_purse(sent: SentPurse) -> Purse:
+    balance, nonce = sent
+    return Purse(int.from_bytes(balance, "big"), nonce)
 
 
 class ReadCode(StateQuestion[bytes, bytes], frozen=True):

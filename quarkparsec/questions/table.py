@@ -15,6 +15,7 @@ from quarkparsec.questions.accounts import (
     ReadCode,
     ReadPendingNonce,
     ReadPurses,
+    ReadPursesAtHome,
     ReadStorage,
 )
 from quarkparsec.questions.activity import ReadGlances, SumBalances
@@ -34,6 +35,7 @@ from quarkparsec.questions.shard import Shard
 QUESTIONS: Final = (
     ReadAccount,
     ReadPurses,
+    ReadPursesAtHome,
     ReadCode,
     ReadStorage,
     ReadPendingNonce,

@@ -10,18 +10,21 @@ from typing import Any
 import orjson
 
 from cluster.gateway.cluster_node import ClusterNode
+from cluster.gateway.quick_reads import QuickReads
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.shortcuts import shortcuts_of
+from quarkparsec.questions.accounts import Purse
 from quarkparsec.types import Gas, Recipient
 from quarkparsec.wire.queries import SimpleCall
 from tests.cluster.one_loop import (
     ALICE,
     CAROL,
     KEYS,
+    PLACED,
     admit,
     contract,
     make_identity,
@@ -97,5 +100,20 @@ def test_shortcuts_and_methods_agree_after_every_block(tmp_path: Path) -> None:
                 SimpleCall(USERS[0], to, Gas(99_000), b"") for to in CONTRACTS
             )
             assert await node.quick_reads.outputs("", [stops, reverts, large]) == {stops: b""}
+
+    asyncio.run(scene())
+
+
+def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> None:
+    async def scene() -> None:
+        rich = contract(assemble("STOP")) | {"balance": "0x7"}
+        identity = make_identity(tmp_path, {PLACED: rich}, heartbeat_ms=0)
+        async with running(identity) as (router, _):
+            nobody = Recipient(b"\x55" * 20)
+            asked = [PLACED, nobody, *USERS]
+            purses = await QuickReads(router).purses(asked)
+            assert (purses[PLACED], purses[nobody]) == (Purse(7, 1), Purse(0, 0))
+            assert all(purses[each].balance for each in USERS)
+            assert list(router.placement.known(asked)) == [PLACED]
 
     asyncio.run(scene())
