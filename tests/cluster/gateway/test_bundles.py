@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
+from cluster.gateway import bundles
 from cluster.gateway.bundles import Bundles
 from cluster.limits import BUNDLE_MAX
 from quarkparsec.errors import Unavailable
+from tests.patience import PATIENCE_S
 
 
 class Post:
@@ -14,16 +18,31 @@ class Post:
 
     def __init__(self) -> None:
         self.sent: list[tuple[str, list[int]]] = []
+        self.left: list[list[int]] = []
         self.may_answer = asyncio.Event()
         self.bundles: Bundles[str, int, int] = Bundles(self._send)
 
     async def _send(self, route: str, items: list[int]) -> list[int | None]:
+        self.left.append(items)
         if route == "cut":
             raise Unavailable("away")
         if route == "slow":
             await self.may_answer.wait()
         self.sent.append((route, items))
         return [None if each == 13 else 2 * each for each in items]
+
+    async def ask_slowly(self, *items: int) -> asyncio.Task[dict[int, int]]:
+        """Ask on the route that waits, and give a bundle the time to leave."""
+        asker = asyncio.create_task(self.bundles.ask([("slow", each) for each in items]))
+        for _ in range(3):
+            await asyncio.sleep(0)
+        return asker
+
+
+@pytest.fixture
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A bundle never tires of waiting for the one before it."""
+    monkeypatch.setattr(bundles, "BUNDLE_WAIT_MS", 10**6)
 
 
 def test_each_route_gets_one_message_and_each_asker_what_was_answered() -> None:
@@ -60,3 +79,57 @@ def test_a_bundle_is_withdrawn_only_when_its_last_asker_leaves() -> None:
         return len(post.sent)
 
     assert [asyncio.run(answered(leaving)) for leaving in (1, 2)] == [1, 0]
+
+
+@pytest.mark.usefixtures("patient")
+def test_questions_gather_while_a_bundle_is_away_and_none_is_asked_twice() -> None:
+    async def scene() -> None:
+        post = Post()
+        askers = [await post.ask_slowly(*items) for items in ([1], [2], [1, 3])]
+        post.may_answer.set()
+        assert await asyncio.gather(*askers) == [{1: 2}, {2: 4}, {1: 2, 3: 6}]
+        assert post.left == [[1], [2, 3]]
+        assert not post.bundles._roads
+
+    asyncio.run(scene())
+
+
+@pytest.mark.usefixtures("patient")
+def test_a_full_bundle_does_not_wait() -> None:
+    async def scene() -> None:
+        post = Post()
+        await post.ask_slowly(-1)
+        await post.ask_slowly(*range(BUNDLE_MAX + 1))
+        assert list(map(len, post.left)) == [1, BUNDLE_MAX]
+
+    asyncio.run(scene())
+
+
+def test_a_slow_bundle_delays_the_next_one_only_for_a_moment() -> None:
+    async def scene() -> None:
+        post = Post()
+        await post.ask_slowly(1)
+        await post.ask_slowly(2)
+        await asyncio.sleep(2 * bundles.BUNDLE_WAIT_MS / 1000)
+        await asyncio.sleep(0)
+        assert post.left == [[1], [2]]
+
+    asyncio.run(scene())
+
+
+@pytest.mark.usefixtures("patient")
+@pytest.mark.parametrize("turns", range(5))
+def test_a_question_can_be_asked_again_whenever_its_asker_has_left(turns: int) -> None:
+    async def scene() -> None:
+        post = Post()
+        first, leaving = await post.ask_slowly(1), await post.ask_slowly(2)
+        post.may_answer.set()
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        leaving.cancel()
+        await asyncio.wait((first, leaving))
+        await post.ask_slowly()
+        async with asyncio.timeout(PATIENCE_S):
+            assert await post.bundles.ask([("slow", 2)]) == {2: 4}
+
+    asyncio.run(scene())
