@@ -57,17 +57,20 @@ class QuickReads:
         self._router.root.check_led()
         head = self._router.root.head()
         if self._state is None or self._state.block is not head:
-            self._state = _StateAfter(self._router, head)
+            self._state = _StateAfter(self._router, head, self._state)
         return self._state
 
 
 class _StateAfter:
     """What is known, and what is being asked, of the state after one block."""
 
-    def __init__(self, router: Router, block: RootBlock) -> None:
-        self.block: Final = block
+    def __init__(self, router: Router, block: RootBlock, before: _StateAfter | None) -> None:
+        """Purses stay known if the state is the same as `before`. Outputs don't: a call can read its block."""
+        self.block: Final[RootBlock] = block
         self._router: Final = router
-        self._purses: Final[Cache[Recipient, Purse]] = Cache(KNOWN_ANSWERS_MAX)
+        self._purses: Cache[Recipient, Purse] = Cache(KNOWN_ANSWERS_MAX)
+        if before is not None and _have_same_state(before.block, block):
+            self._purses = before._purses
         self._outputs: Final[Cache[SimpleCall, bytes]] = Cache(KNOWN_ANSWERS_MAX)
         self._locating: Final[Bundles[None, Recipient, Location]] = Bundles(
             partial(_ask_directory, router)
@@ -132,6 +135,15 @@ class _StateAfter:
 
     def _shard_of(self, key: ShardKey) -> ShardId:
         return shard_of(key, self.block.shard_count)
+
+
+def _have_same_state(one: RootBlock, other: RootBlock) -> bool:
+    """Whether all shards have the same state roots. Decoding takes time, so the first difference ends it."""
+    return len(one.summaries) == len(other.summaries) and all(
+        ours.header == theirs.header
+        or ours.shard_header().state_root == theirs.shard_header().state_root
+        for ours, theirs in zip(one.summaries, other.summaries, strict=True)
+    )
 
 
 def _look_up(

@@ -1,7 +1,7 @@
 """Shortcuts for the most frequent reads: balances, nonces and simple calls at the latest block.
 
 Such a read takes less time than its way to a shard and back. So many travel together, and their answers are kept
-until the next block, which is exact because a committed block never changes.
+until the next block, or for accounts until the state changes. That is exact, because a committed block never changes.
 
 A shortcut only knows success. If a request is unusual, fails, takes long, or meets a shard that is moving, the
 shortcut leaves it to the method. So all errors, retries and waits are in one place.

@@ -117,3 +117,19 @@ def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> N
             assert list(router.placement.known(asked)) == [PLACED]
 
     asyncio.run(scene())
+
+
+def test_a_block_that_changes_nothing_keeps_purses_known_but_not_outputs(tmp_path: Path) -> None:
+    async def scene() -> None:
+        numbering = contract(assemble(f"NUMBER {returning(1)}"))
+        identity = make_identity(tmp_path, {PLACED: numbering}, heartbeat_ms=50)
+        async with running(identity) as (router, _):
+            reads, call = QuickReads(router), SimpleCall(USERS[0], PLACED, Gas(99_000), b"")
+            purses, outputs = await reads.purses(USERS), await reads.outputs("", [call])
+            seen = router.root.head()
+            while router.root.head() is seen:
+                await router.news.wait()
+            assert (await reads.purses(USERS))[USERS[0]] is purses[USERS[0]]
+            assert (await reads.outputs("", [call]))[call] > outputs[call]
+
+    asyncio.run(scene())
