@@ -25,7 +25,8 @@ from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
 Id = Union[int, float, str, None]
 
 _ESCAPE: Final = re.compile(rb"\\.", re.DOTALL)
-_NOT_BRACKETS: Final = bytes(set(range(256)) - set(b"[]{}"))
+_NOT_STRUCTURE: Final = bytes(set(range(256)) - set(b'[]{}"'))
+_NOT_SEPARATORS: Final = bytes(set(range(256)) - set(b",[{"))
 _AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 
 
@@ -57,7 +58,7 @@ def parse_body(body: bytes) -> object:
 
 def count_values(body: bytes) -> int:
     """About how many values a body has. Parsing takes time for each, and hardly any for their length."""
-    return body.count(b",") + body.count(b"[") + body.count(b"{")
+    return len(body.translate(None, _NOT_SEPARATORS))
 
 
 def nests_deeper(body: bytes, levels: int) -> bool:
@@ -65,7 +66,9 @@ def nests_deeper(body: bytes, levels: int) -> bool:
     if body.count(b"[") + body.count(b"{") <= levels:
         return False
     plain = _ESCAPE.sub(b"", body) if b"\\" in body else body
-    brackets = b"".join(plain.split(b'"')[::2]).translate(_AS_BRACKETS, _NOT_BRACKETS)
+    structure = plain.translate(_AS_BRACKETS, _NOT_STRUCTURE)
+    # Without two adjacent quotes, the same brackets are inside of strings. Usually, no quote is left.
+    brackets = b"".join(structure.replace(b'""', b"").split(b'"')[::2])
     for _ in range(levels):
         # Each round removes the innermost pairs, and so one level.
         brackets = brackets.replace(b"[]", b"")

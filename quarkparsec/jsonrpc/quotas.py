@@ -25,7 +25,6 @@ arrives, too.
 from __future__ import annotations
 
 from collections.abc import Callable
-from types import TracebackType
 from typing import Final, Self
 
 from quarkparsec.errors import TooManyResults, Unavailable
@@ -62,7 +61,7 @@ class Allowance:
     def debt_ms(self, now_ms: int) -> float:
         """How long it takes until the debt is paid."""
         self._take(0, -self._max, now_ms)
-        return max(0, -self._units) * 1000 / self._per_second if self._per_second else 0
+        return -self._units * 1000 / self._per_second if self._units < 0 else 0
 
     def _take(self, units: float, left_min: float, now_ms: int) -> bool:
         """Pay `units` if at least `left_min` are left afterwards."""
@@ -137,12 +136,7 @@ class AnswerBytes:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self._room.give_back(self._network, self._held_bytes)
 
     def add(self, size_bytes: int) -> bool:

@@ -42,7 +42,7 @@ from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.protocol import (
     Id,
-    InvalidRequest,
+    Request,
     count_values,
     encode_batch,
     encode_error,
@@ -145,7 +145,7 @@ class Service:
         prepared = [self._prepare(message, client) for message in first]
         prepared += [self._prepare(message, hurried) for message in others]
         calls = [each for each in prepared if isinstance(each, _Call) and each.shortcut]
-        if len(calls) == len(prepared) and all(_same(calls[0], each) for each in calls):
+        if len(calls) == len(prepared) and len({each.shortcut for each in calls}) == 1:
             answers = await self._answer_alike(calls, client)
         else:
             answers = await self._answer_in_waves(_units(prepared), client)
@@ -192,7 +192,7 @@ class Service:
 
     def _prepare(self, message: object, client: Client) -> _Call | _Refusal:
         request = read_request(message)
-        if isinstance(request, InvalidRequest):
+        if not isinstance(request, Request):
             return _Refusal(request.id, False, invalid_request())
         method = self._methods.get(request.method)
         self._counts.methods["unknown" if method is None else method.name] += 1

@@ -151,7 +151,8 @@ class HttpConnection(asyncio.Protocol):
                 self._hand_over()
                 return
             del received[: end + len(END_OF_HEAD)]
-            self._allow(HTTP_BODY_TIMEOUT_MS)
+            if len(received) < head.body_bytes:
+                self._allow(HTTP_BODY_TIMEOUT_MS)
         if len(received) >= head.body_bytes:
             body = bytes(received[: head.body_bytes])
             del received[: head.body_bytes]

@@ -16,7 +16,7 @@ import contextlib
 import ctypes
 import gc
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Final, cast
 
@@ -310,22 +310,16 @@ class HttpServer:
         )
         self._seats.begin_work(connection, now_ms())
         try:
-            await network.until_paid()
+            if debt_ms := network.debt_ms():
+                await asyncio.sleep(debt_ms / 1000)
             return await answer_at(body, client)
         finally:
             self._seats.end_work(connection, now_ms())
 
-    @contextlib.contextmanager
-    def _holding(self, connection: HttpConnection) -> Iterator[AnswerBytes]:
-        """Count the bytes of a request and its answer while the context lasts."""
+    def _holding(self, connection: HttpConnection) -> AnswerBytes:
+        """Counts the bytes of a request and its answer while its context lasts."""
         network = self._network(connection.network)
-        try:
-            with AnswerBytes(self._room, network.name, network.pay_bytes) as held:
-                yield held
-        finally:
-            if self._room.was_cleared() and _malloc_trim is not None:
-                # By then, the frames that hold the last answer are gone.
-                asyncio.get_running_loop().call_soon(_malloc_trim, 0)
+        return _TrimmingBytes(self._room, network.name, network.pay_bytes)
 
     def _find(self, path: str) -> Answer:
         """The `Answer` for a path. Raises InvalidInput if there is none."""
@@ -346,6 +340,16 @@ class HttpServer:
         return network
 
 
+class _TrimmingBytes(AnswerBytes):
+    """The last one of a crowd of large answers returns their memory to the system."""
+
+    def __exit__(self, *_: object) -> None:
+        super().__exit__()
+        if self._room.was_cleared() and _malloc_trim is not None:
+            # By then, the frames that hold the last answer are gone.
+            asyncio.get_running_loop().call_soon(_malloc_trim, 0)
+
+
 class _Network:
     """The limits that all clients of one network share (quarkparsec.wire.seats defines a network)."""
 
@@ -357,10 +361,9 @@ class _Network:
     def pay(self, cost: int) -> bool:
         return self._allowance.spend(cost, now_ms())
 
-    async def until_paid(self) -> None:
-        """Wait while the network has spent more than its budget."""
-        if debt_ms := self._allowance.debt_ms(now_ms()):
-            await asyncio.sleep(debt_ms / 1000)
+    def debt_ms(self) -> float:
+        """How long the network has to wait, because it has spent more than its budget."""
+        return self._allowance.debt_ms(now_ms())
 
     def pay_bytes(self, size_bytes: int) -> bool:
         return self._allowance.spend_bytes(size_bytes, now_ms())

@@ -27,7 +27,7 @@ from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The default sender."""
 
-_BLOB_MEMBERS: Final = ("blobVersionedHashes", "blobs")
+_FEE_MEMBERS: Final = frozenset({"gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"})
 
 
 class CallObject(NamedTuple):
@@ -44,7 +44,7 @@ class CallObject(NamedTuple):
 def parse_call(value: object) -> CallObject:
     """Read a transaction object. Raises InvalidInput."""
     members = as_object(value)
-    if any(members.get(name) for name in _BLOB_MEMBERS):
+    if members.get("blobVersionedHashes") or members.get("blobs"):
         raise InvalidInput("transaction type not supported: blob transactions")
     max_fee, max_priority_fee = _parse_fees(members)
     gas_limit = optional(members, "gas", parse_uint64)
@@ -79,6 +79,8 @@ def _parse_input(members: dict[str, Any]) -> bytes:
 
 
 def _parse_fees(members: dict[str, Any]) -> tuple[Wei, Wei]:
+    if _FEE_MEMBERS.isdisjoint(members):
+        return Wei(0), Wei(0)
     price = optional(members, "gasPrice", parse_uint256)
     cap = optional(members, "maxFeePerGas", parse_uint256)
     tip = optional(members, "maxPriorityFeePerGas", parse_uint256)
