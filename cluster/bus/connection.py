@@ -68,6 +68,10 @@ from quarkparsec.wire.session import NONCE_BYTES, Peer, Phase, Session
 log = logging.getLogger("bus")
 complaints: Final = Complaints(log)
 
+_BUG: Final = to_failure(
+    Unavailable("the request failed because of a bug; the log has the details")
+)
+
 
 class PeerHandler(Protocol):
     """Handles the messages of peers."""
@@ -112,7 +116,8 @@ class Connection(asyncio.Protocol):
     """One end of one connection."""
 
     def __init__(self, session: Session, tunnel: Tunnel | None, handler: PeerHandler) -> None:
-        self.ready: Final[asyncio.Future[Peer]] = asyncio.get_running_loop().create_future()
+        self._loop: Final = asyncio.get_running_loop()
+        self.ready: Final[asyncio.Future[Peer]] = self._loop.create_future()
         self.lost: Final = asyncio.Event()
         self._session: Final = session
         self._tunnel: Final = tunnel
@@ -162,16 +167,14 @@ class Connection(asyncio.Protocol):
         if len(self._requests) >= CONNECTION_REQUESTS_MAX:
             raise Unavailable("too many requests in flight, try again in a moment")
         request_id, self._next_id = self._next_id, self._next_id + 2
-        answer: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
+        answer: asyncio.Future[Message] = self._loop.create_future()
         self._requests[request_id] = answer
+        timer = self._loop.call_later(timeout_ms / 1000, self._give_up, request_id, timeout_ms)
         try:
             self._send(Envelope(request_id, message))
-            async with asyncio.timeout(timeout_ms / 1000):
-                return raise_failure(await answer)
-        except TimeoutError as error:
-            name = self.peer.name
-            raise Unavailable(f"{name} didn't answer within {timeout_ms} ms") from error
+            return raise_failure(await answer)
         finally:
+            timer.cancel()
             del self._requests[request_id]
             if answer.cancelled():
                 self.notify(Withdraw(request_id))
@@ -188,11 +191,10 @@ class Connection(asyncio.Protocol):
         self._transport = cast("asyncio.Transport", transport)
         self._address, *_ = transport.get_extra_info("peername") or ("",)
         self._write(self._session.bytes_to_send())
-        loop = asyncio.get_running_loop()
-        self._timer = loop.call_later(HANDSHAKE_TIMEOUT_MS / 1000, self._handshake_timeout)
+        self._timer = self._loop.call_later(HANDSHAKE_TIMEOUT_MS / 1000, self._handshake_timeout)
 
     def data_received(self, data: bytes) -> None:
-        self._heard_s = asyncio.get_running_loop().time()
+        self._heard_s = self._loop.time()
         try:
             if self._tunnel is not None:
                 data = self._tunnel.decrypt(data)
@@ -223,6 +225,14 @@ class Connection(asyncio.Protocol):
 
     # --- within
 
+    def _give_up(self, request_id: int, timeout_ms: int) -> None:
+        """Fail a request that wasn't answered in time, and withdraw it."""
+        answer = self._requests[request_id]
+        if not answer.done():
+            words = f"{self.peer.name} didn't answer within {timeout_ms} ms"
+            answer.set_result(to_failure(Unavailable(words)))
+            self.notify(Withdraw(request_id))
+
     def _open(self) -> None:
         peer = self._session.peer
         if peer is None:
@@ -234,7 +244,7 @@ class Connection(asyncio.Protocol):
 
     def _beat(self, last_beat_s: float) -> None:
         """Send a beat, or disconnect a peer that has sent nothing for too long."""
-        loop = asyncio.get_running_loop()
+        loop = self._loop
         if loop.time() - self._heard_s > SILENCE_MS / 1000:
             complaints.warn(self._explain_silence(loop.time() - last_beat_s))
             self.close()
@@ -312,9 +322,7 @@ class Connection(asyncio.Protocol):
                 waiting.set_result(envelope.message)
 
     async def _answer(self, envelope: Envelope) -> None:
-        answer: Message = to_failure(
-            Unavailable("the request failed because of a bug; the log has the details")
-        )
+        answer: Message = _BUG
         try:
             answer = await self._handler.answer(self, envelope.message)
         except QuarkparsecError as error:
@@ -323,21 +331,21 @@ class Connection(asyncio.Protocol):
             self._send(Envelope(envelope.id + 1, answer))
 
     def _spawn(self, request_id: int, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
+        task = self._loop.create_task(work)
         self._answers[request_id] = task
         task.add_done_callback(partial(self._done, request_id))
 
     def _done(self, request_id: int, task: asyncio.Task[None]) -> None:
         del self._answers[request_id]
         if not task.cancelled() and task.exception() is not None:
-            asyncio.get_running_loop().call_exception_handler(
+            self._loop.call_exception_handler(
                 {"message": "a bus handler failed", "exception": task.exception(), "task": task}
             )
 
     def _send(self, envelope: Envelope) -> None:
         """Small frames leave together. So a slave is woken once for the orders to all its shards."""
         if not self._outgoing:
-            asyncio.get_running_loop().call_soon(self._flush)
+            self._loop.call_soon(self._flush)
         self._outgoing.append(self._session.send(encode_envelope(envelope)))
         self._outgoing_bytes += len(self._outgoing[-1])
         if self._outgoing_bytes > GATHERED_BYTES_MAX:
