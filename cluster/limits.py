@@ -161,7 +161,7 @@ BUNDLE_MAX: Final = 128
 """Quick reads in one message. A slave reads so many accounts in a millisecond."""
 
 BUNDLE_WAIT_MS: Final = 5
-"""How long quick reads wait for the bundle before them. Usually it is back sooner; a slow one delays them no longer."""
+"""How long quick reads wait for the bundle before them at most. It is usually back sooner."""
 
 HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
 """From the connection to the first complete request head."""

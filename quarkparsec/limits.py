@@ -488,7 +488,7 @@ READ_AHEAD_WORDS_MAX: Final = 8
 """Words that are forecast for one call. For a full bundle, that takes a quarter of its time."""
 
 READ_AHEAD_MS: Final = 0.5
-"""How long a slave goes on reading words for one question of a sandbox. Its event loop does nothing else meanwhile."""
+"""How long a slave goes on reading words for one question of a sandbox. That blocks its event loop."""
 
 CALL_WAIT_MS_MAX: Final = 5_000
 """How long one may take in all, with waiting for a core and for the state of other shards."""

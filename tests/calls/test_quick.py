@@ -20,6 +20,7 @@ from quarkparsec.calls.quick import execute_quickly
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.limits import READ_AHEAD_WORDS_MAX
+from quarkparsec.questions.accounts import Lend
 from quarkparsec.state.tables import (
     HEAD_KEY,
     PLACE_KEY,
@@ -29,6 +30,7 @@ from quarkparsec.state.tables import (
     storage_key,
 )
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Slot
+from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.queries import QuickCalls, SimpleCall, Surroundings
 from tests.calls.cluster_in_memory import first_stores, genesis_with
 from tests.runners.assembler import assemble, returning
@@ -45,6 +47,10 @@ def word(number: int) -> bytes:
 
 def slot_of(holder: int) -> Slot:
     return Slot(keccak(word(holder) + word(7)))
+
+
+def no_other_shard(question: Lend) -> EntryCopy:
+    raise AssertionError(question)
 
 
 class Slave:
@@ -70,8 +76,8 @@ class Slave:
         head, place = (self.store.get(key) or b"" for key in (HEAD_KEY, PLACE_KEY))
         reader = RemoteReader(SandboxTask(query, head, place), KnownRows(), self._answer)
         chain = parameters_of(self._genesis)
-        answer = execute_quickly(chain, reader, lambda _: pytest.fail(), query, lambda: False)
-        return [int.from_bytes(each or pytest.fail(), "big") for each in answer.outputs]
+        answer = execute_quickly(chain, reader, no_other_shard, query, lambda: False)
+        return [int.from_bytes(each or b"failed", "big") for each in answer.outputs]
 
     def _answer(self, question: SandboxQuestion) -> object:
         assert isinstance(question, Get | GetWords | Scan)
