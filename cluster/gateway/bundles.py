@@ -1,8 +1,8 @@
 """Lets small questions that come at the same time travel in one message.
 
 A *bundle* leaves when the event loop has handled everything that was ready. If others are on their way on its route,
-it waits for one to return, but only for a moment, and not once it is full. So an idle gateway answers at once, and the
-busier it is, the larger its bundles are. A question that is on its way isn't asked again.
+it waits for one to return, but only for a moment, and not once it is full. So an idle gateway answers at once, and
+the busier it is, the larger its bundles are. A question that is on its way isn't asked again.
 """
 
 from __future__ import annotations

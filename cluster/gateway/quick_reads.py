@@ -150,8 +150,14 @@ def _look_up(
     cache: Cache[Asked, Known], questions: Sequence[Asked]
 ) -> tuple[dict[Asked, Known], list[Asked]]:
     """The known answers, and the other questions."""
-    found = {each: known for each in questions if (known := cache.get(each)) is not None}
-    return found, [each for each in questions if each not in found]
+    found, missing = {}, []
+    for each in questions:
+        known = cache.get(each)
+        if known is None:
+            missing.append(each)
+        else:
+            found[each] = known
+    return found, missing
 
 
 async def _ask_directory(router: Router, _: None, recipients: list[Recipient]) -> list[Location]:

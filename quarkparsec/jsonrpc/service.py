@@ -38,7 +38,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_PARSING_COST_MAX,
     SHORTCUT_REQUESTS_MAX,
 )
-from quarkparsec.jsonrpc.method import Client, Method
+from quarkparsec.jsonrpc.method import Client, Method, RunMany
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.protocol import (
     Id,
@@ -129,11 +129,10 @@ class Service:
             return self._encode_error(None, error)
         if type(message) is list:
             return await self._answer_batch(message, client)
-        prepared = self._prepare(message, client)
-        unit = prepared if isinstance(prepared, _Refusal) else [prepared]
-        answers = await self._answer_unit(unit, client)
+        answer = await self._answer_one(self._prepare(message, client))
+        client.add_bytes(len(answer))
         check_room(client)
-        return answers[0]
+        return answer
 
     async def _answer_batch(self, messages: list[object], client: Client) -> bytes:
         if not messages:
@@ -215,31 +214,33 @@ class Service:
         )
 
     async def _in_turn(self, unit: _Unit, client: Client) -> list[bytes]:
-        async with client.batch_turn:
-            return await self._answer_unit(unit, client)
-
-    async def _answer_unit(self, unit: _Unit, client: Client) -> list[bytes]:
         """The answers to a unit's requests; none if there is no room for them."""
-        answers = await self._encoded(unit)
-        return answers if client.add_bytes(sum(map(len, answers))) else []
+        async with client.batch_turn:
+            if isinstance(unit, list) and len(unit) > 1 and (run_many := unit[0].method.run_many):
+                answers = await self._answer_many(run_many, unit)
+            else:
+                answers = [await self._answer_one(each) for each in _members(unit)]
+            return answers if client.add_bytes(sum(map(len, answers))) else []
 
-    async def _encoded(self, unit: _Unit) -> list[bytes]:
-        if isinstance(unit, _Refusal):
-            return [self._encode(unit, unit.error)]
+    async def _answer_one(self, call: _Call | _Refusal) -> bytes:
+        if isinstance(call, _Refusal):
+            return self._encode(call, call.error)
         try:
-            outcomes = [self._expected(unit, outcome) for outcome in await self._run(unit)]
+            quick = call.shortcut and (await self._take_shortcut([call]))[0]
+            outcome = quick or await call.method.run(self._node, *call.arguments)
+            return self._encode(call, self._expected([call], outcome))
+        except Exception as error:  # noqa: BLE001 no exception may get past this point
+            return self._encode(call, self._expected([call], error))
+
+    async def _answer_many(self, run_many: RunMany, calls: list[_Call]) -> list[bytes]:
+        try:
+            outcomes = await run_many(self._node, [call.arguments for call in calls])
             return [
-                self._encode(call, outcome) for call, outcome in zip(unit, outcomes, strict=True)
+                self._encode(call, self._expected(calls, outcome))
+                for call, outcome in zip(calls, outcomes, strict=True)
             ]
         except Exception as error:  # noqa: BLE001 no exception may get past this point
-            return [self._encode(call, self._expected(unit, error)) for call in unit]
-
-    async def _run(self, calls: list[_Call]) -> Sequence[object]:
-        method, arguments = calls[0].method, calls[0].arguments
-        if method.run_many is None or len(calls) == 1:
-            (quick,) = await self._take_shortcut(calls)
-            return [quick or await method.run(self._node, *arguments)]
-        return await method.run_many(self._node, [call.arguments for call in calls])
+            return [self._encode(call, self._expected(calls, error)) for call in calls]
 
     def _expected(self, calls: list[_Call], outcome: object) -> object:
         """Return a result unchanged, and an exception as the error that the client gets."""

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.gateway import bundles
 from cluster.gateway.bundles import Bundles
-from cluster.limits import BUNDLE_MAX
+from cluster.limits import BUNDLE_MAX, BUNDLE_WAIT_MS
 from quarkparsec.errors import Unavailable
 from tests.patience import PATIENCE_S
 
@@ -110,7 +110,7 @@ def test_a_slow_bundle_delays_the_next_one_only_for_a_moment() -> None:
         post = Post()
         await post.ask_slowly(1)
         await post.ask_slowly(2)
-        await asyncio.sleep(2 * bundles.BUNDLE_WAIT_MS / 1000)
+        await asyncio.sleep(2 * BUNDLE_WAIT_MS / 1000)
         await asyncio.sleep(0)
         assert post.left == [[1], [2]]
 
