@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.log import Log
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.compiled.program import Program
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import OutOfGas
-from quarkparsec.types import Hash32, Recipient
+from quarkparsec.types import Recipient
 
 WORD_BYTES: Final = 32
+_ZERO_WORD: Final = bytes(WORD_BYTES)
 
 
 class Message(NamedTuple):
@@ -38,10 +38,10 @@ class Frame:
     """The machine state of one call (Yellow Paper, section 9.4.1)."""
 
     __slots__ = (
-        "_memory",
         "code",
         "floor",
         "gas",
+        "memory",
         "msg",
         "output",
         "pc",
@@ -58,7 +58,7 @@ class Frame:
         self.gas = gas
         self.pc = 0
         self.stack: list[int] = []
-        self._memory = bytearray()
+        self.memory = bytearray()
         self.program = _program(world, code)
         self.floor = 0
         """With less gas than this, a loop checks the time. 0 if there is no time limit."""
@@ -88,24 +88,19 @@ class Frame:
 
     # --- memory
 
-    @property
-    def memory(self) -> bytearray:
-        return self._memory
-
     def extend_memory(self, start: int, size: int) -> None:
         """Grow the memory so that it includes [start, start + size), and pay for that."""
-        if size and start + size > len(self._memory):
-            words = (start + size + 31) // WORD_BYTES
-            before = len(self._memory) // WORD_BYTES
-            self.consume_gas(_memory_gas(words) - _memory_gas(before))
-            self._memory.extend(bytes((words - before) * WORD_BYTES))
+        before, words = len(self.memory) // WORD_BYTES, (start + size + 31) // WORD_BYTES
+        if size and words > before:
+            self.consume_gas(3 * (words - before) + words * words // 512 - before * before // 512)
+            self.memory += _ZERO_WORD * (words - before)
 
     def memory_read_bytes(self, start: int, size: int) -> bytes:
-        return bytes(self._memory[start : start + size])
+        return bytes(self.memory[start : start + size])
 
     def memory_write(self, start: int, size: int, value: bytes) -> None:
         if size:
-            self._memory[start : start + size] = value
+            self.memory[start : start + size] = value
 
     # --- stack
 
@@ -127,12 +122,6 @@ class Frame:
     def stack_push_bytes(self, word: bytes) -> None:
         self.stack.append(int.from_bytes(word, "big"))
 
-    # --- logs
-
-    def add_log_entry(self, account: Recipient, topics: tuple[int, ...], data: bytes) -> None:
-        words = tuple([Hash32(topic.to_bytes(WORD_BYTES, "big")) for topic in topics])
-        self.state.logs.append(Log(account, words, data))
-
 
 def _program(world: World, code: bytes) -> Program:
     """The program for `code`, looked up once per transaction.
@@ -144,7 +133,3 @@ def _program(world: World, code: bytes) -> Program:
     if program is None:
         program = world.programs[code] = world.rules.programs.of(code)
     return program
-
-
-def _memory_gas(words: int) -> int:
-    return 3 * words + words * words // 512

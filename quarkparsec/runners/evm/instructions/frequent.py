@@ -11,13 +11,17 @@ from typing import Final
 
 from gmpy2 import powmod
 
+from quarkparsec.chain.log import Log
 from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
-from quarkparsec.runners.py_evm import Halt, Revert
+from quarkparsec.runners.py_evm import Halt, Revert, WriteProtection
+from quarkparsec.types import Hash32
 
 _MAX: Final = 2**256 - 1
 _HASH_WORD_GAS: Final = 6
 _EXPONENT_BYTE_GAS: Final = 50
+_LOG_BYTE_GAS: Final = 8
+_LOG_TOPIC_GAS: Final = 375
 
 # --- arithmetic
 
@@ -145,6 +149,23 @@ def blob_hash(frame: Frame) -> None:
     frame.stack[-1] = 0
 
 
+def log(topic_count: int) -> Callable[[Frame], None]:
+    """LOG0 to LOG4."""
+
+    def execute(frame: Frame) -> None:
+        if frame.msg.is_static:
+            raise WriteProtection
+        stack = frame.stack
+        start, size = stack.pop(), stack.pop()
+        frame.consume_gas(_LOG_TOPIC_GAS * topic_count + _LOG_BYTE_GAS * size)
+        frame.extend_memory(start, size)
+        topics = [Hash32(stack.pop().to_bytes(WORD_BYTES, "big")) for _ in range(topic_count)]
+        data = frame.memory_read_bytes(start, size)
+        frame.state.logs.append(Log(frame.msg.storage_address, tuple(topics), data))
+
+    return execute
+
+
 # --- memory, stack and flow
 
 
@@ -163,6 +184,10 @@ def mstore(frame: Frame) -> None:
     start, word = frame.stack.pop(), frame.stack.pop()
     frame.extend_memory(start, WORD_BYTES)
     frame.memory[start : start + WORD_BYTES] = word.to_bytes(WORD_BYTES, "big")
+
+
+def memory_size(frame: Frame) -> None:
+    frame.stack.append(len(frame.memory))
 
 
 def jump(frame: Frame) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from quarkparsec.chain.log import TOPICS_MAX
 from quarkparsec.errors import invariant
 from quarkparsec.limits import STACK_WORDS_MAX
 from quarkparsec.runners.evm.compiled.operations import Instruction
@@ -67,6 +68,7 @@ _OURS: Final[dict[int, Callable[[Frame], None]]] = {
     0x56: frequent.jump,
     0x57: frequent.jump_if,
     0x58: frequent.program_counter,
+    0x59: frequent.memory_size,
     0x5A: frequent.gas,
     0x5B: frequent.jump_destination,
     0x5C: storage.tload,
@@ -77,6 +79,7 @@ _OURS: Final[dict[int, Callable[[Frame], None]]] = {
     **{0x5F + size: frequent.push(size) for size in range(2, 33)},
     **{0x7F + depth: frequent.duplicate(depth) for depth in range(1, 17)},
     **{0x8F + depth: frequent.swap(depth) for depth in range(1, 17)},
+    **{0xA0 + count: frequent.log(count) for count in range(TOPICS_MAX + 1)},
     0xF0: creations.create,
     0xF1: calls.call,
     0xF2: calls.callcode,
