@@ -176,7 +176,7 @@ PYTHON_FRAMES_MAX: Final = 100_000
 traced. py-evm's dependencies set the same number, so it doesn't matter whether they are loaded."""
 
 PROGRAMS_MAX: Final = 512
-"""Contract codes whose analysis is cached. One takes at most 48 KiB and 150 KB more, so all take 100 MB."""
+"""Contract codes whose analysis is cached. One takes at most 48 KiB and 160 KB more, so all take 110 MB."""
 
 ENTRIES_MAX: Final = 1_024
 """Places in one code where frames start or jumps lead. The largest contracts use a few hundred."""

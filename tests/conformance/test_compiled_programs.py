@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm.compiled.program import Program
 from tests.conformance.test_random_programs import anything, batches, seeds, world
 from tests.conformance.worlds import Ours, Sending
 from tests.runners.evm.compiled.heating import AT_ONCE, NEVER, SOON, heat
@@ -46,4 +47,9 @@ def test_compiled_and_interpreted_programs_have_the_same_results(
         interpreted = trace(contracts, sendings)
         for turns in (AT_ONCE, SOON):
             heat(monkeypatch, turns)
+            assert trace(contracts, sendings) == interpreted, f"seed {seed}"
+        with monkeypatch.context() as misled:  # blocks follow every jump, and often in vain
+            misled.setattr(Program, "was_entered", lambda *_: True)
+            misled.setattr(Program, "was_passed", lambda *_: False)
+            heat(misled, AT_ONCE)
             assert trace(contracts, sendings) == interpreted, f"seed {seed}"

@@ -2,8 +2,8 @@
 
 The interpreter needs about 100 ns per instruction before it does anything. So when a contract has often been entered
 at a position (its start, or the destination of a jump), a *block* is compiled from there. It follows the code
-through jumps with a known destination and past conditional ones. Words of the stack become local variables, and gas
-is paid for many instructions at once.
+through jumps with a known destination, and at conditional ones it goes the usual way. Words of the stack become local
+variables, and gas is paid for many instructions at once.
 
 Compiled and interpreted code have exactly the same effects:
 

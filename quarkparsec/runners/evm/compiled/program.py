@@ -9,6 +9,9 @@ already known.
 takes as long as interpreting it about 60 times. A block has up to 128 instructions, but only those before the next
 jump certainly run. So an entry must have been used 64 times, and more often the fewer such instructions there are.
 
+*Habits.* Most conditional jumps are checks that always end the same way. A block follows such a jump where it has
+always led, so that the code for errors is never compiled. If it leads elsewhere after all, the block ends there.
+
 *Credit.* Heat only predicts what is worth compiling, and a contract can fake it: with calls that fail at once, or
 with instructions whose source is very long. So compiling is paid for with instructions that were really interpreted,
 in any code. While that account is overdrawn, hot entries wait.
@@ -49,6 +52,9 @@ Block = Callable[[Any, list[int], bytearray, int], int]
 """Runs a frame from the beginning of the block: (frame, stack, memory, floor). Returns the position of the next
 entry, or ~position if the interpreter has to continue there. `floor` is how much gas must be left."""
 
+_MARK_BITS: Final = 2
+"""Four bytes of code share a mark: a JUMPI and the PUSH of its destination are that long."""
+
 _PAGE_BITS: Final = 6
 _INSTRUCTIONS: Final = re.compile(
     b"(?s)(?:[^\\x60-\\x7f]++|"
@@ -63,6 +69,7 @@ class Program:
 
     __slots__ = (
         "_destinations",
+        "_passed",
         "_programs",
         "_starts",
         "_turns_left",
@@ -81,6 +88,8 @@ class Program:
         """For each page of 64 bytes, the position of the first instruction in it or after it."""
         self._turns_left: Final[dict[int, int]] = {}
         self._weighed: Final[set[int]] = set()
+        self._passed: Final = bytearray((len(code) >> _MARK_BITS) + 1)
+        """Marks the places where the interpreter went on after a JUMPI."""
 
     def land(self, position: int) -> int:
         """Check the destination of a jump, and return it. Raises InvalidJumpDestination."""
@@ -111,6 +120,18 @@ class Program:
         end = found.end() if found else start
         return end if end == position else end + self.code[end] - 0x5F + 1
 
+    def note_passed(self, position: int) -> None:
+        """Remember that the JUMPI before this position didn't jump."""
+        self._passed[position >> _MARK_BITS] = 1
+
+    def was_passed(self, position: int) -> bool:
+        """Whether the JUMPI before this position is known not to jump at times."""
+        return bool(self._passed[position >> _MARK_BITS])
+
+    def was_entered(self, position: int) -> bool:
+        """Whether a position is known to be used as an entry."""
+        return position in self._turns_left
+
     def heat(self, entry: int) -> Block | None:
         """Count the use of an entry without a block. Returns its block if it is compiled now."""
         turns_left = self._turns_left
@@ -133,9 +154,7 @@ class Program:
 
     def _compile(self, entry: int) -> Block:
         programs = self._programs
-        writer = BlockWriter(
-            self.code, programs.instructions, self.is_destination, self.blocks, entry
-        )
+        writer = BlockWriter(self, programs.instructions, entry)
         source = writer.write()
         if writer.straight_on is not None:  # as hot as this one
             self._turns_left[writer.straight_on] = 0

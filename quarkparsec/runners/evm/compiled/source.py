@@ -1,15 +1,15 @@
 """Writes the Python source of a block.
 
 The words that a block puts on the stack are kept as expressions. They are written to the frame's stack only where
-the block ends, or calls an instruction of the table. So PUSH, DUP, SWAP, POP and JUMPDEST usually cost nothing.
+the block ends, or an instruction of the table needs them. So PUSH, DUP, SWAP, POP and JUMPDEST usually cost nothing.
 
 Of what the contract's author wrote, only ints get into the source, and they are formatted here.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
-from typing import Final, NamedTuple
+from collections.abc import Container
+from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm.compiled.operations import (
@@ -63,6 +63,22 @@ _EXPRESSION_LENGTH_MAX: Final = 200
 _WORDS_MAX: Final = 16
 """If there are more, they are put on the frame's stack before the next segment, because every exit of the block has
 to write them."""
+
+
+class KnownCode(Protocol):
+    """A code, and what its runs have shown (`program`). Only `is_destination` decides what a block does."""
+
+    @property
+    def code(self) -> bytes: ...
+
+    @property
+    def blocks(self) -> Container[int]: ...
+
+    def is_destination(self, position: int) -> bool: ...
+
+    def was_entered(self, position: int) -> bool: ...
+
+    def was_passed(self, position: int) -> bool: ...
 
 
 class Word(NamedTuple):
@@ -152,17 +168,11 @@ class BlockWriter:
     """Follows the code from `begin`, and writes what it does."""
 
     def __init__(
-        self,
-        code: bytes,
-        instructions: tuple[Instruction, ...],
-        is_destination: Callable[[int], bool],
-        blocks: Container[int],
-        begin: int,
+        self, known: KnownCode, instructions: tuple[Instruction, ...], begin: int
     ) -> None:
-        self._code: Final = code
+        self._known: Final = known
+        self._code: Final = known.code
         self._instructions: Final = instructions
-        self._is_destination: Final = is_destination
-        self._blocks: Final = blocks
         self._begin: Final = begin
         self._lines: Final[list[str]] = []
         self._words: list[Word] = []
@@ -171,12 +181,14 @@ class BlockWriter:
         """The frame's stack certainly has this many words,"""
         self._room: int = 0
         """and room for this many more."""
+        self._memory_bytes = 0
+        """The memory certainly has this size."""
         self._names = 0
         self.written = 0
         """How many instructions the block has."""
         self._is_straight = True
         self.straight_on: int | None = None
-        """Where the code continues after the block, if it was too long and every run gets there."""
+        """Where the code continues after the block, if it was too long and every run so far got there."""
 
     def write(self) -> str:
         """The source of a function `block`."""
@@ -363,20 +375,27 @@ class BlockWriter:
 
     def _hash(self) -> None:
         start, size = self._atom(self._pop()), self._atom(self._pop())
-        end = f"{start.text}+{size.text}"
         self._write(f"gas-={HASH_WORD_GAS}*({size.text}+31>>5)")
         self._write("if gas<0:raise OUT_OF_GAS")
-        grow = f"frame.gas=gas;frame.extend_memory({start.text},{size.text});gas=frame.gas"
-        self._write(f"if {end}>len(memory):{grow}")
+        end = self._grow(start, size)
         self._push(self._name(f"world.hash(memory[{start.text}:{end}])"))
 
     def _window(self, size: int) -> tuple[str, str]:
         """Grow the memory for `size` bytes at the topmost word. Returns the start and end of the range."""
         start = self._atom(self._pop())
-        end = f"{start.text}+{size}" if start.number is None else str(start.number + size)
-        grow = f"frame.gas=gas;frame.extend_memory({start.text},{size});gas=frame.gas"
+        return start.text, self._grow(start, constant(size))
+
+    def _grow(self, start: Word, size: Word) -> str:
+        """Grow the memory for a range, unless the block has already done so. Returns the end of the range."""
+        end = f"{start.text}+{size.text}"
+        if start.number is not None and size.number:
+            end = str(start.number + size.number)
+            if start.number + size.number <= self._memory_bytes:
+                return end
+            self._memory_bytes = start.number + size.number
+        grow = f"frame.gas=gas;frame.extend_memory({start.text},{size.text});gas=frame.gas"
         self._write(f"if {end}>len(memory):{grow}")
-        return start.text, end
+        return end
 
     # --- the last instruction of a segment
 
@@ -385,8 +404,7 @@ class BlockWriter:
         if opcode == JUMP:
             return self._jump(position, self._pop())
         if opcode == JUMP_IF:
-            self._jump_if(self._pop(), self._pop())
-            return position + 1
+            return self._jump_if(position, self._pop(), self._pop())
         if opcode == GAS:
             self._push(self._name("gas"))
             return position + 1
@@ -402,9 +420,13 @@ class BlockWriter:
         return self._call(position, opcode)
 
     def _call(self, position: int, opcode: int) -> int | None:
-        """Call the instruction in the interpreter's table."""
-        self._flush()
+        """Call the instruction in the interpreter's table. Only the words that it pops go to the frame's stack."""
         _, price, pops, most = self._instructions[opcode]
+        below = max(len(self._words) - pops, 0)
+        # The instruction may change what an expression reads, such as a balance.
+        kept = [self._atom(word) for word in self._words[:below]]
+        del self._words[:below]
+        self._flush()
         if opcode == SELFDESTRUCT or (price, pops, most) == UNDEFINED:
             self._write(f"frame.gas=gas;I{opcode}(frame)")
             return None
@@ -412,33 +434,48 @@ class BlockWriter:
         rise = STACK_WORDS_MAX - most
         self._surely += rise
         self._room -= rise
+        self._words = kept + [self._pop() for _ in range(pops + rise)]
         return position + 1
 
     def _jump(self, position: int, destination: Word) -> int | None:
         if destination.number is None:
-            destination = self._atom(destination)
-            self._write(
-                f"{self._flushing()}frame.gas=gas;return frame.program.land({destination.text})"
-            )
+            self._write(self._landing(self._atom(destination)))
             return None
-        if not self._is_destination(destination.number):
+        if not self._known.is_destination(destination.number):
             self._write(f"frame.program.land({destination.number})")
             return None
-        if destination.number <= position and destination.number in self._blocks:
-            # Otherwise each block would follow the loop a little further.
-            self._leave(destination.number)
-            return None
-        return destination.number
+        return self._follow(position, destination.number)
 
-    def _jump_if(self, destination: Word, condition: Word) -> None:
-        target = destination.number
-        if target is None or not self._is_destination(target):
-            destination = self._atom(destination)
-            away = f"{self._flushing()}frame.gas=gas;return frame.program.land({destination.text})"
+    def _jump_if(self, position: int, destination: Word, condition: Word) -> int | None:
+        known, target, after = self._known, destination.number, position + 1
+        if target is None or not known.is_destination(target):
+            away = self._landing(self._atom(destination))
+            self._is_straight = False
+        elif known.was_entered(target) and not known.was_passed(after):
+            self._write(f"if not({condition.text}):{self._leaving(after)}")
+            return self._follow(position, target)
         else:
             away = self._leaving(target)
+            self._is_straight &= not known.was_entered(target)
         self._write(f"if {condition.text}:{away}")
-        self._is_straight = False
+        return after
+
+    def _follow(self, position: int, target: int) -> int | None:
+        """Go on at the target of a jump, unless that closes a loop that has a block.
+
+        Otherwise each block would follow the loop a little further. A jump back may also call a function. Then the
+        place to return to is among the words, and following it saves a jump that has to be looked up.
+        """
+        known = self._known
+        if target > position or target not in known.blocks:
+            return target
+        if any(word.number and known.was_entered(word.number) for word in self._words):
+            return target
+        self._leave(target)
+        return None
+
+    def _landing(self, destination: Word) -> str:
+        return f"{self._flushing()}frame.gas=gas;return frame.program.land({destination.text})"
 
     def _leaving(self, position: int) -> str:
         if position == self._begin:

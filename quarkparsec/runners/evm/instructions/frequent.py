@@ -198,6 +198,8 @@ def jump_if(frame: Frame) -> None:
     destination, condition = frame.stack.pop(), frame.stack.pop()
     if condition:
         go_on(frame, frame.program.land(destination))
+    else:
+        frame.program.note_passed(frame.pc)
 
 
 def jump_destination(frame: Frame) -> None:

@@ -19,7 +19,7 @@ LENGTH_MAX = 200_000
 
 def written(code: bytes) -> str:
     program = Programs(OSAKA).of(code)
-    return BlockWriter(code, OSAKA, program.is_destination, {}, 0).write()
+    return BlockWriter(program, OSAKA, 0).write()
 
 
 @settings(max_examples=300, deadline=None)
@@ -55,3 +55,15 @@ def test_a_contracts_data_only_appears_as_numbers() -> None:
 
 def test_unused_words_are_not_computed() -> None:
     assert "message" not in written(assemble("CALLER 7 MUL POP STOP"))
+
+
+def test_a_block_grows_the_memory_once_for_the_same_place() -> None:
+    assert written(assemble("1 32 MSTORE 2 0 MSTORE 64 0 SHA3")).count("extend_memory") == 1
+
+
+def test_hashing_nothing_says_nothing_about_the_size_of_the_memory() -> None:
+    assert written(assemble("0 64 SHA3 0 MLOAD")).count("extend_memory") == 2
+
+
+def test_constants_stay_constants_across_an_instruction_of_the_table() -> None:
+    assert "land" not in written(assemble("7 0 SLOAD POP JUMP JUMPDEST JUMPDEST JUMPDEST"))

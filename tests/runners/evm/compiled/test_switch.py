@@ -7,7 +7,9 @@ import pytest
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.call import CallMessage, call
+from quarkparsec.runners.evm.compiled.source import BlockWriter
 from quarkparsec.runners.evm.compiled.switch import go_on
+from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions import frequent
 from quarkparsec.runners.evm.world import OutOfTime
@@ -93,3 +95,43 @@ def test_a_loop_fails_with_the_same_error_compiled_or_interpreted(
     stage = Scene()
     stage.contract(CONTRACT, assemble(program))
     assert stage.execute(CONTRACT, gas_limit=60_000).error == words
+
+
+CHECK = assemble("CALLVALUE ISZERO 9 JUMPI PUSH0 DUP1 REVERT STOP JUMPDEST 7 " + returning(1))
+"""Reverts if it gets money, as Solidity writes it: the usual way is the jump."""
+
+
+def block_of_check(monkeypatch: pytest.MonkeyPatch, *values: int) -> tuple[Scene, str]:
+    """Interpret CHECK with these values. Returns the source that its first block has then."""
+    heat(monkeypatch, SOON)
+    stage = Scene()
+    stage.contract(CONTRACT, CHECK)
+    for value in values:
+        stage.execute(CONTRACT, value=value)
+    rules = RULES[stage.block.fork]
+    return stage, BlockWriter(rules.programs.of(CHECK), rules.instructions, 0).write()
+
+
+def test_a_block_follows_a_check_that_has_always_jumped(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "REVERT" not in block_of_check(monkeypatch, 0, 0)[1]
+    assert "REVERT" in block_of_check(monkeypatch, 0, 1)[1]
+    assert "REVERT" in block_of_check(monkeypatch)[1]
+
+
+def test_a_check_that_has_always_jumped_can_still_fail(monkeypatch: pytest.MonkeyPatch) -> None:
+    interpreted = block_of_check(monkeypatch)[0].execute(CONTRACT, value=1)
+    stage, _ = block_of_check(monkeypatch, *[0] * 100)
+    assert 0 in RULES[stage.block.fork].programs.of(CHECK).blocks
+    assert stage.execute(CONTRACT, value=1) == interpreted
+    assert interpreted.error == "execution reverted"
+
+
+@WAYS
+def test_a_word_from_before_a_call_keeps_its_value(
+    turns: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    heat(monkeypatch, turns)
+    stage = Scene()
+    echo = "0 0 5 0 4 GAS STATICCALL POP "
+    stage.contract(CONTRACT, assemble("RETURNDATASIZE " + echo + returning(1)))
+    assert stage.execute(CONTRACT).output == bytes(32)
