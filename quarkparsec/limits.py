@@ -128,6 +128,9 @@ LIST_SHAPES_MAX: Final = 512
 ACCOUNT_CACHE_MAX: Final = 200_000
 """Accounts that a shard caches: about 60 MB."""
 
+WORD_CACHE_MAX: Final = 100_000
+"""Storage words that a shard caches: about 20 MB. The same holders of a token pay in block after block."""
+
 CODE_CACHE_MAX: Final = 1_000
 """Contract codes that a shard caches: 24 MB if all had the largest size (EIP-170)."""
 

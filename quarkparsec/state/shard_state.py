@@ -24,7 +24,12 @@ from typing import Final, NamedTuple
 from quarkparsec.cache import Cache, share_of_room
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt, invariant
-from quarkparsec.limits import ACCOUNT_CACHE_MAX, CODE_CACHE_MAX, TRIE_CACHE_NODES_MAX
+from quarkparsec.limits import (
+    ACCOUNT_CACHE_MAX,
+    CODE_CACHE_MAX,
+    TRIE_CACHE_NODES_MAX,
+    WORD_CACHE_MAX,
+)
 from quarkparsec.state import history
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.entry import EntryChange, GenesisEntry
@@ -50,6 +55,7 @@ from quarkparsec.state.tables import (
     HEAD_KEY,
     OLDEST_KEY,
     PLACE_KEY,
+    STORAGE,
     SWEEP_KEY,
     account_key,
     code_key,
@@ -84,6 +90,8 @@ class SealedState(NamedTuple):
     """Own entries that got code, including delegations (EIP-7702), ordered by recipient."""
     accounts: dict[Recipient, Account | None]
     """All changed accounts after the epoch. An account that was only swept isn't among them."""
+    words: dict[bytes, int]
+    """All changed storage words after the epoch, by their keys in the database; 0 for deleted ones."""
     sweep: bytes
     """Where the next epoch's sweep starts; b"" if it is finished."""
 
@@ -114,6 +122,8 @@ class ShardState:
         self._sharers = 1
         self._accounts = Cache[Recipient, Account](ACCOUNT_CACHE_MAX)
         """In their visible form."""
+        self._words = Cache[bytes, int](WORD_CACHE_MAX)
+        """By their keys in the database. Garbage never gets here: only entries with visible storage are asked for."""
         self._codes: Final = Cache[Hash32, bytes](CODE_CACHE_MAX)
         check_marks(store, genesis_hash)
         self.place = read_place(store)
@@ -138,12 +148,18 @@ class ShardState:
         """Adopt a split that the database already records: from now on, half of the entries are foreign."""
         self.place = self.place.divided(shard_count)
         self.sweep = FIRST
+        self._forget()
+
+    def _forget(self) -> None:
+        """Empty the caches of what can change without an epoch."""
         self._accounts = Cache(share_of_room(ACCOUNT_CACHE_MAX, self._sharers))
+        self._words = Cache(share_of_room(WORD_CACHE_MAX, self._sharers))
 
     def share_memory(self, sharers: int) -> None:
         """Limit the caches, because `sharers` shards share the process's memory."""
         self._sharers = sharers
         self._accounts.limit(share_of_room(ACCOUNT_CACHE_MAX, sharers))
+        self._words.limit(share_of_room(WORD_CACHE_MAX, sharers))
         self._nodes.limit(share_of_room(TRIE_CACHE_NODES_MAX, sharers))
         self._codes.limit(share_of_room(CODE_CACHE_MAX, sharers))
 
@@ -162,7 +178,12 @@ class ShardState:
         return account
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        return decode_word(self._store.get(storage_key(recipient, slot)))
+        key = storage_key(recipient, slot)
+        word = self._words.get(key)
+        if word is None:
+            word = decode_word(self._store.get(key))
+            self._words.put(key, word)
+        return word
 
     def code(self, code_hash: Hash32) -> bytes | None:
         code = self._codes.get(code_hash)
@@ -200,7 +221,8 @@ class ShardState:
         if piece.cursor != self.sweep:
             batch[SWEEP_KEY] = piece.cursor
         created = self._created(changes, codes)
-        return SealedState(epoch, root, batch, created, accounts, piece.cursor)
+        words = {key: decode_word(batch[key]) for key in sealing.before if key[:1] == STORAGE}
+        return SealedState(epoch, root, batch, created, accounts, words, piece.cursor)
 
     def commit(self, sealed: SealedState) -> None:
         """Make a sealed epoch the head. Its batch must have been written."""
@@ -211,6 +233,8 @@ class ShardState:
                 self._accounts.pop(recipient)
             else:
                 self._accounts.put(recipient, account)
+        for key, word in sealed.words.items():
+            self._words.put(key, word)
 
     def rewind(self, then: StateHead) -> Batch:
         """The rows that bring the state back to the end of an earlier epoch. Has no side effects.
@@ -222,7 +246,7 @@ class ShardState:
     def rewound(self) -> None:
         """Adopt the earlier epoch as the head. Those rows must have been written."""
         self.head, self.root = read_head(self._store)
-        self._accounts = Cache(share_of_room(ACCOUNT_CACHE_MAX, self._sharers))
+        self._forget()
 
     def _rewrites(
         self, changes: Mapping[Recipient, EntryChange], piece: Piece

@@ -12,10 +12,12 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, PrunedHistory
+from quarkparsec.limits import SHARDS_AT_EASE, WORD_CACHE_MAX
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state, is_created
-from quarkparsec.state.tables import CHANGED, DIFF, code_key
+from quarkparsec.state.stored import StateHead
+from quarkparsec.state.tables import CHANGED, DIFF, STORAGE, code_key, storage_key
 from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import (
     Epoch,
@@ -299,3 +301,75 @@ def test_a_word_that_is_written_and_cleared_in_one_epoch_leaves_no_account() -> 
     state = new_state()
     journal = write_words(state.journal(), 5, 0)
     assert state.seal(journal, Epoch(1)).root == EMPTY_TRIE_ROOT
+
+
+# --- cached words
+
+
+class CountingStore(MemoryStore):
+    words_read = 0
+
+    def get(self, key: bytes) -> bytes | None:
+        self.words_read += key.startswith(STORAGE)
+        return super().get(key)
+
+
+def with_a_word(store: Store) -> ShardState:
+    """A state in which ALICE has 5 in slot 1."""
+    alice = GenesisEntry(home_key(ALICE), 1, 0, b"", {slot(1): 5})
+    create_state(store, GENESIS_HASH, PLACE, {ALICE: alice})
+    return open_state(store)
+
+
+def test_a_word_is_read_from_the_database_once() -> None:
+    store = CountingStore()
+    state = with_a_word(store)
+    for epoch, word in enumerate((6, 0, 7), 1):
+        commit(store, state, write_words(state.journal(), word), epoch)
+        assert state.storage(ALICE, slot(1)) == word
+    assert store.words_read == 1
+
+
+def test_a_word_that_is_only_sealed_is_not_seen() -> None:
+    state = with_a_word(MemoryStore())
+    state.seal(write_words(state.journal(), 6), Epoch(1))
+    assert state.storage(ALICE, slot(1)) == 5
+
+
+def test_a_cached_word_goes_back_with_the_state() -> None:
+    store = MemoryStore()
+    state = with_a_word(store)
+    then = StateHead(state.head, state.root)
+    commit(store, state, write_words(state.journal(), 6), 1)
+    store.write(state.rewind(then), sync=False)
+    state.rewound()
+    assert state.storage(ALICE, slot(1)) == 5
+
+
+def test_a_cached_word_is_deleted_with_its_account() -> None:
+    store = MemoryStore()
+    state = with_a_word(store)
+    assert state.storage(ALICE, slot(1)) == 5
+    journal = state.journal()
+    journal.begin_transaction(FRAME_KEY)
+    journal.create_contract(ALICE)
+    journal.destroy(ALICE)
+    commit(store, state, journal, 1)
+    assert state.storage(ALICE, slot(1)) == 0
+
+
+def test_a_cached_word_does_not_outlive_a_split() -> None:
+    store = MemoryStore()
+    state = with_a_word(store)
+    assert state.storage(ALICE, slot(1)) == 5
+    state.divide(2 * SHARD_COUNT)
+    store.write({storage_key(ALICE, slot(1)): None}, sync=False)  # as garbage, without an epoch
+    assert state.storage(ALICE, slot(1)) == 0
+
+
+def test_the_cached_words_are_limited() -> None:
+    state = with_a_word(MemoryStore())
+    state.share_memory(WORD_CACHE_MAX * SHARDS_AT_EASE // 10)
+    for number in range(100):
+        state.storage(ALICE, slot(number))
+    assert 0 < len(state._words) <= 10
