@@ -123,6 +123,8 @@ class Guests:
 
     def returned(self, code_of: CodeOf) -> tuple[EntryCopy, ...]:
         """What the transaction has changed about the entries that it borrowed."""
+        if not self.borrowed:
+            return ()
         copies = (self._returned(recipient, code_of) for recipient in sorted(self.borrowed))
         return tuple([copy for copy in copies if copy is not None])
 

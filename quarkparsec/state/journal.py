@@ -308,11 +308,14 @@ class Journal(VisibleAccounts):
         """Whether a recipient, or recipient ‖ slot, was accessed in this transaction."""
         return key in self.warm
 
-    def make_warm(self, key: bytes) -> None:
-        if key not in self.warm:
-            self.warm.add(key)
-            self.accessed.add(key)
-            self.undo.append((self.warm, key, None))
+    def make_warm(self, key: bytes) -> bool:
+        """Returns whether it was cold."""
+        if key in self.warm:
+            return False
+        self.warm.add(key)
+        self.accessed.add(key)
+        self.undo.append((self.warm, key, None))
+        return True
 
     def touches(self, warm_before: Iterable[bytes]) -> dict[bytes, LockType]:
         """Everything that the transaction has read or written, even in frames that failed.

@@ -7,7 +7,9 @@ before each instruction, so they aren't checked here.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm.call_data import CallData
@@ -20,7 +22,7 @@ WORD_BYTES: Final = 32
 _ZERO_WORD: Final = bytes(WORD_BYTES)
 
 
-class Message(NamedTuple):
+class Message(Struct, frozen=True):
     """The parameters of a call. They don't change while the frame runs."""
 
     sender: Recipient

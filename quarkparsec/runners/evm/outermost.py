@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from msgspec import Struct
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.fork import PRECOMPILES
@@ -19,7 +19,7 @@ REFUND_QUOTIENT = 5
 """At most a fifth of the gas is refunded (EIP-3529)."""
 
 
-class Outermost(NamedTuple):
+class Outermost(Struct, frozen=True):
     """The result of the outermost frame."""
 
     gas_left: int

@@ -13,8 +13,6 @@ shard nor stop it.
 
 from __future__ import annotations
 
-from functools import partial
-
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import InvariantBroken, QuarkparsecError
 from quarkparsec.runners.block_context import BlockContext
@@ -52,9 +50,9 @@ def run_in_evm(
     trial: Trial = FIRST_TRIAL,
 ) -> Outcome:
     """Run any checked transaction in the EVM, in the journal's open transaction."""
-    attempt = partial(_run_once, rules_in(block), journal, transaction, block, terms)
+    rules = rules_in(block)
     try:
-        return attempt(trial)
+        return _run_once(rules, journal, transaction, block, terms, trial)
     except OutOfTime:
         pass
     except (QuarkparsecError, InvariantBroken):
@@ -63,7 +61,7 @@ def run_in_evm(
         pass
     journal.rollback(0)
     journal.accessed.clear()
-    return attempt(Trial(gas_to_give_up(transaction)))
+    return _run_once(rules, journal, transaction, block, terms, Trial(gas_to_give_up(transaction)))
 
 
 def run_again(

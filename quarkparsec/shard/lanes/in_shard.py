@@ -149,7 +149,8 @@ class Turns:
         is_next = transaction.sender not in self._draft.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        return bool(self._neighbourhood.elsewhere(self._forecasts.of(transaction)))
+        forecast = self._forecasts.of(transaction)
+        return bool(forecast and self._neighbourhood.elsewhere(forecast))
 
     def _choose_lane(self, candidate: Candidate, label: Label) -> Ending:
         """Execute the transaction now, or leave it to a later lane or to another block."""

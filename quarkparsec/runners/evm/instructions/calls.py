@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from quarkparsec.limits import CALL_DEPTH_MAX
 from quarkparsec.runners.evm.call_data import CallData, call_data
 from quarkparsec.runners.evm.contract_rule import visible_code
@@ -33,12 +35,8 @@ def recipient_of(word: int) -> Recipient:
 
 def charge_access(frame: Frame, recipient: Recipient) -> None:
     """Pay for the access to an account, and make it warm (EIP-2929)."""
-    journal = frame.state.journal
-    if journal.is_warm(recipient):
-        frame.consume_gas(WARM_ACCESS_GAS)
-    else:
-        journal.make_warm(recipient)
-        frame.consume_gas(COLD_ACCOUNT_GAS)
+    was_cold = frame.state.journal.make_warm(recipient)
+    frame.consume_gas(COLD_ACCOUNT_GAS if was_cold else WARM_ACCESS_GAS)
 
 
 def call(frame: Frame) -> None:
@@ -75,8 +73,7 @@ def delegatecall(frame: Frame) -> None:
     data = _open_window(frame, window)
     code, precompile = _load(frame, recipient_of(to))
     gas = _gas_for_callee(frame, gas, 0)
-    sender, own, value, _, depth, is_static = frame.msg
-    called = Message(sender, own, value, data, depth + 1, is_static)
+    called = replace(frame.msg, data=data, depth=frame.msg.depth + 1)
     _call(frame, called, code, precompile, gas, window, pays=False)
 
 

@@ -159,8 +159,7 @@ def selfdestruct(frame: Frame) -> None:
 
 def _charge_selfdestruct(frame: Frame, beneficiary: Recipient) -> None:
     journal = frame.state.journal
-    if not journal.is_warm(beneficiary):
-        journal.make_warm(beneficiary)
+    if journal.make_warm(beneficiary):
         frame.consume_gas(COLD_ACCOUNT_GAS)
     pays = journal.entry(frame.msg.storage_address).balance > 0
     if pays and journal.is_dead(beneficiary):

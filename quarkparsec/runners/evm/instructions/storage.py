@@ -35,12 +35,8 @@ def sstore(frame: Frame) -> None:
 
 def load(frame: Frame, owner: Recipient, slot: Slot) -> int:
     """Pay for a word in an account's storage, and return it."""
-    journal, key = frame.state.journal, owner + slot
-    if journal.is_warm(key):
-        frame.consume_gas(WARM_SLOT_GAS)
-    else:
-        journal.make_warm(key)
-        frame.consume_gas(COLD_SLOT_GAS)
+    journal = frame.state.journal
+    frame.consume_gas(COLD_SLOT_GAS if journal.make_warm(owner + slot) else WARM_SLOT_GAS)
     return journal.storage(owner, slot)
 
 
@@ -54,9 +50,7 @@ def store(frame: Frame, owner: Recipient, slot: Slot, value: int) -> None:
     current = journal.storage(owner, slot)
     original = journal.original_storage(owner, slot)
     gas = _store_gas(original, current, value)
-    key = owner + slot
-    if not journal.is_warm(key):
-        journal.make_warm(key)
+    if journal.make_warm(owner + slot):
         gas += COLD_SLOT_GAS
     frame.consume_gas(gas)
     if value != current:
@@ -72,9 +66,8 @@ def credit(frame: Frame, owner: Recipient, slot: Slot, amount: int) -> None:
     """
     if frame.msg.is_static:
         raise WriteProtection
-    journal, key = frame.state.journal, owner + slot
-    if not journal.is_warm(key):
-        journal.make_warm(key)
+    journal = frame.state.journal
+    if journal.make_warm(owner + slot):
         frame.consume_gas(COLD_SLOT_GAS)
     frame.consume_gas(SET_GAS)
     journal.credit_word(owner, slot, amount)
