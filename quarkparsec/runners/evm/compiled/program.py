@@ -6,8 +6,8 @@ advance. Instead, a regular expression reads it up to the jump's destination, fr
 already known.
 
 *Heat.* An entry is a position where a block can begin: 0, or the destination of a jump. Compiling an instruction
-takes as long as interpreting it about 60 times. A block has up to 128 instructions, but only those before the next
-jump certainly run. So an entry must have been used 64 times, and more often the fewer such instructions there are.
+takes as long as interpreting it about 60 times. A block has up to 128 instructions, but a jump may lead out of it
+early. So an entry must have been used 64 times, and more often the fewer instructions have run each time.
 
 *Habits.* Most conditional jumps are checks that always end the same way. A block follows such a jump where it has
 always led, so that the code for errors is never compiled. If it leads elsewhere after all, the block ends there.
@@ -34,7 +34,7 @@ from quarkparsec.limits import (
     PROGRAMS_MAX,
 )
 from quarkparsec.runners.evm.compiled.operations import SCOPE, Instruction
-from quarkparsec.runners.evm.compiled.source import JUMPDEST, BlockWriter, surely_run
+from quarkparsec.runners.evm.compiled.source import JUMPDEST, BlockWriter, usually_run
 from quarkparsec.runners.py_evm import InvalidJumpDestination
 
 HOT_TURNS: Final = 64
@@ -147,8 +147,8 @@ class Program:
             return None
         if entry not in self._weighed:
             self._weighed.add(entry)
-            surely = surely_run(self.code, self._programs.instructions, entry)
-            turns_left[entry] = HOT_TURNS * (BLOCK_INSTRUCTIONS_MAX // surely - 1)
+            usual = usually_run(self, self._programs.instructions, entry)
+            turns_left[entry] = HOT_TURNS * (BLOCK_INSTRUCTIONS_MAX // usual - 1)
             return self.heat(entry)
         return self._compile(entry) if self._programs.credit >= 0 else None
 

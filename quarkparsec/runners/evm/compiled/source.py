@@ -152,16 +152,30 @@ def segment_at(code: bytes, instructions: tuple[Instruction, ...], begin: int) -
     return Segment(found, gas, lowest, highest, position)
 
 
-def surely_run(code: bytes, instructions: tuple[Instruction, ...], entry: int) -> int:
-    """How many instructions certainly run from an entry up to the next jump, unless one fails."""
-    count, position = 0, entry
-    while count < BLOCK_INSTRUCTIONS_MAX:
-        segment = segment_at(code, instructions, position)
+def usually_run(known: KnownCode, instructions: tuple[Instruction, ...], entry: int) -> int:
+    """How many instructions run from an entry, up to a jump that may lead anywhere or has gone both ways."""
+    count, seen = 0, set[int]()
+    position: int | None = entry
+    while position is not None and position not in seen and count < BLOCK_INSTRUCTIONS_MAX:
+        seen.add(position)
+        segment = segment_at(known.code, instructions, position)
         count += len(segment.instructions)
-        position = segment.end
-        if segment.instructions[-1][1] in (STOP, JUMP, JUMP_IF, RETURN, REVERT, SELFDESTRUCT):
-            break
+        position = _usually_next(known, segment)
     return min(count, BLOCK_INSTRUCTIONS_MAX)
+
+
+def _usually_next(known: KnownCode, segment: Segment) -> int | None:
+    """Where every run so far went on after a segment, or None."""
+    *before, (position, opcode) = segment.instructions
+    if opcode not in (JUMP, JUMP_IF):
+        return None if opcode in (STOP, RETURN, REVERT, SELFDESTRUCT) else segment.end
+    if not before or not PUSH0 <= before[-1][1] <= PUSH32:
+        return None
+    target = int.from_bytes(known.code[before[-1][0] + 1 : position], "big")
+    has_passed = opcode == JUMP_IF and known.was_passed(segment.end)
+    if known.was_entered(target) == has_passed:
+        return None
+    return segment.end if has_passed else target
 
 
 class BlockWriter:

@@ -15,6 +15,7 @@ from quarkparsec.limits import (
     ENTRIES_MAX,
 )
 from quarkparsec.runners.evm.compiled.program import HOT_TURNS, Programs
+from quarkparsec.runners.evm.compiled.source import usually_run
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.instructions.table import PRAGUE
 from quarkparsec.runners.py_evm import InvalidJumpDestination
@@ -131,3 +132,19 @@ def test_the_credit_that_can_be_saved_up_is_limited() -> None:
     programs.credit = 100 * COMPILING_CREDIT_MAX
     programs.pay(COMPILING_CREDIT_MAX)
     assert programs.credit < 0
+
+
+def test_code_behind_checks_that_always_end_the_same_way_counts_for_the_heat() -> None:
+    code = assemble("CALLVALUE 5 JUMPI STOP JUMPDEST " + "1 POP " * BLOCK_INSTRUCTIONS_MAX)
+    program = Programs(PRAGUE).of(code)
+    assert usually_run(program, PRAGUE, 0) == 3
+    program.heat(5)
+    assert usually_run(program, PRAGUE, 0) == BLOCK_INSTRUCTIONS_MAX
+    program.note_passed(4)
+    assert usually_run(program, PRAGUE, 0) == 3
+
+
+def test_a_short_loop_counts_once_for_the_heat() -> None:
+    program = Programs(PRAGUE).of(assemble("JUMPDEST 0 JUMP"))
+    program.heat(0)
+    assert usually_run(program, PRAGUE, 0) == 3
