@@ -21,6 +21,7 @@ def wasted() -> Iterator[Loop]:
     yield _in_turn("just hot, long source", loads)
     yield _in_turn("just hot, many exits", exits)
     yield _in_turn("just hot, many segments", "CALLER " * 15 + "GAS POP " * 56)
+    yield _in_turn("just hot, a chain of jumps", _chain_of_jumps(300))
     yield _in_turn("hot by failing at once", loads, gas="0")
     last = f"{_JUST_HOT} DUP7 MOD {HOT_TURNS} EQ GAS MUL"
     yield _in_turn("24 KB, hot by calls without gas", "PUSH0 " + "MLOAD " * 24_000, gas=last)
@@ -28,6 +29,13 @@ def wasted() -> Iterator[Loop]:
         yield loop(
             f"compiling: {name} between other instructions", f"{name} TLOAD", "0 " * 17, 100
         )
+
+
+def _chain_of_jumps(count: int) -> str:
+    """Each jump leads to the next one, so every entry has a long way before it."""
+    first, size = 260, 5  # from 256 on, every destination takes two bytes
+    jumps = [f"{first + size * number} JUMP JUMPDEST" for number in range(count)]
+    return " ".join(["JUMPDEST"] * 256 + jumps)
 
 
 def _in_turn(name: str, body: str, turns: int = _JUST_HOT, gas: str = "GAS") -> Loop:

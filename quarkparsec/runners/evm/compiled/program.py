@@ -14,7 +14,7 @@ always led, so that the code for errors is never compiled. If it leads elsewhere
 
 *Credit.* Heat only predicts what is worth compiling, and a contract can fake it: with calls that fail at once, or
 with instructions whose source is very long. So compiling is paid for with instructions that were really interpreted,
-in any code. While that account is overdrawn, hot entries wait.
+in any code, and so is looking ahead from an entry. While that account is overdrawn, hot entries wait.
 
 Several threads may use a program at once. If they overwrite each other's findings, these are found again.
 """
@@ -34,7 +34,7 @@ from quarkparsec.limits import (
     PROGRAMS_MAX,
 )
 from quarkparsec.runners.evm.compiled.operations import SCOPE, Instruction
-from quarkparsec.runners.evm.compiled.source import JUMPDEST, BlockWriter, usually_run
+from quarkparsec.runners.evm.compiled.source import JUMPDEST, BlockWriter, usual_run
 from quarkparsec.runners.py_evm import InvalidJumpDestination
 
 HOT_TURNS: Final = 64
@@ -145,12 +145,20 @@ class Program:
                 self._weighed.clear()
             turns_left[entry] = HOT_TURNS - 1
             return None
+        if self._programs.credit < 0:
+            return None
         if entry not in self._weighed:
-            self._weighed.add(entry)
-            usual = usually_run(self, self._programs.instructions, entry)
-            turns_left[entry] = HOT_TURNS * (BLOCK_INSTRUCTIONS_MAX // usual - 1)
-            return self.heat(entry)
-        return self._compile(entry) if self._programs.credit >= 0 else None
+            self._weigh(entry)
+            if turns_left.get(entry):
+                return None
+        return self._compile(entry)
+
+    def _weigh(self, entry: int) -> None:
+        """Decide how many more turns an entry needs."""
+        self._weighed.add(entry)
+        run = usual_run(self, self._programs.instructions, entry)
+        self._turns_left[entry] = HOT_TURNS * (BLOCK_INSTRUCTIONS_MAX // run.length - 1)
+        self._programs.pay(_INSTRUCTION_COST * run.behind_jumps)
 
     def _compile(self, entry: int) -> Block:
         programs = self._programs

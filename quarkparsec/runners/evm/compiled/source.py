@@ -120,6 +120,15 @@ class Segment(NamedTuple):
     """The position after the segment."""
 
 
+class UsualRun(NamedTuple):
+    """How many instructions run from an entry."""
+
+    length: int
+    """At most as many as a block has."""
+    behind_jumps: int
+    """Those that were read after the first jump. Other entries may read them again."""
+
+
 def constant(number: int) -> Word:
     return Word(hex(number), number)
 
@@ -152,16 +161,18 @@ def segment_at(code: bytes, instructions: tuple[Instruction, ...], begin: int) -
     return Segment(found, gas, lowest, highest, position)
 
 
-def usually_run(known: KnownCode, instructions: tuple[Instruction, ...], entry: int) -> int:
-    """How many instructions run from an entry, up to a jump that may lead anywhere or has gone both ways."""
-    count, seen = 0, set[int]()
+def usual_run(known: KnownCode, instructions: tuple[Instruction, ...], entry: int) -> UsualRun:
+    """What runs from an entry, up to a jump that may lead anywhere or has gone both ways."""
+    count, behind_jumps, has_jumped, seen = 0, 0, False, set[int]()
     position: int | None = entry
     while position is not None and position not in seen and count < BLOCK_INSTRUCTIONS_MAX:
         seen.add(position)
         segment = segment_at(known.code, instructions, position)
         count += len(segment.instructions)
+        behind_jumps += len(segment.instructions) if has_jumped else 0
+        has_jumped |= segment.instructions[-1][1] in (JUMP, JUMP_IF)
         position = _usually_next(known, segment)
-    return min(count, BLOCK_INSTRUCTIONS_MAX)
+    return UsualRun(min(count, BLOCK_INSTRUCTIONS_MAX), behind_jumps)
 
 
 def _usually_next(known: KnownCode, segment: Segment) -> int | None:

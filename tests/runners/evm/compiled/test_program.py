@@ -15,7 +15,7 @@ from quarkparsec.limits import (
     ENTRIES_MAX,
 )
 from quarkparsec.runners.evm.compiled.program import HOT_TURNS, Programs
-from quarkparsec.runners.evm.compiled.source import usually_run
+from quarkparsec.runners.evm.compiled.source import usual_run
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.instructions.table import PRAGUE
 from quarkparsec.runners.py_evm import InvalidJumpDestination
@@ -137,14 +137,26 @@ def test_the_credit_that_can_be_saved_up_is_limited() -> None:
 def test_code_behind_checks_that_always_end_the_same_way_counts_for_the_heat() -> None:
     code = assemble("CALLVALUE 5 JUMPI STOP JUMPDEST " + "1 POP " * BLOCK_INSTRUCTIONS_MAX)
     program = Programs(PRAGUE).of(code)
-    assert usually_run(program, PRAGUE, 0) == 3
+    assert usual_run(program, PRAGUE, 0).length == 3
     program.heat(5)
-    assert usually_run(program, PRAGUE, 0) == BLOCK_INSTRUCTIONS_MAX
+    assert usual_run(program, PRAGUE, 0).length == BLOCK_INSTRUCTIONS_MAX
     program.note_passed(4)
-    assert usually_run(program, PRAGUE, 0) == 3
+    assert usual_run(program, PRAGUE, 0).length == 3
 
 
 def test_a_short_loop_counts_once_for_the_heat() -> None:
     program = Programs(PRAGUE).of(assemble("JUMPDEST 0 JUMP"))
     program.heat(0)
-    assert usually_run(program, PRAGUE, 0) == 3
+    assert usual_run(program, PRAGUE, 0).length == 3
+
+
+def test_looking_behind_jumps_is_paid_for() -> None:
+    programs = Programs(PRAGUE)
+    program = programs.of(assemble("3 JUMP JUMPDEST 7 JUMP JUMPDEST STOP"))
+    for _ in range(HOT_TURNS):
+        for entry in (0, 3, 7):
+            program.heat(entry)
+    program.heat(0)
+    overdrawn = programs.credit
+    program.heat(3)
+    assert programs.credit == overdrawn < 0
