@@ -22,7 +22,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import invariant
+from quarkparsec.errors import InvariantBroken, invariant
 from quarkparsec.state.account import Account, is_portable
 from quarkparsec.state.entry import Entry, EntryChange
 from quarkparsec.state.place import Place
@@ -152,7 +152,8 @@ class Journal(VisibleAccounts):
         entry.nonce = nonce
 
     def set_balance(self, recipient: Recipient, balance: int) -> None:
-        invariant(balance >= 0, "no balance is negative", recipient=recipient.hex())
+        if balance < 0:  # asked here, because the address is only formatted for the error
+            raise InvariantBroken(f"no balance is negative (recipient={recipient.hex()!r})")
         entry = self._written(recipient)
         self.undo.append((entry, "balance", entry.balance))
         entry.balance = balance

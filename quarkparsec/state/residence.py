@@ -30,8 +30,9 @@ class Residence:
 
     def is_resident(self, row: Entry, is_delegated: Callable[[Entry], bool]) -> bool:
         """Whether the account lives here. `is_delegated`: whether a user's code is a delegation (EIP-7702)."""
-        if self.owns(home_key(row.recipient)):
-            return not row.exists or self.owns(row.shard_key)
+        home = home_key(row.recipient)
+        if self.owns(home):
+            return row.shard_key == home or not row.exists or self.owns(row.shard_key)
         return row.exists and row.has_code and self.owns(row.shard_key) and not is_delegated(row)
 
     def is_reference(self, row: Entry) -> bool:

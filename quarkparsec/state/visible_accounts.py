@@ -168,7 +168,8 @@ class VisibleAccounts:
         """This shard's own entry of a recipient, whether that lives here or not."""
         row = self._guests.resident(recipient) or self._others.get(recipient)
         if row is None:
-            row = Entry(recipient, self.source.account(recipient), home_key(recipient))
+            account = self.source.account(recipient)
+            row = Entry(recipient, account, account.shard_key if account else home_key(recipient))
             self._place(row)
         return row
 
