@@ -137,6 +137,9 @@ LIST_SHAPES_MAX: Final = 512
 ACCOUNT_CACHE_MAX: Final = 200_000
 """Accounts that a shard caches: about 60 MB."""
 
+WORD_CACHE_MAX: Final = 100_000
+"""Storage words that a shard caches: about 20 MB. The same holders of a token pay in block after block."""
+
 CODE_CACHE_MAX: Final = 1_000
 """Contract codes that a shard caches: 24 MB if all had the largest size (EIP-170)."""
 
@@ -185,7 +188,7 @@ PYTHON_FRAMES_MAX: Final = 100_000
 traced. py-evm's dependencies set the same number, so it doesn't matter whether they are loaded."""
 
 PROGRAMS_MAX: Final = 512
-"""Contract codes whose analysis is cached. One takes at most 48 KiB and 150 KB more, so all take 100 MB."""
+"""Contract codes whose analysis is cached. One takes at most 48 KiB and 160 KB more, so all take 110 MB."""
 
 ENTRIES_MAX: Final = 1_024
 """Places in one code where frames start or jumps lead. The largest contracts use a few hundred."""
