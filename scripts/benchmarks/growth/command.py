@@ -66,7 +66,7 @@ PARTS: Final = {"accounts": _accounts, "shards": _shards, "start": _start}
 )
 @count_option("--spread-over", 4, "shards that share the accounts. Only one is built")
 @count_option("--block-size", 1_000, "transfers in a block of that shard")
-@count_option("--blocks", 20, "such blocks. The first quarter warms up")
+@count_option("--blocks", 80, "such blocks. The first quarter warms up")
 @click.option(
     "--shards",
     type=click.IntRange(SLAVES, SHARDS_MAX),
