@@ -289,11 +289,15 @@ load."""
 STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
 """LevelDB's default. Smaller buffers make so many small tables that merging them costs more than they save."""
 
-SLOW_SEEK_US: Final = 200
-"""An iterator that needs longer to find that a key is missing has passed many deleted rows. It usually needs 10."""
+SEEK_US: Final = 40
+"""What a seek in a database may take on average. It usually takes 10; LevelDB's own lookup, with the compactions that
+it causes, up to 50."""
+
+SEEK_DELAY_US_MAX: Final = 2_000
+"""If seeks have together taken this much longer, they aren't just meeting cold tables."""
 
 SEEK_REST_FACTOR: Final = 20
-"""For this many times as long, lookups then do without it. So deleted rows can't take more than 5 % of the time."""
+"""For this many times as long, lookups then do without seeks. So the delays take at most 5 % of the time."""
 
 # --- the epoch's clockwork
 

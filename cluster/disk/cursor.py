@@ -8,8 +8,8 @@ LevelDB's own lookup is still used where an iterator would be worse:
 
 - Another thread is using the iterator, or is writing. A reader never waits for it.
 - The iterator has met damage. That may be in a table that doesn't have the key.
-- A seek was slow. If a key is missing, the iterator passes all deleted rows up to the next key, and anybody can make
-  many of those.
+- Seeks have been slow. They pass all deleted rows up to the next key, and they read a block of every level, with all
+  large rows in it. Anybody can make such rows.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from time import monotonic
+from time import monotonic, thread_time
 from typing import Any, Final
 
 import plyvel
 
-from cluster.limits import SEEK_REST_FACTOR, SLOW_SEEK_US
+from cluster.limits import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US
 
 
 class Cursor:
@@ -33,6 +33,8 @@ class Cursor:
         self._iterator: Any = None
         """It shows what the last write has left."""
         self._lock: Final = threading.Lock()
+        self._delay_us = 0.0
+        """By how much the latest seeks have taken longer than they may."""
         self._rests_until_s = 0.0
 
     def get(self, key: bytes) -> bytes | None:
@@ -55,17 +57,19 @@ class Cursor:
             yield
 
     def _seek(self, key: bytes) -> bytes | None:
+        began_s = thread_time()  # the clock would also count the turns of other threads
         if self._iterator is None:
             self._iterator = self._database.raw_iterator(verify_checksums=True)
-        iterator, began_s = self._iterator, monotonic()
+        iterator = self._iterator
         iterator.seek(key)
-        if iterator.valid() and iterator.key() == key:
-            value: bytes = iterator.value()
-            return value
-        took_s = monotonic() - began_s
-        if took_s * 1_000_000 > SLOW_SEEK_US:
-            self._rests_until_s = began_s + took_s * SEEK_REST_FACTOR
-        return None
+        self._charge((thread_time() - began_s) * 1e6)
+        return iterator.value() if iterator.valid() and iterator.key() == key else None
+
+    def _charge(self, took_us: float) -> None:
+        self._delay_us = max(0.0, self._delay_us + took_us - SEEK_US)
+        if self._delay_us > SEEK_DELAY_US_MAX:
+            self._rests_until_s = monotonic() + self._delay_us * SEEK_REST_FACTOR / 1e6
+            self._delay_us = 0.0
 
     def _drop(self) -> None:
         if self._iterator is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -17,6 +18,7 @@ from hypothesis import strategies as st
 
 from cluster.disk.cursor import Cursor
 from cluster.disk.leveldb import LevelDBStore
+from cluster.limits import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US
 from quarkparsec.errors import Damaged
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
@@ -76,8 +78,12 @@ def test_a_thread_that_reads_meanwhile_leaves_no_old_view_behind(store: LevelDBS
     ids=["iterator", "LevelDB's own"],
 )
 def test_only_the_lookups_of_leveldb_make_it_merge_tables(
-    store: LevelDBStore, lookup: Callable[[LevelDBStore], Any], merges: bool
+    store: LevelDBStore,
+    lookup: Callable[[LevelDBStore], Any],
+    merges: bool,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    monkeypatch.setattr("cluster.disk.cursor.thread_time", lambda: 0)  # no seek is slow
     tables = {_write_table(store, dict.fromkeys(KEYS[start::2], b"x")) for start in (0, 1)}
     assert set(map(lookup(store), KEYS)) == {b"x"}
     wait_for_compactions()
@@ -114,22 +120,20 @@ class _Counted:
         return self._get(key, **options)
 
 
-def test_the_iterator_rests_after_a_slow_search_for_a_missing_key(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("key", [b"there", b"missing"])
+@pytest.mark.parametrize(("seek_us", "rests"), [(SEEK_US - 1, False), (2 * SEEK_US, True)])
+def test_the_iterator_rests_for_a_while_if_its_seeks_are_slow(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: bytes, seek_us: int, rests: bool
 ) -> None:
-    now_s = 0.0
-
-    def clock() -> float:
-        nonlocal now_s
-        now_s += 1
-        return now_s
-
-    monkeypatch.setattr("cluster.disk.cursor.monotonic", clock)
+    monkeypatch.setattr("cluster.disk.cursor.thread_time", count(0, seek_us / 1e6).__next__)
+    monkeypatch.setattr("cluster.disk.cursor.monotonic", lambda: 0)
     with closing(plyvel.DB(str(tmp_path), create_if_missing=True)) as database:
         database.put(b"there", b"1")
         counted = _Counted(database)
         cursor = Cursor(counted)
-        assert (cursor.get(b"there"), cursor.get(b"missing"), counted.lookups) == (b"1", None, 0)
-        assert (cursor.get(b"there"), cursor.get(b"missing"), counted.lookups) == (b"1", None, 2)
-        now_s += 100
-        assert (cursor.get(b"there"), counted.lookups) == (b"1", 2)
+        assert {cursor.get(key) for _ in range(1_000)} == {database.get(key)}
+        lookups = counted.lookups
+        assert lookups > 900 if rests else lookups == 0
+        later_s = 2 * SEEK_DELAY_US_MAX * SEEK_REST_FACTOR / 1e6
+        monkeypatch.setattr("cluster.disk.cursor.monotonic", lambda: later_s)
+        assert (cursor.get(key), counted.lookups) == (database.get(key), lookups)
