@@ -196,8 +196,12 @@ ENTRIES_MAX: Final = 1_024
 BLOCK_INSTRUCTIONS_MAX: Final = 128
 """Instructions of one compiled block. Compiling it takes about 2 ms, so nothing waits long."""
 
-BLOCKS_MAX: Final = 8_192
-"""Compiled blocks that are cached. They take about 8 KB each, so 64 MB; a hundred busy contracts use less."""
+BLOCK_SOURCE_MAX: Final = 12_000
+"""A block also ends once its source has this many characters, because few instructions can have a very long one."""
+
+CACHED_SOURCE_MAX: Final = 20_000_000
+"""Characters in the sources of all cached blocks. One takes up to 3 bytes when compiled, so 60 MB; a hundred busy
+contracts use less."""
 
 COMPILING_CREDIT_MAX: Final = 1_000_000
 """Interpreted instructions that can be saved up for compiling. They pay for about 40 ms of it, so no transaction is

@@ -28,7 +28,7 @@ from typing import Any, Final
 from quarkparsec.cache import Cache
 from quarkparsec.limits import (
     BLOCK_INSTRUCTIONS_MAX,
-    BLOCKS_MAX,
+    CACHED_SOURCE_MAX,
     COMPILING_CREDIT_MAX,
     ENTRIES_MAX,
     PROGRAMS_MAX,
@@ -51,6 +51,9 @@ its source, and for each of its instructions."""
 Block = Callable[[Any, list[int], bytearray, int], int]
 """Runs a frame from the beginning of the block: (frame, stack, memory, floor). Returns the position of the next
 entry, or ~position if the interpreter has to continue there. `floor` is how much gas must be left."""
+
+_BLOCK_OVERHEAD: Final = 300
+"""Even the shortest block takes as much memory as this many characters."""
 
 _MARK_BITS: Final = 2
 """Four bytes of code share a mark: a JUMPI and the PUSH of its destination are that long."""
@@ -171,7 +174,7 @@ class Program:
         exec(compile(source, f"<block at {entry}>", "exec"), programs.scope, defined)  # noqa: S102
         block = self.blocks[entry] = defined["block"]
         programs.pay(_CHARACTER_COST * len(source) + _INSTRUCTION_COST * writer.written)
-        programs.count_block()
+        programs.count_block(len(source))
         return block
 
 
@@ -187,7 +190,7 @@ class Programs:
         self.credit = 0
         """Interpreted instructions that haven't paid for a block yet. The last block may have overdrawn it."""
         self._programs: Cache[bytes, Program] = Cache(PROGRAMS_MAX)
-        self._blocks = 0
+        self._characters = 0
 
     def of(self, code: bytes) -> Program:
         program = self._programs.get(code)
@@ -200,9 +203,9 @@ class Programs:
         """Pay for compiling that took as long as interpreting `cost` instructions."""
         self.credit = min(self.credit, COMPILING_CREDIT_MAX) - THRIFT * cost
 
-    def count_block(self) -> None:
-        """Count a compiled block. If there are too many, drop all: frequent ones are soon compiled again."""
-        self._blocks += 1
-        if self._blocks >= BLOCKS_MAX:
-            self._blocks = 0
+    def count_block(self, characters: int) -> None:
+        """Count a block by its source. If there is too much, drop all: frequent ones are soon compiled again."""
+        self._characters += characters + _BLOCK_OVERHEAD
+        if self._characters >= CACHED_SOURCE_MAX:
+            self._characters = 0
             self._programs = Cache(PROGRAMS_MAX)

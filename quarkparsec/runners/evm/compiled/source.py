@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Final, NamedTuple, Protocol
 
-from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, STACK_WORDS_MAX
+from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, BLOCK_SOURCE_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm.compiled.operations import (
     COMPARISONS,
     EXPRESSIONS,
@@ -200,6 +200,7 @@ class BlockWriter:
         self._instructions: Final = instructions
         self._begin: Final = begin
         self._lines: Final[list[str]] = []
+        self._characters = 0
         self._words: list[Word] = []
         """The words on top of the frame's stack."""
         self._surely: int = 0
@@ -223,7 +224,7 @@ class BlockWriter:
             if position in seen:
                 self._leave(position)
                 break
-            if self.written >= BLOCK_INSTRUCTIONS_MAX:
+            if self.written >= BLOCK_INSTRUCTIONS_MAX or self._characters >= BLOCK_SOURCE_MAX:
                 self._leave(position)
                 self.straight_on = position if self._is_straight else None
                 break
@@ -275,6 +276,7 @@ class BlockWriter:
 
     def _write(self, line: str) -> None:
         self._lines.append("  " + line)
+        self._characters += len(line)
 
     def _name(self, expression: str) -> Word:
         self._names += 1

@@ -10,12 +10,13 @@ from hypothesis import strategies as st
 
 from quarkparsec.limits import (
     BLOCK_INSTRUCTIONS_MAX,
-    BLOCKS_MAX,
+    BLOCK_SOURCE_MAX,
+    CACHED_SOURCE_MAX,
     COMPILING_CREDIT_MAX,
     ENTRIES_MAX,
 )
 from quarkparsec.runners.evm.compiled.program import HOT_TURNS, Programs
-from quarkparsec.runners.evm.compiled.source import usual_run
+from quarkparsec.runners.evm.compiled.source import BlockWriter, usual_run
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.instructions.table import PRAGUE
 from quarkparsec.runners.py_evm import InvalidJumpDestination
@@ -104,13 +105,22 @@ def test_the_facts_about_entries_are_limited() -> None:
     assert len(program._turns_left) <= ENTRIES_MAX
 
 
-def test_a_code_is_forgotten_when_there_are_too_many_blocks() -> None:
+@pytest.mark.parametrize(("characters", "blocks"), [(CACHED_SOURCE_MAX // 10, 10), (0, 70_000)])
+def test_a_code_is_forgotten_when_blocks_are_too_large_or_too_many(
+    characters: int, blocks: int
+) -> None:
     programs = Programs(PRAGUE)
     program = programs.of(b"\x00")
-    for _ in range(BLOCKS_MAX):
-        assert programs.of(b"\x00") is program
-        programs.count_block()
+    for count in range(blocks):
+        assert count > 0.9 * blocks or programs.of(b"\x00") is program
+        programs.count_block(characters)
     assert programs.of(b"\x00") is not program
+
+
+def test_a_block_ends_early_if_each_exit_has_to_write_many_long_words() -> None:
+    code = (b"\x7f" + b"\xff" * 32) * 15 + assemble("PUSH0 " + "TLOAD " * 110)
+    source = BlockWriter(Programs(PRAGUE).of(code), PRAGUE, 0).write()
+    assert BLOCK_SOURCE_MAX < len(source) < 1.3 * BLOCK_SOURCE_MAX
 
 
 def test_only_instructions_that_ran_pay_for_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
