@@ -75,13 +75,15 @@ class _Entrance:
 class Admission:
     """Takes raw transactions, and acknowledges them or gives the reason for their refusal."""
 
-    def __init__(self, router: Router, *, impersonates: bool = False) -> None:
-        """`impersonates`: whether transactions may name a sender instead of a signature."""
+    def __init__(self, router: Router, *, development: bool = False) -> None:
+        """On a `development` chain, transactions may name a sender and have no signature. Batches never pause."""
         self._router: Final = router
-        self._impersonates: Final = impersonates
+        self._impersonates: Final = development
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
         self._alone: Final = _Entrance(self._admit_batch)
-        self._in_batches: Final = _Entrance(self._admit_in_turn)
+        self._in_batches: Final = _Entrance(
+            self._admit_batch if development else self._admit_in_turn
+        )
         self._intake: Final = Intake()
         self._offers: Final = Offers()
         self._repeated: Final[set[asyncio.Task[None]]] = set()
@@ -130,9 +132,11 @@ class Admission:
     async def _admit_in_turn(self, batch: list[_Raw]) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
-            while pause_ms := self._intake.take(now_ms(), router.root.head().number, len(batch)):
+            while pause_ms := self._intake.pause_ms(now_ms(), router.root.head().number):
                 await asyncio.wait_for(router.news.wait(), pause_ms / 1000)
         await self._admit_batch(batch)
+        verdicts = [verdict.result() for _, verdict in batch if not verdict.cancelled()]
+        self._intake.accepted(sum(isinstance(each, Acknowledged) for each in verdicts))
 
     async def _admit_batch(self, batch: list[_Raw]) -> None:
         verdicts = [verdict for _, verdict in batch]

@@ -51,7 +51,7 @@ log = logging.getLogger("gateway")
 @asynccontextmanager
 async def open_node(identity: Identity, router: Router) -> AsyncIterator[ClusterNode]:
     """A node that is connected to the master and to every slave while the context lasts."""
-    admission = Admission(router, impersonates=identity.genesis.development)
+    admission = Admission(router, development=identity.genesis.development)
     links = asyncio.create_task(router.run())
     node = ClusterNode(identity, router, admission, RELEASE)
     try:

@@ -5,7 +5,8 @@ last, and a wallet's transaction would wait for two very long ones. So when the 
 it at the gateway, where transactions that come alone pass them. The shards lose nothing: their pools already have
 enough for the block after that.
 
-There is at most one pause for each block. So a chain that makes no blocks still fills its pools.
+There is at most one pause for each block. So a chain that makes no blocks still fills its pools. Refused transactions
+don't count: they cost their sender nothing, and make no block longer.
 """
 
 from __future__ import annotations
@@ -22,12 +23,15 @@ class Intake:
         self._since_ms = 0
         self._count = 0
 
-    def take(self, now_ms: int, head: Epoch, count: int) -> int:
-        """Let `count` transactions in and return 0, or return how long they wait unless a block comes sooner."""
+    def pause_ms(self, now_ms: int, head: Epoch) -> int:
+        """How long a batch has to wait, unless a block comes sooner."""
         if head != self._head:
             self._head, self._since_ms, self._count = head, now_ms, 0
         paused_ms = now_ms - self._since_ms - INTAKE_TURN_MS
         if self._count >= INTAKE_FREE_TRANSACTIONS and 0 <= paused_ms < INTAKE_PAUSE_MS:
             return INTAKE_PAUSE_MS - paused_ms
-        self._count += count
         return 0
+
+    def accepted(self, count: int) -> None:
+        """Pools have accepted so many transactions of a batch."""
+        self._count += count

@@ -11,34 +11,36 @@ START_MS = 50_000
 LATE_MS = START_MS + INTAKE_TURN_MS
 
 
-def _flooded() -> Intake:
+def _after(accepted: int) -> Intake:
     intake = Intake()
-    assert intake.take(START_MS, HEAD, INTAKE_FREE_TRANSACTIONS) == 0
+    assert intake.pause_ms(START_MS, HEAD) == 0
+    intake.accepted(accepted)
     return intake
 
 
 def test_batches_get_in_until_the_next_block_is_late() -> None:
-    intake = _flooded()
-    assert intake.take(LATE_MS - 1, HEAD, 10_000) == 0
-    assert intake.take(LATE_MS, HEAD, 1) == INTAKE_PAUSE_MS
-    assert intake.take(LATE_MS + 30, HEAD, 1) == INTAKE_PAUSE_MS - 30
+    intake = _after(10_000)
+    assert intake.pause_ms(LATE_MS - 1, HEAD) == 0
+    assert intake.pause_ms(LATE_MS, HEAD) == INTAKE_PAUSE_MS
+    assert intake.pause_ms(LATE_MS + 30, HEAD) == INTAKE_PAUSE_MS - 30
 
 
 def test_a_block_ends_the_pause_and_begins_another_turn() -> None:
-    intake = _flooded()
-    assert intake.take(LATE_MS, Epoch(HEAD + 1), INTAKE_FREE_TRANSACTIONS) == 0
-    assert intake.take(LATE_MS + INTAKE_TURN_MS - 1, Epoch(HEAD + 1), 1) == 0
-    assert intake.take(LATE_MS + INTAKE_TURN_MS, Epoch(HEAD + 1), 1) == INTAKE_PAUSE_MS
+    intake, following = _after(10_000), Epoch(HEAD + 1)
+    assert intake.pause_ms(LATE_MS, following) == 0
+    assert intake.pause_ms(LATE_MS + INTAKE_TURN_MS, following) == 0
+    intake.accepted(10_000)
+    assert intake.pause_ms(LATE_MS + INTAKE_TURN_MS, following) == INTAKE_PAUSE_MS
 
 
 def test_a_chain_without_blocks_has_one_pause() -> None:
-    intake = _flooded()
+    intake = _after(10_000)
     for waited_ms in range(INTAKE_PAUSE_MS, 10 * INTAKE_PAUSE_MS, 10):
-        assert intake.take(LATE_MS + waited_ms, HEAD, 100) == 0
+        assert intake.pause_ms(LATE_MS + waited_ms, HEAD) == 0
 
 
 def test_a_few_transactions_never_pause() -> None:
-    intake = Intake()
-    assert intake.take(START_MS, HEAD, INTAKE_FREE_TRANSACTIONS - 1) == 0
-    assert intake.take(LATE_MS, HEAD, 1) == 0
-    assert intake.take(LATE_MS, HEAD, 1) > 0
+    intake = _after(INTAKE_FREE_TRANSACTIONS - 1)
+    assert intake.pause_ms(LATE_MS, HEAD) == 0
+    intake.accepted(1)
+    assert intake.pause_ms(LATE_MS, HEAD) > 0

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +17,16 @@ from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import Stage
 from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
-from tests.cluster.one_loop import ALICE, BOB, CAROL, admit, make_identity, running, transfer
+from tests.cluster.one_loop import (
+    ALICE,
+    BOB,
+    CAROL,
+    admit,
+    make_identity,
+    running,
+    transfer,
+)
+from tests.patience import PATIENCE_S
 
 
 def test_each_transaction_of_a_batch_gets_its_own_result(tmp_path: Path) -> None:
@@ -90,20 +100,39 @@ def test_a_single_transaction_does_not_wait_behind_batches(
     asyncio.run(scene())
 
 
-def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the_pause(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def strict_intake(monkeypatch: pytest.MonkeyPatch) -> None:
+    """After two transactions, batches pause until the next block."""
     for name, value in (("TURN_MS", 0), ("FREE_TRANSACTIONS", 2), ("PAUSE_MS", 3_600_000)):
         monkeypatch.setattr(f"quarkparsec.gateway.intake.INTAKE_{name}", value)
+
+
+@pytest.mark.usefixtures("strict_intake")
+def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the_pause(
+    tmp_path: Path,
+) -> None:
     raws = [transfer(ALICE, BOB, nonce) for nonce in range(5)]
 
     async def scene() -> None:
         async with running(make_identity(tmp_path, heartbeat_ms=0)) as (_, admission):
+            await admission.submit([b"\x00"] * 10)  # refused ones cause no pause
             await admission.submit(raws[1:3])  # they wait for nonce 0, so no block is made
             paused = asyncio.create_task(admission.submit(raws[3:]))
             assert not (await asyncio.wait([paused], timeout=0.2))[0]
             await admit(admission, raws[0])
-            async with asyncio.timeout(30):
-                assert not any(isinstance(each, Exception) for each in await paused)
+            assert not any(isinstance(each, Exception) for each in await paused)
 
-    asyncio.run(scene())
+    asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
+
+
+@pytest.mark.usefixtures("strict_intake")
+def test_batches_never_pause_on_a_development_chain(tmp_path: Path) -> None:
+    raws = [transfer(ALICE, BOB, nonce) for nonce in range(1, 5)]
+
+    async def scene() -> None:
+        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (router, _):
+            with closing(Admission(router, development=True)) as admission:
+                verdicts = await admission.submit(raws[:2]) + await admission.submit(raws[2:])
+            assert not any(isinstance(each, Exception) for each in verdicts)
+
+    asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
