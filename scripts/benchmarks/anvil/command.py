@@ -24,7 +24,7 @@ from benchmarks.results import print_machine, save
 
 @click.command("against-anvil")
 @click.option("--rounds", type=click.IntRange(1), default=3, help="The medians of them count.")
-@transactions_option(10_000)
+@transactions_option(30_000)
 @questions_option
 @shards_option()
 @slaves_option

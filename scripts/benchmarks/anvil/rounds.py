@@ -21,6 +21,9 @@ from quarkparsec.crypto.mnemonic import TEST_MNEMONIC
 from quarkparsec.errors import Rejected
 
 BATCHES: Final = (1, 100)
+BACKLOG: Final = 15_000
+"""Transactions that may wait for a block. With a block each second, fewer would limit anvil's rate."""
+
 WRITES: Final[Mapping[str, Workload]] = {
     "transfer": Transfers(),
     "ERC-20 transfer": TokenTransfers(),
@@ -99,7 +102,13 @@ def _write(
 ) -> Served:
     """Commit transactions. Raises Rejected unless all of them succeed."""
     plan = LoadPlan(
-        node.url, transactions, workload, batch=batch, probes=0, processes=node.processes
+        node.url,
+        transactions,
+        workload,
+        batch,
+        probes=0,
+        backlog=BACKLOG,
+        processes=node.processes,
     )
     report = run(plan, funded_wallets(TEST_MNEMONIC, ()), console)
     if not report.is_flawless:
