@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Final
 
 import click
 from rich.console import Console
@@ -20,6 +21,9 @@ from benchmarks.options import (
     transactions_option,
 )
 from benchmarks.results import print_machine, save
+
+ANVIL_RECEIPTS: Final = 100
+"""The receipts that are checked after each run. anvil needs minutes for all those of such large blocks."""
 
 
 @click.command("against-anvil")
@@ -54,7 +58,7 @@ def against_anvil(
             local.wait_until_at_rest()
             url, process = stack.enter_context(running_anvil(program))
         ours = Contender("QuarkParsec", local.url, local.processes)
-        theirs = Contender("anvil", url, {"anvil": process})
+        theirs = Contender("anvil", url, {"anvil": process}, ANVIL_RECEIPTS)
         for load, result in compare(ours, theirs, transactions, questions, rounds, console):
             table.add_row(*_cells(load, result))
             runs = {

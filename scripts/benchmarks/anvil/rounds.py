@@ -36,6 +36,7 @@ class Contender(NamedTuple):
     name: str
     url: str
     processes: Mapping[str, int]
+    sampled_receipts: int | None = None
 
 
 class Contest(NamedTuple):
@@ -108,6 +109,7 @@ def _write(
         batch,
         probes=0,
         backlog=BACKLOG,
+        sampled_receipts=node.sampled_receipts,
         processes=node.processes,
     )
     report = run(plan, funded_wallets(TEST_MNEMONIC, ()), console)

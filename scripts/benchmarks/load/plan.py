@@ -30,6 +30,8 @@ class LoadPlan:
     """Time between two requests for the receipt of a probe."""
     backlog: int = 4_000
     """Sending pauses while so many transactions wait for a block."""
+    sampled_receipts: int | None = None
+    """Only so many receipts are checked afterwards; None checks all."""
     timeout_s: float = 120
     """Limit for the measured part."""
     processes: Mapping[str, int] = field(default_factory=dict)

@@ -111,7 +111,10 @@ async def _report(
 ) -> LoadReport:
     """Check what happened, and sum it up."""
     tally, started = measured.tally, measured.started
-    failed = await checking.failed_transactions(client, tally.committed, measured.blocks)
+    checked, blocks = tally.committed, measured.blocks
+    if plan.sampled_receipts is not None:
+        checked, blocks = set(sorted(checked)[: plan.sampled_receipts]), []
+    failed = await checking.failed_transactions(client, checked, blocks)
     wrong_nonces = await checking.wrong_nonces(client, load.streams, tally.committed)
     return LoadReport(
         url=plan.url,
