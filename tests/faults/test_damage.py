@@ -78,6 +78,16 @@ def flip(table: Path, places: Iterable[int]) -> None:
             file.write(bytes([byte ^ 0xFF]))
 
 
+def ruin(table: Path) -> None:
+    """Damage a whole table that is in use, except for the length of its index.
+
+    LevelDB checks the index only when it opens the table, and would crash. The slave would then start again.
+    """
+    size = table.stat().st_size
+    index_length = range(size - 57, size - 53)
+    flip(table, [place for place in range(0, size, 50) if place not in index_length])
+
+
 def read_everything(rpc: JsonRpc) -> None:
     """Read the damaged rows, so that the shard notices the damage."""
     for address in CROWD:
@@ -128,7 +138,7 @@ def test_flipped_bytes_stop_one_shard_and_a_backup_with_later_blocks_restores_it
     assert (code, "is in use" in said) == (2, True), said
     pay(JsonRpc(cluster.url), payer(UNLUCKY), payer(UNLUCKY).address, 1)  # after the backup
     for table in tables(cluster):
-        flip(table, range(0, table.stat().st_size, 50))
+        ruin(table)
     notice(cluster)
     check_others_go_on(cluster)
     assert "scripts/repair.py --shard 2" in status(cluster)["trouble"]

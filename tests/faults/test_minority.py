@@ -23,7 +23,7 @@ from typing import Final
 import pytest
 
 from tests.faults.rounds import Rounds
-from tests.faults.test_damage import flip
+from tests.faults.test_damage import ruin
 from tests.faults.test_kill import SEED
 from tests.faults.test_kill_split import ask_until_split
 from tests.patience import wait_for
@@ -153,7 +153,7 @@ def a_replica_is_damaged(scene: Scene) -> None:
     """Bytes of its tables change on the disk. It is read again after a restart at the latest."""
     slave, folder = scene.replica()
     for table in folder.glob("*.ldb"):
-        flip(table, range(0, table.stat().st_size, 50))
+        ruin(table)
     scene.kill("a replica's tables are damaged", [slave])
 
 
