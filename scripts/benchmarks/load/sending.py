@@ -19,7 +19,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 
 
-class Cursor:
+class Unsent:
     """The unsent transactions of one sender."""
 
     def __init__(self, stream: Stream) -> None:
@@ -52,7 +52,7 @@ async def send_streams(
 async def _send_lane(
     client: RpcClient, streams: Sequence[Stream], batch: int, tally: Tally
 ) -> None:
-    turn = deque(Cursor(stream) for stream in streams)
+    turn = deque(Unsent(stream) for stream in streams)
     while taken := take_in_turn(turn, batch):
         await tally.wait_for_room()
         begun = time.perf_counter()
@@ -60,22 +60,22 @@ async def _send_lane(
             tally.sent(data(transaction.hash), begun)
         outcomes = await _send(client, [transaction for _, transaction in taken])
         now = time.perf_counter()
-        for (cursor, transaction), outcome in zip(taken, outcomes, strict=True):
+        for (unsent, transaction), outcome in zip(taken, outcomes, strict=True):
             if isinstance(outcome, Exception):
                 tally.refused(data(transaction.hash), str(outcome))
-                tally.skipped += cursor.give_up()
+                tally.skipped += unsent.give_up()
             else:
                 tally.took(now)
 
 
-def take_in_turn(turn: deque[Cursor], count: int) -> list[tuple[Cursor, Signed]]:
+def take_in_turn(turn: deque[Unsent], count: int) -> list[tuple[Unsent, Signed]]:
     """The next `count` transactions, one from each stream in turn. Finished streams are removed."""
-    taken: list[tuple[Cursor, Signed]] = []
+    taken: list[tuple[Unsent, Signed]] = []
     while turn and len(taken) < count:
-        cursor = turn.popleft()
-        if cursor:
-            taken.append((cursor, cursor.take()))
-            turn.append(cursor)
+        unsent = turn.popleft()
+        if unsent:
+            taken.append((unsent, unsent.take()))
+            turn.append(unsent)
     return taken
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 
 from benchmarks.load.progress import error_kind
-from benchmarks.load.sending import Cursor, take_in_turn
+from benchmarks.load.sending import Unsent, take_in_turn
 from benchmarks.load.workload import Stream
 from benchmarks.signing import Signed
 from hypothesis import given
@@ -26,7 +26,7 @@ def _stream(name: int, length: int) -> Stream:
 def test_taking_turns_returns_everything_once_in_nonce_order(
     lengths: list[int], batch: int
 ) -> None:
-    turn = deque(Cursor(_stream(name, length)) for name, length in enumerate(lengths))
+    turn = deque(Unsent(_stream(name, length)) for name, length in enumerate(lengths))
     taken = []
     while chunk := take_in_turn(turn, batch):
         assert len(chunk) <= batch
@@ -37,7 +37,7 @@ def test_taking_turns_returns_everything_once_in_nonce_order(
 
 
 def test_transactions_that_were_given_up_are_not_sent() -> None:
-    turn = deque([Cursor(_stream(0, 5)), Cursor(_stream(1, 1))])
+    turn = deque([Unsent(_stream(0, 5)), Unsent(_stream(1, 1))])
     (cursor, _), _ = take_in_turn(turn, 2)
     assert cursor.give_up() == 4
     assert take_in_turn(turn, 10) == []
