@@ -451,8 +451,9 @@ class _Pool:
 
     def is_queued(self, item: Waiting) -> bool:
         nonces = {each.transaction.nonce for each in self._waiting}
-        account = self._cluster.accounts[item.transaction.sender]
-        return not nonces.issuperset(range(account.nonce, item.transaction.nonce))
+        account = self._cluster.accounts.get(item.transaction.sender)
+        first = account.nonce if account else 0
+        return not nonces.issuperset(range(first, item.transaction.nonce))
 
 
 class Waiting(NamedTuple):

@@ -9,6 +9,8 @@ import sys
 from benchmarks.cpu_time import cpu_times_s
 
 BURNED_S = 0.1
+ROUNDED_S = 2 / os.sysconf("SC_CLK_TCK")
+"""Linux rounds the user and the kernel time of ended children down to ticks."""
 BURN = f"import time\nwhile time.process_time() < {BURNED_S}: pass\nprint(flush=True)\ninput()"
 
 
@@ -22,4 +24,4 @@ def test_running_and_ended_children_count() -> None:
         alive_s = cpu_times_s({"me": os.getpid()})["me"]
         child.communicate(b"\n")
     assert alive_s >= own_s + BURNED_S / 2
-    assert cpu_times_s({"me": os.getpid()})["me"] >= alive_s
+    assert cpu_times_s({"me": os.getpid()})["me"] >= alive_s - ROUNDED_S
