@@ -45,13 +45,13 @@ the other processes.
 
 from __future__ import annotations
 
-import os
 import secrets
 from pathlib import Path
 from typing import Final, Literal, TypeVar
 
 import msgspec
 
+from cluster.disk.durable import write_file
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
@@ -218,16 +218,12 @@ def load_config(path: Path) -> ClusterConfig:
 
 def save_config(path: Path, config: ClusterConfig) -> None:
     """Write a cluster file. If this is interrupted, the old file stays."""
-    written = path.with_suffix(".new")
-    written.write_bytes(msgspec.json.format(msgspec.json.encode(config), indent=2) + b"\n")
-    written.replace(path)
+    write_file(path, msgspec.json.format(msgspec.json.encode(config), indent=2) + b"\n")
 
 
 def create_secret(path: Path) -> None:
     """Write a new secret that only its owner can read."""
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(secrets.token_bytes(SECRET_BYTES))
+    write_file(path, secrets.token_bytes(SECRET_BYTES), private=True)
 
 
 def load_secret(path: Path) -> bytes:

@@ -8,11 +8,11 @@ read the summary only.
 from __future__ import annotations
 
 import contextlib
-import os
 from pathlib import Path
 
 import msgspec
 
+from cluster.disk.durable import write_file
 from quarkparsec.chain.genesis import (
     Alloc,
     AllocSummary,
@@ -47,7 +47,7 @@ def load_genesis(path: Path) -> Genesis:
 
 def save_genesis(path: Path, text: bytes, genesis: Genesis) -> None:
     """Write the genesis file of a new cluster. `genesis` is the parsed `text`. Raises OSError."""
-    path.write_bytes(text)
+    write_file(path, text)
     _save_summary(path, text, genesis)
 
 
@@ -80,8 +80,5 @@ def _load_summary(path: Path) -> _SummaryFile | None:
 
 
 def _save_summary(path: Path, text: bytes, genesis: Genesis) -> None:
-    """Several processes may do this at once: each writes a file of its own, then renames it."""
     summary = _SummaryFile(keccak(text), genesis.alloc.summary)
-    written = path.with_suffix(f".{os.getpid()}.new")
-    written.write_bytes(msgspec.json.encode(summary))
-    written.replace(_summary_path(path))
+    write_file(_summary_path(path), msgspec.json.encode(summary))

@@ -18,7 +18,6 @@ ports and rules for clients, the time between blocks, and whether there are seve
 
 from __future__ import annotations
 
-import os
 import secrets
 import shutil
 import time
@@ -37,6 +36,7 @@ from cluster.config import (
     save_config,
 )
 from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
+from cluster.disk.durable import make_folder, write_file
 from cluster.genesis_file import load_genesis, read_genesis, save_genesis
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
@@ -92,7 +92,7 @@ class DataDirectory:
 
     def lock(self) -> DataLock:
         """The lock of the folder. Creates the folder if necessary. Raises OSError."""
-        self.path.mkdir(parents=True, exist_ok=True)
+        make_folder(self.path)
         return DataLock(self.path)
 
     def check_is_there(self) -> None:
@@ -160,14 +160,10 @@ class DataDirectory:
 
     def create(self, text: bytes, genesis: Genesis) -> None:
         """Write a new cluster's genesis file, and new secrets. `genesis` is the parsed `text`. Raises OSError."""
-        self.path.mkdir(parents=True, exist_ok=True)
+        make_folder(self.path)
         save_genesis(self.genesis, text, genesis)
-        for path in (self.secret, self.token):
-            path.unlink(missing_ok=True)
         create_secret(self.secret)
-        descriptor = os.open(self.token, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(descriptor, "w") as file:
-            file.write(secrets.token_hex(32) + "\n")
+        write_file(self.token, f"{secrets.token_hex(32)}\n".encode(), private=True)
 
     # --- slaves that come and go
 
