@@ -15,14 +15,13 @@ first start reads that file and stores in the database which shard it belongs to
 
 from __future__ import annotations
 
-import os
 import shutil
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.durable import sync_file, sync_folder
+from cluster.disk.durable import copy_file, make_folder, rename, sync_file, sync_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.manifest import CURRENT, Manifest, read_manifest
+from cluster.disk.manifest import CURRENT, TABLE_SUFFIXES, logs_of, read_manifest
 from cluster.limits import COPY_TRIES_MAX
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.shard.blocks.division import half_batch
@@ -33,10 +32,6 @@ DRAFT_SUFFIX: Final = ".draft"
 BORN: Final = "born"
 """The file with the number of the root block that created a new half, for its first start."""
 
-LOG_SUFFIX: Final = ".log"
-TABLE_SUFFIXES: Final = (".ldb", ".sst")
-"""Old releases of LevelDB used the second one."""
-
 
 def divide_database(database: Path, half: Path, born: Epoch) -> None:
     """Copy a database durably to `half`, for the shard that root block `born` split off.
@@ -45,13 +40,12 @@ def divide_database(database: Path, half: Path, born: Epoch) -> None:
     Unavailable, Corrupt.
     """
     if half.exists():
+        sync_folder(half.parent)  # whoever renamed it may have been killed before that
         return
     draft = half.with_name(half.name + DRAFT_SUFFIX)
     copy_database(database, draft)
-    _write_file(draft / BORN, str(born).encode())
-    sync_folder(draft)
-    draft.rename(half)
-    sync_folder(half.parent)
+    write_file(draft / BORN, str(born).encode())
+    rename(draft, half)
 
 
 def open_database(path: Path, shard_id: ShardId, sharers: int = 1) -> LevelDBStore:
@@ -71,13 +65,10 @@ def open_database(path: Path, shard_id: ShardId, sharers: int = 1) -> LevelDBSto
 
 
 def copy_database(database: Path, copy: Path) -> None:
-    """Copy a database while nothing writes to it. Raises Unavailable, Corrupt.
-
-    Afterwards the files are durable, but the folder isn't yet.
-    """
+    """Copy a database durably, while nothing writes to it. Raises Unavailable, Corrupt."""
     for _ in range(COPY_TRIES_MAX):
         shutil.rmtree(copy, ignore_errors=True)
-        copy.mkdir()
+        make_folder(copy)
         if _try_copy(database, copy):
             return
     raise Unavailable(f"{database} changes faster than it can be copied, try again later")
@@ -86,15 +77,17 @@ def copy_database(database: Path, copy: Path) -> None:
 def _try_copy(database: Path, copy: Path) -> bool:
     """Copy the files that belong to the database now. Returns False if some of them disappeared meanwhile."""
     manifest = read_manifest(database)
+    # If a power cut took the last edit from the original, it would write new tables into shared ones.
+    sync_file(database / manifest.name)
     try:
         for number, size in manifest.tables.items():
             _share_table(_table(database, number), copy, size)
-        for log in _logs(database, manifest):
-            _copy_file(log, copy / log.name)
+        for log in logs_of(database, manifest.log_number):
+            copy_file(log, copy / log.name)
     except FileNotFoundError:
         return False
-    _write_file(copy / manifest.name, manifest.encoded)
-    _write_file(copy / CURRENT, f"{manifest.name}\n".encode())
+    write_file(copy / manifest.name, manifest.encoded)
+    write_file(copy / CURRENT, f"{manifest.name}\n".encode())
     return read_manifest(database).log_number == manifest.log_number
 
 
@@ -109,25 +102,4 @@ def _table(database: Path, number: int) -> Path:
 def _share_table(table: Path, folder: Path, size: int) -> None:
     if table.stat().st_size != size:
         raise Corrupt(f"{table} doesn't have the size that its database's manifest gives")
-    try:
-        os.link(table, folder / table.name)
-    except FileNotFoundError:
-        raise
-    except OSError:  # another file system, or one without links
-        _copy_file(table, folder / table.name)
-
-
-def _logs(database: Path, manifest: Manifest) -> list[Path]:
-    """The logs with writes that aren't in tables yet."""
-    logs = database.glob(f"*{LOG_SUFFIX}")
-    return [log for log in logs if int(log.stem) >= manifest.log_number]
-
-
-def _copy_file(original: Path, copy: Path) -> None:
-    shutil.copyfile(original, copy)
-    sync_file(copy)
-
-
-def _write_file(path: Path, contents: bytes) -> None:
-    path.write_bytes(contents)
-    sync_file(path)
+    copy_file(table, folder / table.name, share=True)

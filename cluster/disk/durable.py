@@ -1,44 +1,81 @@
-"""Makes files survive a power cut, and keeps damaged ones for whoever wants to look at them."""
+"""Creates and renames files and folders so that they survive a power cut. Nothing else in the node does so.
+
+The exceptions are LevelDB, and files that no start depends on: see `SCRATCH_WRITERS` in tests/tidy/rules.py.
+"""
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 
 
-def write_file(path: Path, contents: bytes, *, private: bool = False) -> None:
+def write_file(
+    path: Path, contents: bytes | Iterable[bytes], *, private: bool = False, replace: bool = True
+) -> None:
     """Create or replace a file atomically and durably: after a crash, it has the old contents or the new ones.
 
-    Only its owner can read a `private` file. Several processes may write the same file at once. Raises OSError.
+    Only its owner can read a `private` file. Several processes may write the same file at once. Raises OSError, in
+    particular FileExistsError if there is a file and `replace` is false.
     """
     draft = path.with_name(f"{path.name}.{os.getpid()}.new")
-    draft.unlink(missing_ok=True)
     try:
+        draft.unlink(missing_ok=True)
         descriptor = os.open(
             draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if private else 0o666
         )
-        with open(descriptor, "wb") as file:
-            file.write(contents)
-            file.flush()
-            os.fsync(descriptor)
-        rename(draft, path)
-    finally:
-        draft.unlink(missing_ok=True)
+        try:
+            with open(descriptor, "wb") as file:
+                file.writelines([contents] if isinstance(contents, bytes) else contents)
+                file.flush()
+                os.fsync(descriptor)
+            rename(draft, path, replace=replace)
+        finally:
+            draft.unlink(missing_ok=True)
+    except OSError as error:
+        if error.filename == str(draft):  # users don't know that name
+            raise OSError(error.errno, error.strerror, str(path)) from error
+        raise
 
 
-def make_folder(path: Path) -> None:
-    """Create a folder and its parents durably, unless they exist. Raises OSError."""
+def copy_file(original: Path, copy: Path, *, share: bool = False) -> None:
+    """Copy a file into a draft folder. Its contents are durable then, and its name once the folder is synced.
+
+    With `share`, the copy is a hard link where that is possible, so the original must be durable and never change.
+    Raises OSError.
+    """
+    if not (share and _try_link(original, copy)):
+        shutil.copyfile(original, copy)
+        sync_file(copy)
+
+
+def make_folder(path: Path, *, private: bool = False) -> None:
+    """Create a folder and its parents durably, unless they exist. Only its owner can read a `private` one.
+
+    Raises OSError.
+    """
     if not path.is_dir():
-        make_folder(path.parent)
-        path.mkdir(exist_ok=True)
+        if not path.parent.exists():
+            make_folder(path.parent)
+        path.mkdir(0o700 if private else 0o777, exist_ok=True)
         sync_folder(path.parent)
 
 
-def rename(path: Path, target: Path) -> None:
-    """Rename a file or folder durably. It replaces a file at `target`. Raises OSError."""
-    path.replace(target)
-    for folder in {target.parent, path.parent}:
+def rename(path: Path, target: Path, *, replace: bool = True) -> None:
+    """Rename a file or folder durably. Raises OSError.
+
+    It replaces a file at `target`. If `replace` is false, it raises FileExistsError instead.
+    """
+    # Unlike renaming, linking can't replace a file that appears just now.
+    if not replace and _try_link(path, target):
+        path.unlink()
+    elif not replace and os.path.lexists(target):
+        raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(target))
+    else:
+        path.replace(target)
+    for folder in dict.fromkeys((target.parent, path.parent)):
         sync_folder(folder)
 
 
@@ -64,6 +101,14 @@ def put_aside(folder: Path) -> None:
     aside = folder.with_name(f"{folder.name}.damaged")
     shutil.rmtree(aside, ignore_errors=True)
     rename(folder, aside)
+
+
+def _try_link(original: Path, link: Path) -> bool:
+    try:
+        os.link(original, link)
+    except OSError:  # perhaps another file system, or one without links
+        return False
+    return True
 
 
 def _sync(path: Path, flags: int) -> None:

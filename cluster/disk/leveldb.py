@@ -2,8 +2,11 @@
 
 With LevelDB's defaults, one flipped bit can look like a missing key. Paranoid checks at open, and checksums on every
 read, turn that into an error, which is raised as `Damaged`. The process then stops using the database until it is
-repaired. A full disk isn't corruption. But after a write has failed because of it, LevelDB refuses all writes until
-the database is reopened.
+repaired. A full disk isn't corruption. But after a write has failed for any reason, all writes are refused until the
+database is reopened: LevelDB would append them after the incomplete one, where it can't read them.
+
+LevelDB alone doesn't survive every power cut: see `write_log.py` and `recovery.py`. Opening or closing a database
+makes all its writes durable.
 
 A database in another release's format isn't opened, so no process or tool can take it for a damaged one.
 
@@ -23,10 +26,12 @@ launcher keeps all processes of a cluster in one session.
 from __future__ import annotations
 
 import errno
+import fcntl
 import os
 import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -35,7 +40,9 @@ from typing import Any, Final
 import plyvel
 
 from cluster.disk.cursor import Cursor
-from cluster.disk.manifest import CURRENT
+from cluster.disk.durable import make_folder, sync_folder
+from cluster.disk.recovery import recover
+from cluster.disk.write_log import WriteLog
 from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_BUFFER_BYTES_MIN, STORE_CACHE_BYTES
 from quarkparsec.cache import share_of_room
 from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
@@ -67,9 +74,13 @@ class LevelDBReader:
             raise Damaged(f"LevelDB cannot read: {_message(error)}") from error
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        # plyvel's other iterator doesn't look for an error when no row follows, so damage would seem to be the end.
         try:
-            with self._source.iterator(start=start, stop=stop, verify_checksums=True) as entries:
-                yield from entries
+            with self._source.raw_iterator(verify_checksums=True) as iterator:
+                iterator.seek(start)
+                while iterator.valid() and (key := iterator.key()) < stop:
+                    yield key, iterator.value()
+                    iterator.next()
         except plyvel.Error as error:
             raise Damaged(f"LevelDB cannot read: {_message(error)}") from error
 
@@ -80,9 +91,18 @@ class LevelDBStore(LevelDBReader):
     def __init__(self, path: Path, sharers: int = 1) -> None:
         """`sharers` is the number of databases that share this process's memory. Raises Incompatible."""
         self.path: Final = path
-        path.mkdir(parents=True, exist_ok=True)
         start_compactor()
-        database = _open(path, sharers)
+        with ExitStack() as held, _explained_opening(path):
+            make_folder(path)
+            held.enter_context(_locked(path))
+            sync_folder(path.parent)  # whoever made the folder may have been killed before that
+            recover(path)
+            database = _open(path, sharers)
+            held.callback(database.close)
+            self._log: Final = WriteLog(database, path)
+            held.callback(self._log.close)
+            self._held: Final = held.pop_all()
+        self._failure: DiskFull | Damaged | None = None
         self._cursor: Final = Cursor(database)
         super().__init__(database, self._cursor.get)
         try:
@@ -95,76 +115,98 @@ class LevelDBStore(LevelDBReader):
             raise
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
-        try:
-            with (
-                self._cursor.put_away(),
-                self._source.write_batch(transaction=True, sync=sync) as writer,
-            ):
-                for key, value in batch.items():
-                    if value is None:
-                        writer.delete(key)
-                    else:
-                        writer.put(key, value)
-        except plyvel.Error as error:
-            _check_disk_is_full(self.path, error)
-            raise Damaged(f"LevelDB cannot write: {_message(error)}") from error
+        writer = self._source.write_batch(sync=sync)
+        for key, value in batch.items():
+            if value is None:
+                writer.delete(key)
+            else:
+                writer.put(key, value)
+        with self._writing():
+            self._log.append(writer, sync=sync)
 
     def size_bytes(self) -> int:
         """The approximate size of the database on disk, perhaps without the latest writes."""
         return int(self._source.approximate_size(b"", b"\xff"))
 
     def flush(self) -> None:
-        """Write everything that is only in the log to a table. Other writes can continue meanwhile.
+        """Write everything that is only in the log to a table. Other writes wait meanwhile.
 
         This compacts an empty range after every key, because LevelDB flushes its memory before any compaction.
         """
-        self._source.compact_range(start=_AFTER_EVERY_KEY, stop=_AFTER_EVERY_KEY)
+        with self._writing():
+            self._source.compact_range(start=_AFTER_EVERY_KEY, stop=_AFTER_EVERY_KEY)
 
     def snapshot(self) -> LevelDBReader:
         snapshot = self._source.snapshot()
         return LevelDBReader(snapshot, partial(snapshot.get, verify_checksums=True))
 
     def close(self) -> None:
+        if not self._source.closed:
+            with suppress(DiskFull, Damaged), self._writing():
+                self._log.sync()  # the next start needn't look for a torn tail then
         with self._cursor.put_away():
-            self._source.close()
+            self._held.close()
+
+    @contextmanager
+    def _writing(self) -> Iterator[None]:
+        """Keep other writers out. Raises DiskFull or Damaged if this write fails, or an earlier one has."""
+        with self._cursor.put_away():
+            if self._failure is not None:
+                raise type(self._failure)(*self._failure.args)
+            try:
+                yield
+            except (plyvel.Error, OSError) as error:
+                damaged = Damaged(f"LevelDB cannot write: {_message(error)}")
+                self._failure = _disk_full(self.path, error) or damaged
+                raise self._failure from error
 
 
 def _open(path: Path, sharers: int) -> Any:
     buffer = max(share_of_room(STORE_BUFFER_BYTES_MAX, sharers), STORE_BUFFER_BYTES_MIN)
-    _check_has_current(path)
+    return plyvel.DB(
+        str(path),
+        create_if_missing=True,
+        paranoid_checks=True,
+        bloom_filter_bits=BLOOM_FILTER_BITS,
+        lru_cache_size=share_of_room(STORE_CACHE_BYTES, sharers),
+        write_buffer_size=buffer,
+        compression=None,
+    )
+
+
+@contextmanager
+def _locked(path: Path) -> Iterator[None]:
+    """Lock a database's folder. LevelDB's own lock comes too late for `recover`. Raises OSError."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        return plyvel.DB(
-            str(path),
-            create_if_missing=True,
-            paranoid_checks=True,
-            bloom_filter_bits=BLOOM_FILTER_BITS,
-            lru_cache_size=share_of_room(STORE_CACHE_BYTES, sharers),
-            write_buffer_size=buffer,
-            compression=None,
-        )
-    except plyvel.IOError as error:
-        _check_disk_is_full(path, error)
-        raise Unavailable(
-            f"{path} is in use by another process, or can't be opened: {_message(error)}"
-        ) from error
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        yield
+    finally:
+        fcntl.flock(descriptor, fcntl.LOCK_UN)  # a process that is being started has a copy
+        os.close(descriptor)
+
+
+@contextmanager
+def _explained_opening(path: Path) -> Iterator[None]:
+    """Turn the errors of opening a database into DiskFull, Unavailable or Damaged."""
+    try:
+        yield
+    except (plyvel.IOError, OSError) as error:
+        words = f"{path} is in use by another process, or can't be opened: {_message(error)}"
+        raise _disk_full(path, error) or Unavailable(words) from error
     except plyvel.Error as error:
         raise Damaged(f"LevelDB can't open {path}: {_message(error)}") from error
 
 
-def _check_has_current(path: Path) -> None:
-    """Raise Damaged if the folder has data but no CURRENT file: LevelDB would delete the data and start anew."""
-    if not (path / CURRENT).exists() and any(path.glob("[0-9]*.*")):
-        raise Damaged(f"{path} has lost its file {CURRENT}; restore it from a copy of the folder")
+def _disk_full(path: Path, error: Exception) -> DiskFull | None:
+    """DiskFull if that is the reason for an error."""
+    return DiskFull(f"the disk of {path.name} is full") if _NO_SPACE in _message(error) else None
 
 
-def _check_disk_is_full(path: Path, error: plyvel.Error) -> None:
-    """Raise DiskFull if that is the reason for LevelDB's error."""
-    if _NO_SPACE in _message(error):
-        raise DiskFull(f"the disk of {path.name} is full") from error
-
-
-def _message(error: plyvel.Error) -> str:
-    """LevelDB's message, which plyvel returns as bytes."""
+def _message(error: Exception) -> str:
+    """The system's message, or LevelDB's, which plyvel returns as bytes."""
+    if isinstance(error, OSError) and error.strerror:
+        return error.strerror
     return " ".join(one.decode() if isinstance(one, bytes) else str(one) for one in error.args)
 
 

@@ -2,27 +2,25 @@
 
 A database's folder also holds old files that no longer belong to it, and new ones that don't belong to it yet, such
 as a table that a compaction is writing. Only the manifest distinguishes them. It is a log of edits. Each edit lists
-the tables that were added and deleted, and the first log with writes that aren't in tables yet. For the formats, see
-LevelDB's doc/log_format.md and db/version_edit.cc.
+the tables that were added and deleted, and the first log with writes that aren't in tables yet. For the format, see
+LevelDB's db/version_edit.cc.
 
 Checksums aren't verified here, because LevelDB does that when it opens the database.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from cluster.disk.records import read_records
 from quarkparsec.errors import Corrupt
 
 CURRENT: Final = "CURRENT"
 """The file that names the manifest."""
 
-_BLOCK_BYTES: Final = 32_768
-_HEADER_BYTES: Final = 7
-"""A fragment's header: checksum (4), length (2), kind (1)."""
-_FULL, _FIRST, _MIDDLE, _LAST = 1, 2, 3, 4
+TABLE_SUFFIXES: Final = (".ldb", ".sst")
+"""Old releases of LevelDB used the second one."""
 
 _COMPARATOR, _LOG_NUMBER, _NEXT_FILE, _LAST_SEQUENCE = 1, 2, 3, 4
 _COMPACT_POINTER, _DELETED_FILE, _NEW_FILE, _PREVIOUS_LOG = 5, 6, 7, 9
@@ -45,7 +43,7 @@ def read_manifest(database: Path) -> Manifest:
     encoded = (database / name).read_bytes()
     tables: dict[int, int] = {}
     log_number = end = 0
-    for record, end in _records(encoded):  # noqa: B007 - the last `end` is used below
+    for record, end in read_records(encoded, len(encoded)):  # noqa: B007 - the last `end` is used below
         edit = _Edit(record)
         for number in edit.deleted:
             tables.pop(number, None)
@@ -54,21 +52,12 @@ def read_manifest(database: Path) -> Manifest:
     return Manifest(name, encoded[:end], tables, log_number)
 
 
-def _records(log: bytes) -> Iterator[tuple[bytes, int]]:
-    """The records of a log, each with its end position. Stops at an incomplete record."""
-    record = b""
-    at = 0
-    while True:
-        if _BLOCK_BYTES - at % _BLOCK_BYTES < _HEADER_BYTES:  # the rest of the block is padding
-            at += _BLOCK_BYTES - at % _BLOCK_BYTES
-        length = int.from_bytes(log[at + 4 : at + 6], "little")
-        start, at = at + _HEADER_BYTES, at + _HEADER_BYTES + length
-        if at > len(log):
-            return
-        kind, fragment = log[start - 1], log[start:at]
-        record = fragment if kind in (_FULL, _FIRST) else record + fragment
-        if kind in (_FULL, _LAST):
-            yield record, at
+def logs_of(database: Path, first: int = 0) -> list[Path]:
+    """The logs in a database's folder from number `first` on, the oldest first."""
+    numbered = sorted(
+        (int(log.stem), log) for log in database.glob("*.log") if log.stem.isdecimal()
+    )
+    return [log for number, log in numbered if number >= first]
 
 
 class _Edit:

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.durable import sync_folder
+from cluster.disk.durable import make_folder, rename
 from quarkparsec.moving.arrival import Whole
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveId
@@ -38,7 +38,7 @@ class ShardFolders:
     def __init__(self, folder: Path) -> None:
         """Create the slave's folder if it doesn't exist. Delete what an earlier process left unfinished."""
         self.path: Final = folder
-        folder.mkdir(parents=True, exist_ok=True)
+        make_folder(folder)
         for pattern in _WORTHLESS:
             for path in folder.glob(pattern):
                 shutil.rmtree(path)
@@ -76,11 +76,11 @@ class ShardFolders:
 
     def complete(self, shard_id: ShardId, move: MoveId) -> None:
         """Mark a copy as complete. It must be durable, and its database closed."""
-        self._rename(self.copy(shard_id, move), self._whole(shard_id, move))
+        rename(self.copy(shard_id, move), self._whole(shard_id, move))
 
     def adopt(self, shard_id: ShardId, move: MoveId) -> None:
         """Make a complete copy the shard's database."""
-        self._rename(self._whole(shard_id, move), self.shard(shard_id))
+        rename(self._whole(shard_id, move), self.shard(shard_id))
 
     def discard(self, shard_id: ShardId) -> None:
         """Delete the database of a shard that has moved away. It must be closed."""
@@ -96,12 +96,8 @@ class ShardFolders:
     def _whole(self, shard_id: ShardId, move: MoveId) -> Path:
         return self.path / f"{shard_folder(shard_id)}.whole-{move.term}-{move.number}"
 
-    def _rename(self, path: Path, name: Path) -> None:
-        path.rename(name)
-        sync_folder(self.path)
-
     def _delete(self, path: Path) -> None:
         if path.exists():
             gone = self.path / f"{path.name.partition('.')[0]}.gone"
-            self._rename(path, gone)
+            rename(path, gone)
             shutil.rmtree(gone)

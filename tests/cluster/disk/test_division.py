@@ -14,6 +14,7 @@ import pytest
 from cluster.disk import division
 from cluster.disk.division import BORN, copy_database, divide_database, open_database
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.manifest import logs_of
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
@@ -130,7 +131,7 @@ def test_a_copy_starts_over_when_files_disappear_and_fails_after_many_attempts(
     rows, interferences = Rows(), list[int]()
     store = LevelDBStore(tmp_path / "db")
     write_some(store, random.Random(7), rows)
-    logs = division._logs
+    logs = logs_of
 
     def interfere(*arguments: object) -> list[Path]:
         found = logs(*arguments)  # type: ignore[arg-type]
@@ -139,7 +140,7 @@ def test_a_copy_starts_over_when_files_disappear_and_fails_after_many_attempts(
             store.flush()
         return found
 
-    monkeypatch.setattr(division, "_logs", interfere)
+    monkeypatch.setattr(division, "logs_of", interfere)
     times = 1
     copy_database(store.path, tmp_path / "copy")
     assert interferences == [1]
@@ -150,7 +151,7 @@ def test_a_copy_starts_over_when_files_disappear_and_fails_after_many_attempts(
         store.write({b"more": b"of it"}, sync=False)
         return interfere(*arguments)
 
-    monkeypatch.setattr(division, "_logs", write_and_interfere)
+    monkeypatch.setattr(division, "logs_of", write_and_interfere)
     with pytest.raises(Unavailable, match="changes faster than it can be copied"):
         copy_database(store.path, tmp_path / "never")
     store.close()
@@ -202,7 +203,7 @@ def test_a_half_gets_its_place_again_if_a_power_cut_undid_its_first_start(tmp_pa
             assert (path / BORN).exists() == file_is_there
 
 
-@pytest.mark.parametrize("step", ["copy_database", "_write_file", "sync_folder"])
+@pytest.mark.parametrize("step", ["copy_database", "write_file", "rename"])
 def test_a_half_does_not_exist_before_it_is_complete(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:

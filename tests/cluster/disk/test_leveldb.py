@@ -71,16 +71,17 @@ def test_a_full_disk_is_not_corruption(tmp_path: Path, monkeypatch: pytest.Monke
     words = b"IO error: /data/000003.log: No space left on device"
 
     class Full:
-        def write_batch(self, **_: object) -> None:
+        def append(self, *_: object, **__: object) -> None:
             raise plyvel.IOError(words)
 
     def refuse(*_: object, **__: object) -> None:
         raise plyvel.IOError(words)
 
     store = LevelDBStore(tmp_path)
-    monkeypatch.setattr(store, "_source", Full())
+    monkeypatch.setattr(store, "_log", Full())
     with pytest.raises(DiskFull):
         store.write({b"a": b"1"}, sync=True)
+    store.close()
     monkeypatch.setattr(plyvel, "DB", refuse)
     with pytest.raises(DiskFull):
         LevelDBStore(tmp_path)

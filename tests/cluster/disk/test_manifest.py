@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from benchmarks.cpu_time import wait_for_compactions
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.manifest import CURRENT, Manifest, read_manifest
@@ -33,7 +34,9 @@ def database(tmp_path: Path) -> Iterator[Path]:
 
 def compact(database: Path) -> None:
     """Open and close a database, so that LevelDB writes its log to a table."""
-    LevelDBStore(database).close()
+    store = LevelDBStore(database)
+    wait_for_compactions()  # an interrupted one would leave a table behind
+    store.close()
 
 
 def test_the_manifest_of_a_closed_database_lists_all_its_files(tmp_path: Path) -> None:
