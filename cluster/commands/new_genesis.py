@@ -6,6 +6,7 @@ import click
 import orjson
 
 from cluster.command import Command
+from cluster.disk.durable import write_file
 from cluster.genesis_file import read_genesis
 from cluster.options import GenesisPath, UserPath
 from quarkparsec.chain.genesis import parse_genesis
@@ -49,22 +50,11 @@ def main(
     parse_genesis(held)
     text = orjson.dumps(orjson.loads(held) | changes, option=orjson.OPT_INDENT_2) + b"\n"
     genesis = parse_genesis(text)
-    _write_new(output, text)
+    write_file(output, text, replace=False)
     ether = genesis.supply / WEI_PER_ETHER
     click.echo(
         f"{output}: chain {genesis.chain_id}, {shards} shards, {ether:,} ether, hash {genesis.hash.hex()}"
     )
-
-
-def _write_new(path: Path, text: bytes) -> None:
-    """Create a file. If it cannot be written completely, it is deleted again."""
-    with path.open("xb") as file:
-        try:
-            file.write(text)
-            file.flush()
-        except OSError:
-            path.unlink()
-            raise
 
 
 def _account(text: str) -> tuple[str, dict[str, str]]:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from cluster.config import Endpoint
+from cluster.disk.durable import make_folder, write_file
 from cluster.limits import ETCD_TIMEOUT_MS
 from quarkparsec.errors import Unavailable
 
@@ -31,11 +32,11 @@ _HEADERS: Final = {"Content-Type": "application/json"}
 
 
 def mark_as_new(folders: Sequence[Path]) -> None:
-    """Create the folders of all members, if none of them exists."""
-    if not any(folder.exists() for folder in folders):
+    """Create and mark the folders of all members, if none of them has data. A crash may have left some unmarked."""
+    if not any((folder / "member").exists() for folder in folders):
         for folder in folders:
-            folder.mkdir(0o700)
-            (folder / _NEW).touch()
+            make_folder(folder, private=True)
+            write_file(folder / _NEW, b"")
 
 
 def join_anew(folder: Path, peer_url: str, others: Sequence[Endpoint]) -> bool:

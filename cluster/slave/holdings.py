@@ -16,14 +16,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import os
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 from cluster.disk.division import open_database
-from cluster.disk.durable import sync_folder
+from cluster.disk.durable import make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.identity import Identity
@@ -434,7 +433,7 @@ class Holdings:
         """Create the folders of a new chain's shards. The shards are then created from the genesis file."""
         for shard_id in topology.held_by(self._name):
             if shard_id < self._identity.genesis.shard_count:
-                self.folders.shard(shard_id).mkdir(parents=True, exist_ok=True)
+                make_folder(self.folders.shard(shard_id))
 
     def _is_being_created(self, shard_id: ShardId) -> bool:
         """Whether the shard is the new half of one that is here, and its folder doesn't exist yet."""
@@ -466,10 +465,5 @@ def load_topology(path: Path) -> Topology | None:
 
 def save_topology(path: Path, topology: Topology) -> None:
     """Save a topology durably and atomically. If this is interrupted, the previous one remains."""
-    written, encoded = path.with_suffix(".new"), topology.encode()
-    with written.open("wb") as file:
-        file.write(keccak(encoded)[:_DIGEST_BYTES] + encoded)
-        file.flush()
-        os.fsync(file.fileno())
-    written.replace(path)
-    sync_folder(path.parent)
+    encoded = topology.encode()
+    write_file(path, keccak(encoded)[:_DIGEST_BYTES] + encoded)

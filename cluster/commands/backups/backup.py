@@ -25,7 +25,7 @@ from cluster.commands.backups.backup_file import (
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
 from cluster.commands.backups.workspace import interruptible
-from cluster.disk.durable import sync_folder
+from cluster.disk.durable import rename
 from cluster.genesis_file import read_genesis
 from cluster.identity import Identity, load_identity
 from cluster.limits import BACKUP_RETRY_MS
@@ -97,7 +97,8 @@ def back_up(data_dir: Path, path: Path, retries: int, track: Track) -> tuple[Pat
         if path == folder:
             now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
             path = folder / f"chain-{made.chain_id}-{now}-block-{made.block}{SUFFIX}"
-        _publish(draft, path)
+        _check_is_new(path)
+        rename(draft, path, replace=False)
     return path, made
 
 
@@ -147,13 +148,3 @@ def _verify(path: Path, folder: Path, track: Track) -> Description:
     with open_backup(path) as backup:
         unpack(backup, genesis_of(backup), folder, track)
         return backup.description
-
-
-def _publish(draft: Path, path: Path) -> None:
-    """Give the backup its name. Unlike renaming, linking can't replace a file that has appeared meanwhile."""
-    try:
-        os.link(draft, path)
-    except OSError:  # also on a file system without links
-        _check_is_new(path)
-        draft.rename(path)
-    sync_folder(path.parent)

@@ -28,6 +28,7 @@ from typing import Annotated, BinaryIO, Final
 import msgspec
 
 from cluster.commands.backups.workspace import leave_room
+from cluster.disk.durable import write_file
 from cluster.limits import BACKUP_GENESIS_BYTES_MAX, BACKUP_LINE_BYTES_MAX, COPIED_ROWS_BYTES
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput
 from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
@@ -68,15 +69,18 @@ def write_backup(
     path: Path, description: Description, genesis: bytes, databases: Iterable[Iterable[Row]]
 ) -> None:
     """Write a new file durably. Only its owner can read it. Raises OSError, DiskFull."""
+    parts = _with_checksum(_parts(description, genesis, databases), path.parent)
+    write_file(path, parts, private=True, replace=False)
+
+
+def _with_checksum(parts: Iterable[bytes], folder: Path) -> Iterator[bytes]:
+    """The parts, then their checksum. Raises DiskFull if `folder` has too little room for the next one."""
     checksum = hashlib.sha256()
-    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        for part in _parts(description, genesis, databases):
-            leave_room(path.parent)
-            checksum.update(part)
-            file.write(part)
-        file.write(checksum.digest())
-        file.flush()
-        os.fsync(file.fileno())
+    for part in parts:
+        leave_room(folder)
+        checksum.update(part)
+        yield part
+    yield checksum.digest()
 
 
 def _parts(

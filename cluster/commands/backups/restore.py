@@ -27,7 +27,7 @@ from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.commands.backups.workspace import ROOT_FOLDER, interruptible, leave_room, put
 from cluster.config import ClusterConfig, load_config, save_config
 from cluster.data_lock import LOCK_FILE
-from cluster.disk.durable import sync_folder, sync_tree
+from cluster.disk.durable import copy_file, make_folder, rename, sync_folder, sync_tree
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity
@@ -122,7 +122,7 @@ def restore(
         raise InvalidInput("a development chain has one replica")
     with _drafted(directory) as draft:
         unpacked = draft.path / "unpacked"
-        unpacked.mkdir()
+        make_folder(unpacked)
         unpack(backup, genesis, unpacked, track)
         _distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
@@ -193,16 +193,14 @@ def _drafted(directory: DataDirectory) -> Iterator[DataDirectory]:
                 on_failure.callback(directory.path.rmdir)
             on_failure.callback((directory.path / LOCK_FILE).unlink)
             on_failure.callback(shutil.rmtree, draft, ignore_errors=True)
-            draft.mkdir()
+            make_folder(draft)
             yield DataDirectory(draft)
             sync_tree(draft)
             on_failure.pop_all()
         for path in list(draft.iterdir()):
-            path.rename(directory.path / path.name)
-        sync_folder(directory.path)  # before the sign of an unfinished restore goes
+            rename(path, directory.path / path.name)
         draft.rmdir()
         sync_folder(directory.path)
-        sync_folder(directory.path.parent)
 
 
 def _distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterConfig) -> None:
@@ -218,7 +216,7 @@ def _distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterC
     masters = [folder / master.name for master in config.masters if master.name in here]
     _hand_out(unpacked / ROOT_FOLDER, masters)
     for slave in here & {each.name for each in config.slaves}:
-        (folder / slave).mkdir()
+        make_folder(folder / slave)
         save_topology(folder / slave / TOPOLOGY_FILE, topology)
     for shard_id, group in enumerate(topology.groups):
         name = shard_folder(ShardId(shard_id))
@@ -228,9 +226,9 @@ def _distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterC
 def _hand_out(database: Path, places: Sequence[Path]) -> None:
     """Replicas get real copies: with hard links, one damaged byte would be in all of them."""
     for place in places[1:]:
-        place.mkdir()
+        make_folder(place)
         for file in database.iterdir():
             leave_room(place)
-            shutil.copyfile(file, place / file.name)
+            copy_file(file, place / file.name)
     if places:
-        database.rename(places[0])
+        rename(database, places[0])

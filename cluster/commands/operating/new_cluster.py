@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import secrets
 import subprocess
 from ipaddress import ip_address
@@ -13,6 +12,7 @@ import click
 
 from cluster.command import Command
 from cluster.config import EtcdConfig, save_config
+from cluster.disk.durable import make_folder, sync_tree, write_file
 from cluster.genesis_file import read_genesis
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
@@ -75,13 +75,11 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:
     """Write the files of all members. They share a certificate with the masters."""
-    (folder / "etcd").mkdir()
-    descriptor = os.open(folder / "etcd/password", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(descriptor, "w") as file:
-        file.write(secrets.token_hex(16) + "\n")
+    make_folder(folder / "etcd")
+    write_file(folder / "etcd/password", f"{secrets.token_hex(16)}\n".encode(), private=True)
     for number, endpoint in enumerate(config.endpoints):
         text = configuration_file(config, number)
-        (folder / f"etcd/{endpoint.host}.yml").write_text(text)
+        write_file(folder / f"etcd/{endpoint.host}.yml", text.encode())
     names = ",".join(_certified(endpoint.host) for endpoint in config.endpoints)
     command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
     command += f" -keyout etcd/key.pem -out etcd/cert.pem -days {CERTIFICATE_DAYS}"
@@ -95,6 +93,7 @@ def _write_etcd(folder: Path, config: EtcdConfig) -> None:
     )
     if done.returncode:
         raise Unavailable(f"openssl can't make a certificate: {done.stderr.strip()}")
+    sync_tree(folder / "etcd")  # openssl syncs nothing
 
 
 def _certified(host: str) -> str:

@@ -21,7 +21,7 @@ from rich.progress import track
 from cluster.command import Command
 from cluster.commands.auditing.copying import copy_database, is_database, still
 from cluster.commands.backups.unpacking import unpack_shard
-from cluster.disk.durable import sync_folder
+from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity
@@ -150,9 +150,9 @@ def _replace(damaged: Path, made: Path) -> Path | None:
     aside = None
     if damaged.exists():
         number = 1 + len(list(damaged.parent.glob(f"{damaged.name}.damaged-*")))
-        aside = damaged.rename(damaged.with_name(f"{damaged.name}.damaged-{number}"))
-    made.rename(damaged)
-    sync_folder(damaged.parent)
+        aside = damaged.with_name(f"{damaged.name}.damaged-{number}")
+        rename(damaged, aside)
+    rename(made, damaged)
     return aside
 
 

@@ -16,6 +16,7 @@ from typing import Any, Final
 import msgspec
 import orjson
 
+from cluster.disk.durable import make_folder, write_file
 from cluster.driver import now_ms
 from cluster.gateway.port.observation import LiveNode, read_activity
 from cluster.limits import (
@@ -63,13 +64,13 @@ class SourceShelf:
             raise Unavailable(f"the sources can't be stored: {error.strerror}") from error
 
     def _write(self, path: Path, encoded: bytes) -> None:
-        self._folder.mkdir(parents=True, exist_ok=True)
+        make_folder(self._folder)
         sizes = [each.stat().st_size for each in self._folder.iterdir()]
         if len(sizes) >= SOURCES_MAX or sum(sizes) + len(encoded) > SOURCES_BYTES_MAX:
             raise Rejected(
                 "this gateway has no room for more sources; its operator can delete some"
             )
-        path.write_bytes(encoded)
+        write_file(path, encoded)
 
     def _path(self, named: bytes) -> Path:
         return self._folder / f"{named.hex()}.json"
