@@ -1,19 +1,13 @@
 """One of three hosts has a disk of its own, which fills up or loses its power. The others go on.
 
-A power cut loses what wasn't synced, unlike kill -9. Here, the file system stops as it does when the power is cut: it
-writes nothing any more, not even its journal.
-
 QP_FAULT_ROUNDS sets the number of power cuts; the default is one.
 """
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import signal
-import struct
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -21,6 +15,7 @@ from typing import Final
 import pytest
 
 from cluster.limits import DISK_RESERVE_BYTES
+from tests.faults.disk_image import DiskImage, mounted_image, run, try_unmount
 from tests.faults.rounds import Rounds
 from tests.faults.test_full_disk import fill
 from tests.patience import wait_for
@@ -28,9 +23,6 @@ from tests.processes.running_cluster import RunningCluster
 from tests.processes.succession import gateways, leader
 
 ROUNDS: Final = max(1, int(os.environ.get("QP_FAULT_ROUNDS", "0")) // 4)
-SHUTDOWN: Final = 0x8004587D
-"""EXT4_IOC_SHUTDOWN"""
-WITHOUT_JOURNAL: Final = struct.pack("I", 2)
 SIZE_BYTES: Final = DISK_RESERVE_BYTES + 512 * 2**20
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900 + 60 * ROUNDS)]
@@ -41,53 +33,33 @@ class HostDisk:
 
     NAMES: Final = ("slave-0", "master-0", "etcd-0")
 
-    def __init__(self, folder: Path, data_dir: Path) -> None:
-        self.path: Final = folder / "disk"
-        self._image: Final = folder / "image"
+    def __init__(self, image: DiskImage, data_dir: Path) -> None:
+        self.image: Final = image
+        self.path: Final = image.path
         self._data_dir: Final = data_dir
 
-    def make(self) -> None:
-        """Move the host's data to a new disk."""
-        with self._image.open("wb") as image:
-            image.truncate(SIZE_BYTES)
-        _run("mkfs.ext4", "-q", "-F", str(self._image))
-        self.path.mkdir()
-        _run("mount", "-o", "loop", str(self._image), str(self.path))
+    def move_in(self) -> None:
+        """Move the host's data to the disk."""
         for name in self.NAMES:
             shutil.copytree(self._data_dir / name, self.path / name)
-        self._bind()
+        self.bind()
 
-    def mount(self) -> None:
-        """Mount the disk where the host's processes expect their data."""
-        _run("mount", "-o", "loop", str(self._image), str(self.path))
-        self._bind()
-
-    def unmount(self) -> None:
-        for path in (*(self._data_dir / name for name in self.NAMES), self.path):
-            subprocess.run(["umount", "--lazy", str(path)], check=False, capture_output=True)
-
-    def cut_power(self) -> None:
-        """Lose everything that wasn't synced."""
-        descriptor = os.open(self.path, os.O_RDONLY)
-        try:
-            fcntl.ioctl(descriptor, SHUTDOWN, WITHOUT_JOURNAL)
-        finally:
-            os.close(descriptor)
-
-    def _bind(self) -> None:
+    def bind(self) -> None:
+        """Mount the disk's folders where the host's processes expect their data."""
         for name in self.NAMES:
-            _run("mount", "--bind", str(self.path / name), str(self._data_dir / name))
+            run("mount", "--bind", str(self.path / name), str(self._data_dir / name))
 
-
-def _run(*command: str) -> None:
-    subprocess.run(command, check=True, capture_output=True)
+    def unbind(self) -> None:
+        for name in self.NAMES:
+            try_unmount(self._data_dir / name, "--lazy")
 
 
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[HostDisk]:
-    disk = HostDisk(tmp_path, tmp_path / "data")
-    yield disk
-    disk.unmount()
+    with mounted_image(tmp_path, SIZE_BYTES) as image:
+        disk = HostDisk(image, tmp_path / "data")
+        yield disk
+        disk.unbind()
 
 
 @pytest.fixture
@@ -96,10 +68,7 @@ def cluster(tmp_path: Path, disk: HostDisk) -> Iterator[RunningCluster]:
     with RunningCluster(tmp_path / "data", "--replicas", "3") as cluster:
         leader(cluster)
         cluster.stop()
-        try:
-            disk.make()
-        except (OSError, subprocess.CalledProcessError):
-            pytest.skip("only root can mount a disk")
+        disk.move_in()
         cluster.start()
         leader(cluster)
         yield cluster
@@ -113,12 +82,13 @@ def test_the_power_of_one_host_is_cut_and_nothing_acknowledged_is_lost(
     for _ in range(ROUNDS):
         rounds.go_on()
         with cluster.launcher_paused():
-            disk.cut_power()
+            disk.image.cut_power()
             for name in host:
                 os.kill(cluster.pid(name), signal.SIGKILL)
             rounds.measure("the power of a host is cut", host)
-            disk.unmount()
-            disk.mount()
+            disk.unbind()
+            disk.image.restore_power()
+            disk.bind()
         leader(cluster)
     rounds.go_on()
     rounds.check(cluster.data_dir, cluster.stop)

@@ -56,6 +56,11 @@ class RunningCluster:
 
     def start(self) -> None:
         """Start the launcher, and wait until JSON-RPC answers and every slave is connected."""
+        self.launch()
+        self.wait_until_ready()
+
+    def launch(self) -> None:
+        """Start the launcher, and return at once."""
         command = [*self._program, "--data-dir", str(self.data_dir)]
         command += ["--rpc-port", str(self.port), "--admin-port", str(self.admin_port)]
         command += ["--start-timeout-s", str(PATIENCE_S)]
@@ -63,7 +68,6 @@ class RunningCluster:
             self._launcher = subprocess.Popen(
                 [*command, *self._flags], cwd=self._folder, stdout=log, stderr=log
             )
-        self.wait_until_ready()
 
     def stop(self) -> None:
         """Stop the cluster as Ctrl-C does."""
@@ -81,6 +85,11 @@ class RunningCluster:
             yield
         finally:
             self._launcher.send_signal(signal.SIGCONT)
+
+    @property
+    def is_launched(self) -> bool:
+        """Whether the launcher was started, and hasn't been seen to end."""
+        return self._launcher is not None and self._launcher.returncode is None
 
     @property
     def launcher_pid(self) -> int:
