@@ -94,7 +94,7 @@ class Outages:
     """The power cuts of one cluster."""
 
     def __init__(self, disk: DiskImage, chance: random.Random, replicas: int) -> None:
-        flags = ("--shards", "2", "--replicas", str(replicas))
+        flags = ("--shards", "2" if replicas == 1 else "4", "--replicas", str(replicas))
         self.cluster: Final = RunningCluster(disk.path / "data", *flags)
         self.acknowledged: Final[list[Any]] = []
         self._disk: Final = disk
