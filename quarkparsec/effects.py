@@ -4,8 +4,8 @@ A machine (`quarkparsec.shard.machine`, `quarkparsec.root.machine`) takes one ev
 driver must carry them out:
 
 1. Persist: apply the batches of one machine IN THE ORDER GIVEN. Send `Persisted(token)` back only AFTER the batch has
-   been applied and, with `sync`, would survive a power cut. A synced write must make all earlier writes durable, too.
-   A log-structured store does that.
+   been applied and, with `sync`, would survive a power cut. A synced write must make all earlier writes durable, too,
+   as `quarkparsec.store` demands.
 2. Send: send the message at once. Order doesn't matter, and messages may be lost. The machine itself waits for
    `Persisted` before it sends a message that promises durable data.
 3. Run: call the job outside the event loop, with a stopwatch that starts with it, and send `JobDone(job_id, result)`

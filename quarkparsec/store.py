@@ -2,6 +2,8 @@
 
 A batch maps keys to values, or to None for deletion. It is applied completely or not at all. Keys are compared as
 bytes. A running node uses `cluster.disk.leveldb`; the simulator and tests use `MemoryStore`, which needs no disk.
+
+A power cut leaves a prefix of the batches: all up to the last synced one, and perhaps some of the next ones.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ class Store(Reader, Protocol):
     """A store that can be read and written."""
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
-        """Apply `batch` atomically. With `sync`, return only when it would survive a power cut."""
+        """Apply `batch` atomically. With `sync`, return only when it and all earlier ones are durable."""
 
     def snapshot(self) -> Reader:
         """A view that isn't affected by later writes."""

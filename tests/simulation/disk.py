@@ -1,7 +1,7 @@
 """A disk that can lose unsynced writes.
 
-A write is readable at once and survives if the process is killed. A power cut may lose the latest unsynced writes: a
-log-structured store recovers whole batches, in order.
+A write is readable at once and survives if the process is killed. A power cut may lose the latest unsynced writes,
+as whole batches. `tests/faults/test_power_of_a_store.py` checks that LevelDB on ext4 ends in one of these `outcomes`.
 """
 
 from __future__ import annotations
@@ -42,6 +42,14 @@ class Disk:
         self._unsynced.append(dict(batch))
         if sync:
             self._settle(len(self._unsynced))
+
+    def outcomes(self) -> Iterator[MemoryStore]:
+        """Everything that a power cut may leave now."""
+        left = self._safe.snapshot()
+        yield left.snapshot()
+        for batch in self._unsynced:
+            left.write(batch, sync=True)
+            yield left.snapshot()
 
     def cut_power(self, random: Random) -> None:
         """Lose some of the unsynced writes, starting from the latest."""

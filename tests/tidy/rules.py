@@ -1,12 +1,13 @@
 """The house rules. Each is a function that returns complaints about a source file, so each has its own small test.
 
-A rule that needs many exceptions is a bad rule. The only exceptions are the places that may catch any exception, and
-the one that runs generated source.
+A rule that needs many exceptions is a bad rule. The only exceptions are the places that may catch any exception,
+the one that runs generated source, and those that write files on which no start depends.
 """
 
 from __future__ import annotations
 
 import ast
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import PurePath
@@ -35,6 +36,31 @@ EXEC_FILES: Final = {
     "quarkparsec/runners/evm/compiled/program.py",  # compiled contracts: an attacker could stall an interpreter
 }
 
+DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}
+SCRATCH_WRITERS: Final = {
+    "cluster/bus/tls.py": {"fdopen"},  # a file in memory
+    "cluster/commands/auditing/copying.py": {
+        "open",
+        "mkdir",
+        "link",
+        "copyfile",
+        "copytree",
+    },  # temporary
+    "cluster/data_lock.py": {"open"},  # a lock ends with its process
+    "cluster/local/layout.py": {"mkdir"},  # the folders for logs and process ids
+    "cluster/local/log_files.py": {"copyfile"},  # an old log
+    "cluster/local/watchdog.py": {"open", "write_text"},  # logs and process ids
+}
+"""The calls that may write without syncing, by file."""
+WRITING_METHODS: Final = {
+    *("write_text", "write_bytes", "touch", "mkdir", "rename", "hardlink_to", "symlink_to"),
+}
+WRITING_FUNCTIONS: Final = {
+    "os": {"makedirs", "replace", "renames", "link", "symlink", "fsync", "fdatasync"},
+    "shutil": {"copy", "copy2", "copyfile", "copytree", "move"},
+}
+WRITING_MODE: Final = re.compile(r"'[rbt]*[wax+][bt+]*'|.*O_(CREAT|WRONLY|RDWR).*")
+
 
 class Source(NamedTuple):
     """A source file: its path from the root, and its text."""
@@ -61,6 +87,7 @@ def complaints(source: Source) -> Iterator[str]:
             yield from _calls(source, node)
             yield from _asserts(source, node)
             yield from _excepts(source, node)
+            yield from _writes(source, node)
     if source.is_pure and not ast.get_docstring(tree):
         yield f"{source.path}: a module of quarkparsec opens with prose"
 
@@ -117,6 +144,22 @@ def _excepts(source: Source, node: ast.AST) -> Iterator[str]:
     name = node.type.id if isinstance(node.type, ast.Name) else None
     if node.type is None or name in ("Exception", "BaseException"):
         yield f"{source.path}:{node.lineno}: catches everything, which only the edges may"
+
+
+def _writes(source: Source, node: ast.AST) -> Iterator[str]:
+    path = str(source.path)
+    if source.is_pure or path in DURABLE_WRITERS or not isinstance(node, ast.Call):
+        return
+    owner, _, name = ast.unparse(node.func).rpartition(".")
+    arguments = map(ast.unparse, (*node.args, *(each.value for each in node.keywords)))
+    writes = (
+        (name in WRITING_METHODS and owner)
+        or name in WRITING_FUNCTIONS.get(owner, ())
+        or (name in ("open", "fdopen") and any(map(WRITING_MODE.fullmatch, arguments)))
+        or (name == "replace" and owner and len(node.args) == 1 and not node.keywords)  # of a path
+    )
+    if writes and name not in SCRATCH_WRITERS.get(path, ()):
+        yield f"{path}:{node.lineno}: {name}() may not survive a power cut; use cluster.disk.durable"
 
 
 def crowded_folders(paths: Iterable[PurePath]) -> list[str]:

@@ -54,6 +54,12 @@ def test_no_two_modules_define_the_same_class_name() -> None:
         ("cluster/x.py", "assert a", "invariant"),
         ("cluster/x.py", "try:\n a()\nexcept Exception:\n b()", "catches everything"),
         ("cluster/x.py", "try:\n a()\nexcept:\n b()", "catches everything"),
+        ("cluster/x.py", "path.write_text(a)", "power cut"),
+        ("cluster/x.py", "path.open(mode='xb')", "power cut"),
+        ("cluster/x.py", "os.open(path, os.O_CREAT)", "power cut"),
+        ("cluster/x.py", "path.replace(other)", "power cut"),
+        ("cluster/x.py", "shutil.move(a, b)", "power cut"),
+        ("cluster/local/layout.py", "path.write_bytes(a)", "power cut"),
         ("quarkparsec/x.py", "a = 1", "prose"),
     ],
 )

@@ -40,6 +40,13 @@ def test_a_member_without_data_gets_a_copy(tmp_path: Path) -> None:
         wait_for(lambda: has_key(last), "the member doesn't start again")
 
 
+def test_marking_goes_on_after_a_crash(tmp_path: Path) -> None:
+    folders = [tmp_path / "etcd-0", tmp_path / "etcd-1"]
+    mark_as_new(folders[:1])
+    mark_as_new(folders)
+    assert (folders[1] / "new").exists()
+
+
 def test_a_new_member_is_not_lost(tmp_path: Path) -> None:
     mark_as_new([tmp_path / "etcd-0"])
     assert not join_anew(tmp_path / "etcd-0", "http://127.0.0.1:1", [])
