@@ -14,6 +14,7 @@ from cluster.disk.manifest import CURRENT, logs_of, read_manifest
 from cluster.disk.records import read_records
 from cluster.disk.write_log import WriteLog, synced_bytes
 from quarkparsec.errors import Damaged, DiskFull
+from quarkparsec.store import Reader
 
 ROWS: Final = {b"%04d" % number: b"%04d" % number * 25 for number in range(400)}
 
@@ -22,6 +23,20 @@ def flip(path: Path, place: int, bit: int = 1) -> None:
     held = bytearray(path.read_bytes())
     held[place] ^= bit
     path.write_bytes(held)
+
+
+def is_scan_refused(reader: Reader) -> bool:
+    """Whether a scan raises an error. Every read that doesn't must be right."""
+    for key in list(ROWS)[::-19]:
+        with suppress(Damaged):
+            assert reader.get(key) == ROWS[key]
+    try:
+        found = dict(reader.scan(b"", b"\xff"))
+    except Damaged:
+        return True
+    is_right = found == ROWS
+    assert is_right, f"{len(found)} of {len(ROWS)} rows"
+    return False
 
 
 def test_a_flipped_bit_in_any_block_gives_an_error_or_the_right_rows(tmp_path: Path) -> None:
@@ -35,14 +50,7 @@ def test_a_flipped_bit_in_any_block_gives_an_error_or_the_right_rows(tmp_path: P
     for place in places:
         flip(table, place)
         with closing(LevelDBStore(tmp_path)) as store:
-            for reader in (store, store.snapshot()):
-                try:
-                    assert dict(reader.scan(b"", b"\xff")) == ROWS, place
-                except Damaged:
-                    refused += 1
-                for key in list(ROWS)[::-19]:
-                    with suppress(Damaged):
-                        assert reader.get(key) == ROWS[key], place
+            refused += is_scan_refused(store) + is_scan_refused(store.snapshot())
         flip(table, place)
     assert refused > len(places) / 2
 
