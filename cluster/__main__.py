@@ -1,4 +1,4 @@
-"""`python -m cluster master|slave|gateway --name … --config cluster.json`: one process of a cluster."""
+"""`python -m cluster master|slave|gateway [--name …] --config cluster.json`: one process of a cluster."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
@@ -17,11 +18,13 @@ import uvloop
 
 from cluster import exit_status
 from cluster.advice import as_typed
+from cluster.config import load_config
 from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
 from cluster.lifeline import end_with_parent
 from cluster.logs import LogOptions, start_logging
+from cluster.migration.directory import migrate
 from cluster.open_files import allow_open_files
 from cluster.options import log_options
 from cluster.stop_signal import stop_signal
@@ -52,6 +55,10 @@ name_option = click.option(
     "--name", required=True, help="Name of this process in the configuration."
 )
 
+optional_name_option = click.option(
+    "--name", help="Name of this process in the configuration, if that has several of its kind."
+)
+
 
 @click.group()
 def main() -> None:
@@ -61,11 +68,12 @@ def main() -> None:
 @main.command()
 @config_option
 @log_options
-@name_option
-def master(config: Path, logs: LogOptions, name: str) -> None:
+@optional_name_option
+def master(config: Path, logs: LogOptions, name: str | None) -> None:
     """Coordinate the epochs. A single master also serves JSON-RPC."""
     from cluster.master.process import run_master
 
+    name = name or _only_name(config, logs, "master")
     _run(config, logs, name, run_master, lock=LOCK_FILE)
 
 
@@ -83,12 +91,17 @@ def slave(config: Path, logs: LogOptions, name: str) -> None:
 @main.command()
 @config_option
 @log_options
-@name_option
-def gateway(config: Path, logs: LogOptions, name: str) -> None:
+@optional_name_option
+@click.option("--host", help="Run a further gateway with the same rules, on this address.")
+@click.option("--port", type=click.IntRange(1, 65_535), help="Likewise, on this port.")
+def gateway(
+    config: Path, logs: LogOptions, name: str | None, host: str | None, port: int | None
+) -> None:
     """Serve JSON-RPC. A cluster can have any number of gateways."""
     from cluster.gateway.process import run_gateway
 
-    _run(config, logs, name, run_gateway, lock=None)
+    name = name or _only_name(config, logs, "gateway")
+    _run(config, logs, name, partial(run_gateway, host=host, port=port), lock=None)
 
 
 @main.command()
@@ -146,6 +159,19 @@ Work = Callable[[Identity, str, asyncio.Event], Coroutine[Any, Any, None]]
 """What a process does: for a cluster, under a name, until an event."""
 
 
+def _only_name(config: Path, logs: LogOptions, kind: str) -> str:
+    """The name of the configuration's only master, or only gateway."""
+    try:
+        cluster = load_config(config)
+    except QuarkparsecError:
+        with _reasons(config, logs, kind):
+            raise
+    names = [each.name for each in (cluster.masters if kind == "master" else cluster.gateways)]
+    if len(names) != 1:
+        raise click.UsageError(f"{config} has {len(names)} {kind}s; say which one with --name")
+    return names[0]
+
+
 def _run(config: Path, logs: LogOptions, name: str, work: Work, *, lock: str | None) -> None:
     """Set up the process, and run `work` until a stop signal.
 
@@ -157,6 +183,7 @@ def _run(config: Path, logs: LogOptions, name: str, work: Work, *, lock: str | N
     gc.freeze()
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     with _reasons(config, logs, name), ExitStack() as held:
+        migrate(config, partial(events.warning, "%s"))
         if lock is not None:
             held.enter_context(DataLock(config.parent, lock)).share()
         uvloop.run(_until_signal(load_identity(config), name, work))

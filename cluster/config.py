@@ -17,6 +17,8 @@
         "page": true,                       whether browsers get the live page; it needs "qp" among the "apis"
         "apis": null,                       the namespaces that it serves, such as ["eth", "net"]; null is all
         "metrics": true,                    whether it answers GET /metrics
+        "own_process": false,               true: a single master serves only this gateway's admin port, and
+                                            `python -m cluster gateway` the other one; may be left out
         "budget": null                      what a client may spend each second (quarkparsec/jsonrpc/README.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
       }, …],
@@ -55,6 +57,7 @@ from cluster.disk.durable import write_file
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
+from quarkparsec.migration.files import current_config
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.versions import DATA_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
@@ -100,6 +103,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     budget: int | None = None
     page: bool = True
     metrics: bool = True
+    own_process: bool | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def url(self) -> str:
@@ -174,7 +178,9 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def own_gateways(self) -> list[GatewayConfig]:
         """The gateways that are processes of their own."""
-        return [one for one in self.gateways if one is not self.gateway_in_master]
+        return [
+            one for one in self.gateways if one is not self.gateway_in_master or one.own_process
+        ]
 
     def places(self) -> tuple[SlavePlace, ...]:
         """The slaves that a new chain begins with."""
@@ -200,7 +206,7 @@ class _AnyConfig(msgspec.Struct):
 def load_config(path: Path) -> ClusterConfig:
     """Read and check a cluster file. Raises InvalidInput, Incompatible."""
     try:
-        text = path.read_bytes()
+        text = current_config(path.read_bytes())
         check_format(str(path), b"%d" % msgspec.json.decode(text, type=_AnyConfig).format)
         config = msgspec.json.decode(text, type=ClusterConfig)
     except OSError as error:

@@ -416,9 +416,6 @@ MOVES_REMEMBERED: Final = 16
 AUDIT_FINDINGS_MAX: Final = 1_000
 """Findings that an audit lists. One flipped byte early in a chain can contradict every later block."""
 
-AUDIT_ROWS_AT_ONCE: Final = 10_000
-"""Rows that a replay copies in one write when it divides a shard: a few megabytes."""
-
 # --- tickets
 
 TICKET_BOUND_MAX: Final = 2**64 - 1

@@ -9,8 +9,12 @@ A power cut leaves a prefix of the batches: all up to the last synced one, and p
 from __future__ import annotations
 
 from bisect import bisect_left, insort
-from collections.abc import Iterator, Mapping
-from typing import Protocol
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
+from typing import Final, Protocol
+
+ROWS_AT_ONCE: Final = 10_000
+"""Rows in one write of a long copy: a few megabytes."""
 
 Batch = dict[bytes, bytes | None]
 """Writes that become visible together. None deletes a key."""
@@ -76,6 +80,13 @@ class MemoryStore:
     def _delete(self, key: bytes) -> None:
         if self._values.pop(key, None) is not None:
             del self._keys[bisect_left(self._keys, key)]
+
+
+def write_in_pieces(store: Store, rows: Iterable[tuple[bytes, bytes | None]]) -> None:
+    """Write any number of rows with bounded memory. That is neither atomic nor durable."""
+    rest = iter(rows)
+    while batch := dict(islice(rest, ROWS_AT_ONCE)):
+        store.write(batch, sync=False)
 
 
 def prefix_stop(prefix: bytes) -> bytes:

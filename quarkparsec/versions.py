@@ -1,14 +1,16 @@
 """The versions of this release, and which others it works with.
 
 Two processes work together if neither is too old for the other, and both keep their data in the same format: replicas
-copy each other's rows as they are. Data in another format is refused and left alone. It isn't damaged.
+copy each other's rows as they are. The data of an earlier release is migrated (`quarkparsec.migration`). Any other
+format is refused and left alone. It isn't damaged.
 
 What a change means for these numbers:
 
     a new message, or a new last field with a default    nothing; but expect peers that don't know it
     the next release will rely on such an addition       raise PROTOCOL; that release raises PROTOCOL_MIN to it
     any other change of a message, or of its meaning     raise PROTOCOL, and PROTOCOL_MIN to the same number
-    rows or files that the last release would misread    raise DATA_FORMAT
+    rows or files that the last release would misread    raise DATA_FORMAT, add a migration, and store a chain of
+                                                         the new format in tests/releases
 
 After the last two, a cluster can't be upgraded while it runs. tests/wire/test_envelope_shapes.py checks the messages.
 """
@@ -33,6 +35,8 @@ FORMAT_ROW: Final = b"m:schema"
 FORMAT_MARK: Final = b"%d" % DATA_FORMAT
 FIRST_MARK: Final = b"5"
 """The format of root chains and root logs that have no mark: release 0.1.0 wrote none."""
+MIGRATED_MARK: Final = b"2"
+"""The format of an earlier release, which is migrated."""
 
 
 class Versions(NamedTuple):
@@ -65,6 +69,11 @@ def check_format(what: str, mark: bytes) -> None:
     """Raise Incompatible unless this release reads data with this mark. `what` names the data."""
     if mark == FORMAT_MARK:
         return
+    if mark == MIGRATED_MARK:
+        raise Incompatible(
+            f"{what} has data format 2, from an older release. It isn't damaged: put the folders of the master "
+            f"and of all slaves into one data directory, and start the cluster there once, which migrates them"
+        )
     writer = "an older" if mark.isdigit() and int(mark) < DATA_FORMAT else "a newer"
     raise Incompatible(
         f"{what} has data format {mark.decode(errors='replace')}, from {writer} release; "

@@ -9,7 +9,8 @@ from cluster.command import Command
 from cluster.disk.durable import write_file
 from cluster.genesis_file import read_genesis
 from cluster.options import GenesisPath, UserPath
-from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.genesis import for_new_chain, parse_genesis
+from quarkparsec.migration.files import current_genesis
 
 WEI_PER_ETHER = 10**18
 
@@ -46,7 +47,7 @@ def main(
     """Create a genesis file for a chain of your own."""
     changes = {"chain_id": chain_id, "shard_count": shards, "alloc": dict(map(_account, fund))}
     changes |= {"coinbase": coinbase} if coinbase else {}
-    held = read_genesis(base)
+    held = for_new_chain(current_genesis(read_genesis(base)))
     parse_genesis(held)
     text = orjson.dumps(orjson.loads(held) | changes, option=orjson.OPT_INDENT_2) + b"\n"
     genesis = parse_genesis(text)

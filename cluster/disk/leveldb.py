@@ -88,8 +88,11 @@ class LevelDBReader:
 class LevelDBStore(LevelDBReader):
     """One LevelDB database. Only one process can open it at a time."""
 
-    def __init__(self, path: Path, sharers: int = 1) -> None:
-        """`sharers` is the number of databases that share this process's memory. Raises Incompatible."""
+    def __init__(self, path: Path, sharers: int = 1, *, is_old: bool = False) -> None:
+        """`sharers` is the number of databases that share this process's memory.
+
+        Raises Incompatible for another format, unless a migration says that it `is_old`.
+        """
         self.path: Final = path
         start_compactor()
         with ExitStack() as held, _explained_opening(path):
@@ -106,7 +109,7 @@ class LevelDBStore(LevelDBReader):
         self._cursor: Final = Cursor(database)
         super().__init__(database, self._cursor.get)
         try:
-            if (mark := self.get(FORMAT_ROW)) is not None:
+            if not is_old and (mark := self.get(FORMAT_ROW)) is not None:
                 check_format(f"the database {path.name}", mark)
         except Damaged:
             pass  # an audit or a repair still reads the other rows

@@ -14,6 +14,8 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
+from msgspec.structs import replace
+
 from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
@@ -62,7 +64,14 @@ async def open_node(identity: Identity, router: Router) -> AsyncIterator[Cluster
         admission.close()
 
 
-async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) -> None:
+async def serve(
+    identity: Identity,
+    config: GatewayConfig,
+    stop: asyncio.Event,
+    *,
+    has_public: bool = True,
+    has_admin: bool = True,
+) -> None:
     """Serve JSON-RPC and the admin methods until `stop`. Raises Unavailable if a port isn't available."""
     router = Router(identity, identity.credentials(Role.GATEWAY, config.name))
     meter = GatewayMeter(config.name, is_in_master=config == identity.config.gateway_in_master)
@@ -72,24 +81,42 @@ async def serve(identity: Identity, config: GatewayConfig, stop: asyncio.Event) 
         public = _public_server(identity, config, node, news, meter, Scrapes(router, meter))
         admin = _admin_server(identity, config, node)
         try:
-            await public.start(config.host, config.port)
+            if has_public:
+                await public.start(config.host, config.port)
             # This is last: if it accepts this directory's token, the other port belongs to this cluster, too.
-            await admin.start(config.admin.host, config.admin.port)
-            log.info("JSON-RPC on http://%s:%d", config.host, config.port)
+            if has_admin:
+                await admin.start(config.admin.host, config.admin.port)
+            if has_public:
+                log.info("JSON-RPC on http://%s:%d", config.host, config.port)
             await stop.wait()
         finally:
             await asyncio.gather(public.stop(), admin.stop())
             news.close()
 
 
-async def run_gateway(identity: Identity, name: str, stop: asyncio.Event) -> None:
-    """Run a gateway of the configuration until `stop`."""
+async def run_gateway(
+    identity: Identity,
+    name: str,
+    stop: asyncio.Event,
+    host: str | None = None,
+    port: int | None = None,
+) -> None:
+    """Run a gateway of the configuration until `stop`.
+
+    With `host` or `port`, it is a further gateway with the same rules at that address, and without an admin port.
+    """
     config = identity.config.gateway(name)
-    if config == identity.config.gateway_in_master:
+    is_further = host is not None or port is not None
+    if not is_further and config not in identity.config.own_gateways:
         raise InvalidInput(
-            f"{name} is part of the master's process, because there is a single master"
+            f"{name} is part of the master's process, because there is a single master; "
+            f"start a further gateway with --port"
         )
-    await serve(identity, config, stop)
+    has_admin = not is_further and config != identity.config.gateway_in_master
+    if not has_admin:  # another process has this name
+        host, port = host or config.host, port or config.port
+        config = replace(config, name=f"gateway-{port}", host=host, port=port)
+    await serve(identity, config, stop, has_admin=has_admin)
 
 
 def _public_server(

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +38,7 @@ from cluster.local.rpc_client import RpcClient
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
+from cluster.migration.directory import migrate
 from cluster.options import (
     GenesisPath,
     console_level_option,
@@ -130,6 +132,11 @@ def main(
         lock.take_alone()
         if clean:
             directory.clear()
+        if directory.config.exists():
+            migrate(
+                directory.config,
+                partial(console.print, soft_wrap=True, highlight=False, markup=False),
+            )
         if leaves_log(directory, wanted):
             lock.share()
             asyncio.run(leave_log(console, directory, logs))

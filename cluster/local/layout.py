@@ -10,6 +10,7 @@
     run/            one file per process with its process id
     master-0/ …     the root chain, as each master has it
     etcd-0/ …       the masters' log, if there are several
+    format-2/       after a migration, the old release's data (cluster/migration/directory.py)
     slave-0/ …      the shards of each slave, and the topology as the slave last heard it
 
 A later start continues the same chain with the same processes, and refuses options that ask for others. Only the
@@ -18,6 +19,7 @@ ports and rules for clients, the time between blocks, and whether there are seve
 
 from __future__ import annotations
 
+import contextlib
 import secrets
 import shutil
 import time
@@ -25,6 +27,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster import GENESIS_FILES
 from cluster.config import (
@@ -37,14 +40,18 @@ from cluster.config import (
 )
 from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
 from cluster.disk.durable import make_folder, write_file
+from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.genesis_file import load_genesis, read_genesis, save_genesis
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
 from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import free_bus_ports
 from cluster.local.shape import Doors, Replicas, new_config, with_doors, with_replicas
-from quarkparsec.chain.genesis import Genesis, parse_genesis
-from quarkparsec.errors import MALFORMED, InvalidInput, Unavailable
+from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
+from quarkparsec.chain.genesis import Genesis, for_new_chain, parse_genesis
+from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
+from quarkparsec.migration.files import EARLIER_RULES
+from quarkparsec.types import is_shard_count
 
 DEVNET: Final = GENESIS_FILES / "devnet.json"
 
@@ -78,7 +85,7 @@ class DataDirectory:
     def __init__(self, path: Path) -> None:
         self.path: Final = path.absolute()
         self.config: Final = self.path / CONFIG_FILE
-        self.genesis: Final = self.path / "genesis.json"
+        self.genesis: Final = self.path / GENESIS_FILE
         self.secret: Final = self.path / "secret"
         self.token: Final = self.path / "jwt.hex"
         self.logs: Final = self.path / "logs"
@@ -96,12 +103,13 @@ class DataDirectory:
         return DataLock(self.path)
 
     def check_is_there(self) -> None:
-        """Raise Unavailable if there is no cluster's configuration in the folder."""
+        """Raise Unavailable if there is no cluster's configuration in the folder, or Incompatible."""
         self._check_no_restore()
         if not self.config.exists():
             raise Unavailable(
                 f"{self.path} is not the data directory of a cluster; choose the right one with --data-dir"
             )
+        check_is_current(self.path)
 
     def check_is_ours(self) -> None:
         """Raise InvalidInput if the folder holds other files than a cluster's: --clean would delete them."""
@@ -135,17 +143,17 @@ class DataDirectory:
         if self.config.exists():
             self._check_chain(options)
             config = self._resume(options)
-        elif self.chains:
+        elif self.chains or needs_migration(self.path):
             raise InvalidInput(
                 f"{self.path} holds a chain, but {CONFIG_FILE} is missing; "
-                f"restore the file, or delete the chain with --clean"
+                f"restore the file, or choose another --data-dir"
             )
         else:
             text = _read_genesis(options.genesis or DEVNET, options.shards)
             text = for_development(text, int(time.time())) if options.dev else text
             genesis = parse_genesis(text)
             config = new_config(genesis, options.replicas or 1, options.slaves, options.doors)
-            config = msgspec.structs.replace(config, min_epoch_ms=options.min_epoch_ms)
+            config = replace(config, min_epoch_ms=options.min_epoch_ms)
             self.create(text, genesis)
         config = with_rules(config, options.rules)
         self.make_folders()
@@ -184,7 +192,7 @@ class DataDirectory:
         self._set_slaves(config, [slave for slave in config.slaves if slave.name != name])
 
     def _set_slaves(self, config: ClusterConfig, slaves: list[SlaveConfig]) -> None:
-        save_config(self.config, msgspec.structs.replace(config, slaves=slaves))
+        save_config(self.config, replace(config, slaves=slaves))
 
     # --- within
 
@@ -200,18 +208,41 @@ class DataDirectory:
         if held.development != options.dev:
             kind, flag = ("a", "with") if held.development else ("no", "without")
             raise InvalidInput(
-                f"{self.path} holds {kind} development chain; start it {flag} --dev, choose another --data-dir, "
-                f"or delete the old chain with --clean"
+                f"{self.path} holds {kind} development chain; start it {flag} --dev, "
+                f"or choose another --data-dir"
             )
-        if options.genesis is None and options.shards is None:
-            return
-        wanted = _read_genesis(options.genesis or self.genesis, options.shards)
-        wanted = for_development(wanted, held.timestamp) if options.dev else wanted
-        if wanted != self.genesis.read_bytes() and parse_genesis(wanted).hash != held.hash:
-            asked = options.genesis or f"the chain with {options.shards} shards that you asked for"
+        count = self._shard_count(held)
+        if options.shards is not None and not (
+            is_shard_count(options.shards) and held.shard_count <= options.shards <= count
+        ):
             raise InvalidInput(
-                f"{self.path} holds another chain than {asked}; choose another --data-dir, "
-                f"or delete the old chain with --clean"
+                f"the chain in {self.path} has {count} shards, not {options.shards}; start it without "
+                f"--shards (scripts/reshard.py then doubles them), or choose another --data-dir"
+            )
+        if options.genesis is not None:
+            self._check_genesis(held, options.genesis, options)
+
+    def _shard_count(self, held: Genesis) -> int:
+        """How many shards the chain has now, as its slaves last heard. Splits don't change the genesis file."""
+        counts = [held.shard_count]
+        for path in self.path.glob(f"*/{TOPOLOGY_FILE}"):
+            with contextlib.suppress(Corrupt):  # the slave will ask the master again
+                topology = load_topology(path)
+                counts += [] if topology is None else [topology.shard_count]
+        return max(counts)
+
+    def _check_genesis(self, held: Genesis, path: Path, options: Options) -> None:
+        text = _read_genesis(path, None if options.shards is None else held.shard_count)
+        text = for_development(text, held.timestamp) if options.dev else text
+        if text == self.genesis.read_bytes():
+            return
+        wanted = parse_genesis(text)
+        is_included = path.resolve().parent == GENESIS_FILES.resolve()
+        earlier = [replace(wanted, **rules) for rules in EARLIER_RULES if is_included]
+        if all(each.digest != held.digest for each in (wanted, *earlier)):
+            raise InvalidInput(
+                f"{self.path} holds another chain than {path}: {_differences(held, wanted)}. "
+                f"Start it without --genesis, or choose another --data-dir"
             )
 
     def _resume(self, options: Options) -> ClusterConfig:
@@ -233,7 +264,7 @@ class DataDirectory:
                     f"this cluster has {held.replicas} replicas; start it with --replicas 1 first"
                 )
             held = with_replicas(held, replicas, options.doors)
-        held = msgspec.structs.replace(held, min_epoch_ms=options.min_epoch_ms)
+        held = replace(held, min_epoch_ms=options.min_epoch_ms)
         return with_doors(held, options.doors)
 
 
@@ -256,12 +287,30 @@ def for_development(text: bytes, now_s: int) -> bytes:
     return msgspec.json.encode({**fields, **chosen})
 
 
+def _differences(held: Genesis, wanted: Genesis) -> str:
+    """The fields in which two chains differ, with both values if they are short."""
+    ours, theirs = _rules(held), _rules(wanted)
+    return "; ".join(
+        f"its {name} is {value}, not {theirs[name]}"
+        if isinstance(value, int | str)
+        else f"its {name} differs"
+        for name, value in ours.items()
+        if value != theirs[name]
+    )
+
+
+def _rules(genesis: Genesis) -> dict[str, object]:
+    """What a chain's hash covers, by the fields of the file."""
+    rules = msgspec.structs.asdict(genesis)
+    for name in ("min_epoch_ms", "heartbeat_ms", "history_ms", "archive", "migration"):
+        del rules[name]
+    well_known = genesis.well_known, rules.pop("everywhere")
+    return rules | {"alloc": genesis.alloc.summary.digest, "well_known": well_known}
+
+
 def _read_genesis(path: Path, shards: int | None) -> bytes:
-    text = read_genesis(path)
+    text = for_new_chain(read_genesis(path))
     if shards is None:
         return text
-    try:
-        fields = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
-    except MALFORMED as error:
-        raise InvalidInput(f"{path}: {error}") from error
+    fields = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
     return msgspec.json.encode({**fields, "shard_count": shards})

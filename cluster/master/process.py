@@ -171,4 +171,4 @@ async def _serve(identity: Identity, begun: asyncio.Event) -> None:
     if config is None:
         await asyncio.Event().wait()
     else:
-        await serve(identity, config, asyncio.Event())
+        await serve(identity, config, asyncio.Event(), has_public=not config.own_process)

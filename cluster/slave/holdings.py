@@ -18,13 +18,13 @@ import contextlib
 import logging
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from pathlib import Path
 from typing import Any, Final
 
 from cluster.disk.division import open_database
-from cluster.disk.durable import make_folder, write_file
+from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
+from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
 from cluster.identity import Identity
 from cluster.limits import POOL_PART_TRANSACTIONS
 from cluster.metrics.slave_meter import SlaveMeter
@@ -34,7 +34,6 @@ from cluster.slave.replicas import Peers, Replicas
 from cluster.slave.setbacks import Setbacks
 from cluster.slave.shard_copy import Ask
 from cluster.slave.shard_host import ShardHost
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.replication.leader import FollowerSaid
@@ -53,9 +52,6 @@ from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.replication import FollowerReport, PoolPassedOn
 
 log = logging.getLogger("slave")
-
-TOPOLOGY_FILE: Final = "topology"
-_DIGEST_BYTES: Final = 8
 
 
 class Holdings:
@@ -450,20 +446,3 @@ class Holdings:
             raise self._down_error(shard_id)
         if self._topology is not None and shard_id not in self.shards:
             raise Elsewhere(f"{self._name} doesn't lead shard {shard_id}")
-
-
-def load_topology(path: Path) -> Topology | None:
-    """The saved topology, or None if there is none. Raises Corrupt."""
-    if not path.exists():
-        return None
-    saved = path.read_bytes()
-    digest, encoded = saved[:_DIGEST_BYTES], saved[_DIGEST_BYTES:]
-    if keccak(encoded)[:_DIGEST_BYTES] != digest:
-        raise Corrupt("the saved topology is damaged")
-    return Topology.decode(encoded)
-
-
-def save_topology(path: Path, topology: Topology) -> None:
-    """Save a topology durably and atomically. If this is interrupted, the previous one remains."""
-    encoded = topology.encode()
-    write_file(path, keccak(encoded)[:_DIGEST_BYTES] + encoded)

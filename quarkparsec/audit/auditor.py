@@ -11,6 +11,9 @@ Either way, all own balances and the pending fees must be the supply, to the wei
 shard's balances must change by what its legs say. If a root block splits the shards, its blocks and legs belong to
 the old number of shards, and the states after it to the new one.
 
+A migrated chain is run again from its first block (`Genesis.first_block`). Of earlier blocks, the hashes, the roots
+of transactions and receipts, and the states that are still kept are checked.
+
 If a shard has several replicas, the blocks and the state of each are checked. Whatever is summed, compared or run
 again comes from the first one, because the others have the same hashes. A replica that lags is checked up to its last
 block.
@@ -80,11 +83,13 @@ class Auditor:
         """The first replica of each shard."""
         self.lagging: Final[dict[tuple[ShardId, str], Epoch]] = {}
         """Replicas that lack blocks, with the last root block that each has applied."""
+        self.unreplayable = range(0)
+        """The epochs that should have been run again, but are from before a migration."""
         self._empty_store: Final = databases.empty_store
         self._at_rest: Final = databases.at_rest
         self._chain: Final = RootStore(databases.master)
         self._track: Final = track
-        self._money: Final = MoneyAudit(databases.genesis.supply, self._legs, self.findings)
+        self._money: Final = MoneyAudit(databases.genesis, self._legs, self.findings)
 
     @property
     def money(self) -> Money | None:
@@ -103,15 +108,24 @@ class Auditor:
         self._check_blocks(first, last)
         oldest = self._oldest_shown(first, last)
         replay |= first < oldest
+        first_block = self._genesis.first_block
+        if replay and first < first_block:
+            self.unreplayable = range(first, min(last, first_block) + 1)
+            self._check_tables(max(oldest, min(last, first_block) - 1), min(last - 1, first_block))
         self._check_tables(max(oldest, last if replay else first), last)
-        if replay:
+        if replay and last >= first_block:
             self._replay(first, last)
 
     def check_stored(self) -> None:
         """Check every block since genesis, and the last state. That needs no block to be run again."""
-        head = self.head()
-        self._check_blocks(Epoch(0), head)
-        self._check_tables(head, head)
+        self._check_blocks(Epoch(0), self.head())
+        self.check_last_state()
+        if first_block := self._genesis.first_block:
+            self._replay(first_block, first_block)
+
+    def check_last_state(self) -> None:
+        """Check only the state of all shards at the head, and the supply."""
+        self._check_tables(self.head(), self.head())
 
     # --- the databases
 
@@ -181,7 +195,8 @@ class Auditor:
                 self._check_epoch(*epoch)
                 root, parent = epoch
                 with self.findings.at(root.number, None, "legs") as note:
-                    self._legs(root, parent.shard_count).check(note)
+                    if number > self._genesis.first_block:
+                        self._legs(root, parent.shard_count).check(note)
 
     def _check_epoch(self, root: RootBlock, parent: RootBlock) -> None:
         home, fees = coinbase_home(parent), fees_credited(root, parent)
@@ -244,7 +259,10 @@ class Auditor:
         replay = ClusterReplay(
             self._genesis, self._chain, self._stores, self._empty_store, self.findings
         )
-        for number in self._track("blocks run again", range(1, last + 1)):
+        first_block = self._genesis.first_block
+        if first_block and (begun := self._root(first_block)) is not None:
+            self._money.check(begun, replay.sums)
+        for number in self._track("blocks run again", range(first_block + 1, last + 1)):
             epoch = self._epoch(number)
             if epoch is None:
                 return

@@ -17,6 +17,7 @@ from quarkparsec.chain.log import EMPTY_BLOOM, union
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.migration.blocks import current_legs
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.trie.building import ordered_root
@@ -58,6 +59,8 @@ class BodyAudit:
             self._note(f"the coinbase was credited {block.fees}, but {fees} was due")
         if self._header.extra_data != block.legs.commitment(block.sweep):
             self._note("the legs or the sweep in the body don't fit the header")
+        if block.legs.original and block.legs != current_legs(block.legs.original):
+            self._note("the legs aren't those that the block had before the migration")
         if self._summary.sweep != block.sweep:
             self._note("the block's sweep isn't the one in the root block")
         transactions = tuple(self._blocks.transactions(epoch))

@@ -7,14 +7,12 @@ chain has split it, and its other half may still be a copy of the whole.
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Iterator
 
 from quarkparsec.audit.findings import Note
 from quarkparsec.audit.replaying import replay_block
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -38,7 +36,7 @@ def catch_up(
     is_half = is_split and shard_id in [each.shard_id for each in whole.halves()]
     if not _apply_sealed(genesis, chain, whole.shard_id if is_half else shard_id, store):
         return False
-    born = Epoch(0) if shard_id < genesis.shard_count else _birth(chain, head, shard_id)
+    born = Epoch(0) if shard_id < genesis.shard_count else chain.birth_of(shard_id)
     if is_half:
         is_parent = shard_id == whole.shard_id
         batch = parent_batch(whole) if is_parent else child_batch(whole, born)
@@ -49,25 +47,9 @@ def catch_up(
     return True
 
 
-def _birth(chain: RootStore, head: RootBlock, shard_id: ShardId) -> Epoch:
-    """The first root block with a shard that genesis doesn't have. Raises Corrupt."""
-
-    def end(epoch: int) -> ShardId:
-        return ShardId(_block(chain, epoch).shard_count)
-
-    return Epoch(bisect_right(range(head.number), shard_id, key=end))
-
-
 def _blocks(chain: RootStore, born: Epoch, said: Epoch) -> Iterator[RootBlock]:
     """A shard that was away at its split counts from its return, and must have no block of its own before that."""
-    return (_block(chain, epoch) for epoch in range(born + 1, said + 1))
-
-
-def _block(chain: RootStore, epoch: int) -> RootBlock:
-    block = chain.block(Epoch(epoch))
-    if block is None:
-        raise Corrupt(f"root block {epoch} is missing")
-    return block
+    return map(chain.require, range(born + 1, said + 1))
 
 
 def _apply_sealed(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store) -> bool:

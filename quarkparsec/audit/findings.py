@@ -50,6 +50,13 @@ class Findings:
         if len(self.noted) < AUDIT_FINDINGS_MAX:
             self.noted.append(finding)
 
+    def first(self) -> str:
+        """The first finding in words, and how many more there are. There must be one."""
+        first, more = self.noted[0], self.count - 1
+        shard = "" if first.shard_id is None else f" of shard {first.shard_id}"
+        others = f" (and {more:,} more)" if more else ""
+        return f"at block {first.epoch}{shard}: {first.words}{others}"
+
 
 class CheckedPlace:
     """Where something is checked. Data that can't be read there becomes a finding and ends the check."""

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
 from quarkparsec.types import Epoch, ShardId, Wei
 
 Sums = Mapping[ShardId, Wei | None]
@@ -41,14 +42,15 @@ class MoneyAudit:
 
     def __init__(
         self,
-        genesis_supply: Wei,
+        genesis: Genesis,
         legs_of: Callable[[RootBlock, int], EpochLegs],
         findings: Findings,
     ) -> None:
         """`legs_of`: the legs of an epoch with the given number of shards."""
         self.latest: Money | None = None
         """The sums at the last epoch for which every shard could be summed."""
-        self._genesis_supply: Final = genesis_supply
+        self._genesis_supply: Final = genesis.supply
+        self._first_block: Final = genesis.first_block
         self._legs_of: Final = legs_of
         self._findings: Final = findings
         self._before: tuple[int, Sums] = (-1, {})
@@ -61,7 +63,7 @@ class MoneyAudit:
         """Note everything that doesn't add up at `root`."""
         self._check_supply(root, sums)
         epoch, before = self._before
-        if epoch == root.number - 1:
+        if self._first_block <= epoch == root.number - 1:
             with self._findings.at(root.number, None, "legs"):
                 self._check_gains(root, before, sums)
         self.remember(root.number, sums)

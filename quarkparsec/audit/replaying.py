@@ -1,4 +1,4 @@
-"""Runs the blocks of all shards again, from genesis along the root chain: each must reproduce its header.
+"""Runs the blocks of all shards again, from the first block along the root chain: each must reproduce its header.
 
 Everything that a block depends on comes from the root chain. Each state is built in a store of its own, so only the
 bodies are taken from the shard's database. On the way, `loans` checks what the shards have lent to each other.
@@ -22,7 +22,7 @@ from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.limits import AUDIT_ROWS_AT_ONCE, BLOCK_HASH_WINDOW
+from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
@@ -32,8 +32,10 @@ from quarkparsec.shard.blocks.replay import Watch, replay
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import Account
-from quarkparsec.state.shard_state import SealedState, ShardState
-from quarkparsec.store import Batch, Reader, Store
+from quarkparsec.state.first_state import first_accounts, first_codes
+from quarkparsec.state.place import Place
+from quarkparsec.state.shard_state import SealedState, ShardState, create_state
+from quarkparsec.store import Reader, Store, write_in_pieces
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 
 
@@ -57,8 +59,27 @@ def replay_block(
     return replay(state, block, opening, watch)
 
 
+def begin_state(
+    genesis: Genesis, chain: RootStore, shard_id: ShardId, source: Reader, store: Store
+) -> None:
+    """Fill an empty store with a shard's state after the first block. Raises Corrupt.
+
+    That of a migrated chain is taken from `source`, a database of the shard.
+    """
+    if not genesis.first_block:
+        open_shard(store, genesis, shard_id)
+        return
+    first, accounts = chain.require(genesis.first_block), first_accounts(source)
+    root = create_state(
+        store, genesis.hash, Place(shard_id, first.shard_count), accounts, first.number
+    )
+    if root != first.summaries[shard_id].shard_header().state_root:
+        raise Corrupt(f"the state that is kept for block {first.number} has another root")
+    write_in_pieces(store, first_codes(source))
+
+
 class ShardReplay:
-    """The replay of one shard along the root chain, from genesis or from the split that made the shard."""
+    """The replay of one shard along the root chain, from the first block or from the split that made the shard."""
 
     def __init__(
         self,
@@ -70,7 +91,7 @@ class ShardReplay:
     ) -> None:
         """`blocks` are those that the shard has stored; its state is built in `store`.
 
-        The store is empty, or was filled by `divide`.
+        The store was filled by `begin_state`, or by `divide`.
         """
         self._genesis: Final = genesis
         self._chain: Final = chain
@@ -101,7 +122,7 @@ class ShardReplay:
         """Follow the split in root block `born`. Returns the replay of the other half, built in the empty `store`."""
         whole = self._state.place
         own, other = whole.halves()
-        _copy_rows(self._store, store)
+        write_in_pieces(store, self._store.scan(b"", b"\xff"))
         store.write(child_batch(whole, born), sync=False)
         self._store.write(parent_batch(whole), sync=False)
         self._state.divide(own.shard_count)
@@ -117,16 +138,6 @@ class ShardReplay:
 
     def _own_balance(self, account: Account | None) -> int:
         return account.balance if account is not None and self._state.is_own(account) else 0
-
-
-def _copy_rows(source: Reader, target: Store) -> None:
-    batch: Batch = {}
-    for key, row in source.scan(b"", b"\xff"):
-        batch[key] = row
-        if len(batch) == AUDIT_ROWS_AT_ONCE:
-            target.write(batch, sync=False)
-            batch = {}
-    target.write(batch, sync=False)
 
 
 class ClusterReplay:
@@ -145,10 +156,17 @@ class ClusterReplay:
         self._empty_store: Final = empty_store
         self._findings: Final = findings
         self._replays: dict[ShardId, ShardReplay | None] = {}
-        for shard_id in map(ShardId, range(genesis.shard_count)):
-            self._replays[shard_id] = ShardReplay(
-                genesis, chain, shard_id, BlockStore(stores[shard_id]), empty_store(shard_id)
-            )
+        count = (
+            chain.require(genesis.first_block).shard_count
+            if genesis.first_block
+            else genesis.shard_count
+        )
+        for shard_id in map(ShardId, range(count)):
+            self._replays[shard_id] = None
+            with findings.at(genesis.first_block, shard_id, "replay"):
+                store, blocks = empty_store(shard_id), BlockStore(stores[shard_id])
+                begin_state(genesis, chain, shard_id, stores[shard_id], store)
+                self._replays[shard_id] = ShardReplay(genesis, chain, shard_id, blocks, store)
 
     @property
     def sums(self) -> Sums:

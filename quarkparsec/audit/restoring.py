@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from quarkparsec.audit.bodies import BodyAudit
+from quarkparsec.audit.replaying import begin_state
 from quarkparsec.audit.root_chain import fees_credited
 from quarkparsec.audit.tables import TableAudit
 from quarkparsec.chain.block import RootBlock, ShardBlock
@@ -25,15 +26,16 @@ from quarkparsec.root.blocks import coinbase_home, undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.blocks.rows import root_batch
+from quarkparsec.shard.blocks.rows import BORN, body_batch, root_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.stored import read_head, read_place, read_sweep
-from quarkparsec.store import Store
+from quarkparsec.state.tables import FIRST_STATE, JOINED_KEY, encode_epoch
+from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 
-Sources = Callable[[ShardId], Sequence[BlockStore]]
-"""Where blocks of a shard may still be found, the best source first."""
+Sources = Callable[[ShardId], Sequence[Reader]]
+"""The databases in which blocks of a shard may still be found, the best one first."""
 
 Track = Callable[[Sequence[int]], Iterable[int]]
 """Shows progress: returns these epochs one after the other."""
@@ -60,8 +62,8 @@ class Restoration:
         """Bring the store to the root chain's head, and return its epoch. Raises Corrupt if that is impossible."""
         follower, head = self._begin(track), self._chain.head()
         for number in track(range(follower.root.epoch + 1, head.number + 1)):
-            root = self._root(number)
-            here = self._whole_id(self._root(number - 1))
+            root = self._chain.require(number)
+            here = self._whole_id(self._chain.require(number - 1))
             if here in root.participants:
                 block = self._find_block(root, here)
                 follower.follow(
@@ -80,16 +82,36 @@ class Restoration:
     def _begin(self, track: Track) -> BlockFollower:
         if is_created(self._store):
             return self._believe_copy(track)
+        if self._genesis.first_block:
+            self._salvage_beginning()
+            return self._believe_copy(track)
         first = ShardId(self._shard_id % self._genesis.shard_count)
         open_shard(self._store, self._genesis, first)
-        root_hash = self._root(0).hash
+        root_hash = self._chain.require(0).hash
         self._store.write(root_batch(self._store, Epoch(0), (root_hash,)), sync=False)
         return self._follower()
+
+    def _salvage_beginning(self) -> None:
+        """Take from a damaged database what a migrated chain can't make again: first state and older blocks."""
+        first = self._chain.require(self._genesis.first_block)
+        whole_id, store = self._whole_id(first), self._store
+        source = next(iter(self._sources(whole_id)), None)
+        if source is None:
+            raise Corrupt(f"nothing is left of shard {whole_id}; use a backup")
+        begin_state(self._genesis, self._chain, whole_id, source, store)
+        write_in_pieces(store, source.scan(FIRST_STATE, prefix_stop(FIRST_STATE)))
+        born, blocks = self._chain.birth_of(whole_id), BlockStore(source)
+        for number in range(born + 1 if born else 0, first.number + 1):
+            if (block := blocks.block(Epoch(number))) is not None:
+                store.write(body_batch(block, blocks.receipts(block.number)), sync=False)
+        hashes = self._chain.hashes(max(0, first.number - BLOCK_HASH_WINDOW), first.number)
+        marks = {BORN: encode_epoch(born) if born else None, JOINED_KEY: source.get(JOINED_KEY)}
+        store.write(root_batch(store, first.number, hashes) | marks, sync=False)
 
     def _believe_copy(self, track: Track) -> BlockFollower:
         """Check an earlier copy of the database, as of its last root block. Raises Corrupt."""
         follower = self._follower()
-        root, place = self._root(follower.root.epoch), read_place(self._store)
+        root, place = self._chain.require(follower.root.epoch), read_place(self._store)
         if place.shard_id != self._shard_id % place.shard_count:
             raise Corrupt(f"the copy is of shard {place.shard_id}")
         named = root.hash, root.summaries[place.shard_id].block_hash
@@ -105,7 +127,7 @@ class Restoration:
         return self._follower() if self._divide_if_split(root) else follower
 
     def _check_block(self, blocks: BlockStore, shard_id: ShardId, number: int) -> None:
-        root, parent = self._root(number), self._root(number - 1)
+        root, parent = self._chain.require(number), self._chain.require(number - 1)
         if shard_id in root.participants:
             is_home = shard_id == coinbase_home(parent)
             fees = fees_credited(root, parent) if is_home else Wei(0)
@@ -125,7 +147,7 @@ class Restoration:
     def _find_block(self, root: RootBlock, shard_id: ShardId) -> ShardBlock:
         block_hash = root.summaries[shard_id].block_hash
         for source in self._sources(shard_id):
-            block = _read(source, root.number, block_hash)
+            block = _read(BlockStore(source), root.number, block_hash)
             if block is not None:
                 return block
         raise Corrupt(
@@ -142,12 +164,6 @@ class Restoration:
         batch = parent_batch(whole) if is_parent else child_batch(whole, root.number)
         self._store.write(batch, sync=False)
         return True
-
-    def _root(self, number: int) -> RootBlock:
-        root = self._chain.block(Epoch(number))
-        if root is None:
-            raise Corrupt(f"root block {number} is missing")
-        return root
 
 
 def _read(source: BlockStore, epoch: Epoch, block_hash: Hash32) -> ShardBlock | None:

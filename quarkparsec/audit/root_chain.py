@@ -4,6 +4,9 @@ A root header is computed, not chosen. Its base fee and seed come from the paren
 the summaries. So a block is checked by computing its header again and comparing the fields. The money follows the
 equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the summaries,
 which follow from those that the block would have had without it. `bodies` checks what the shards reported.
+
+Up to the first block of a migrated chain, base fees and gas limits followed other rules. They are taken as they are,
+and the genesis file has the hash of that block.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ def check_root_chain(
             if block is not None and number == 0:
                 _check_genesis(block, genesis, note)
             elif block is not None and parent is not None:
-                _check_follows(block, parent, note)
+                _check_follows(block, parent, genesis, note)
         parent = block
 
 
@@ -60,7 +63,7 @@ def _check_genesis(block: RootBlock, genesis: Genesis, note: Note) -> None:
         note("root block 0 isn't what the genesis file gives")
 
 
-def _check_follows(block: RootBlock, parent: RootBlock, note: Note) -> None:
+def _check_follows(block: RootBlock, parent: RootBlock, genesis: Genesis, note: Note) -> None:
     if not is_successor(block, parent):
         note(
             f"a block with {block.shard_count} shards and these participants "
@@ -75,8 +78,13 @@ def _check_follows(block: RootBlock, parent: RootBlock, note: Note) -> None:
             note(f"the shards were split too early: {refusal}")
         _check_halves(block, divide(summaries), note)
     plan = _plan_of(block, parent)
-    for summary in summaries:
-        _check_summary(summary, plan, parent, note)
+    if block.number <= genesis.first_block:
+        plan = plan._replace(base_fee=block.header.base_fee)
+    if genesis.migration is None or block.number != genesis.first_block:
+        for summary in summaries:
+            _check_summary(summary, plan, parent, note)
+    elif block.hash != genesis.migration.first_hash:
+        note("the block of the migration isn't the one that the genesis file names")
     wanted = root_header(parent, plan, block.summaries, block.fees_pending, block.supply)
     _compare_headers(block.header, wanted, note)
     _check_money(block, parent, note)

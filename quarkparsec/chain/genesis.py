@@ -8,6 +8,8 @@ history aren't part of it.
 A file may have a million accounts. All of them are needed to make the first state of a shard. After that, a node only
 needs their `AllocSummary`. So the summary is stored after the first start, and later starts read the accounts only if
 something asks for them.
+
+The file of a migrated chain also says which blocks were made under other rules (`Migration`).
 """
 
 from __future__ import annotations
@@ -15,20 +17,23 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from functools import cached_property
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal, NamedTuple, TypeVar
 
 import msgspec
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.chain_ids import is_cluster_chain_id
 from quarkparsec.chain.fork import Fork
 from quarkparsec.codec import rlp
-from quarkparsec.codec.quantities import parse_data, parse_quantity, parse_slot
+from quarkparsec.codec.quantities import data, parse_data, parse_quantity, parse_slot
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.limits import BLOCK_GAS_MAX, OSAKA_BLOCK_GAS_MAX, OSAKA_TRANSACTION_GAS_MAX
+from quarkparsec.migration.files import current_genesis
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import (
     RECIPIENT_BYTES,
+    Epoch,
     Gas,
     Hash32,
     Recipient,
@@ -123,6 +128,18 @@ def _encode_storage(words: Mapping[Slot, int]) -> bytes:
 # --- the chain
 
 
+class Migration(NamedTuple):
+    """What today's rules can't derive of a chain that began under earlier ones."""
+
+    block_0: RootBlock
+    first_block: Epoch
+    """The block that brought the state into today's form."""
+    first_hash: Hash32
+    """Its hash, which vouches for all earlier blocks."""
+    digest: Hash32
+    """`Genesis.digest` at the time, because the hash of such a chain doesn't cover the new fields."""
+
+
 class Genesis(msgspec.Struct, frozen=True, dict=True):
     """The beginning of a chain."""
 
@@ -157,6 +174,12 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Those without storage, which can run under any key and in every shard."""
     development: bool = False
     """Whether its owner may change accounts and the time, and go back to earlier blocks."""
+    migration: Migration | None = None
+
+    @property
+    def first_block(self) -> Epoch:
+        """The block whose state replays begin with. Those up to it are kept, but can't be executed again."""
+        return Epoch(0) if self.migration is None else self.migration.first_block
 
     @property
     def history(self) -> int:
@@ -171,6 +194,11 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     @cached_property
     def hash(self) -> Hash32:
         """A hash that all nodes of the chain have in common."""
+        return self.digest if self.migration is None else self.migration.block_0.header.prevrandao
+
+    @property
+    def digest(self) -> Hash32:
+        """A hash of the rules and the accounts."""
         scalars = (
             self.chain_id,
             self.shard_count,
@@ -230,6 +258,13 @@ class _WellKnown(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     has_storage: bool = True
 
 
+class _Migrated(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    first_block: int
+    first_hash: str
+    digest: str
+    block_0: str
+
+
 class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     chain_id: int
     fork: Fork
@@ -250,6 +285,7 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     alloc: msgspec.Raw
     well_known: dict[str, _WellKnown]
     development: bool = False
+    migrated: _Migrated | None = None
 
 
 class _Account(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -267,7 +303,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None) -> Genesis:
 
     If the accounts of exactly this text have been read before, pass them as `known`, and they aren't read again.
     """
-    file = _decode(text, _File)
+    file = _decode(current_genesis(text), _File)
     genesis = Genesis(
         chain_id=file.chain_id,
         fork=file.fork,
@@ -295,6 +331,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None) -> Genesis:
             if not contract.has_storage
         ),
         development=file.development,
+        migration=None if file.migrated is None else _parse_migration(file.migrated),
     )
     _check(genesis)
     if known is None:
@@ -304,7 +341,29 @@ def parse_genesis(text: bytes, known: Alloc | None = None) -> Genesis:
 
 def parse_accounts(text: bytes) -> Entries:
     """Read only the accounts of a genesis file that has already been checked."""
-    return _accounts(_decode(text, _File))
+    return _accounts(_decode(current_genesis(text), _File))
+
+
+def with_first_block(text: bytes, genesis: Genesis, block_0: RootBlock, first: RootBlock) -> bytes:
+    """The genesis file of a chain that was migrated in block `first`. `genesis` is the parsed `text`."""
+    migrated = _Migrated(first.number, *map(data, (first.hash, genesis.digest, block_0.encode())))
+    fields = _decode(current_genesis(text), dict[str, msgspec.Raw])
+    return msgspec.json.format(msgspec.json.encode({**fields, "migrated": migrated})) + b"\n"
+
+
+def for_new_chain(text: bytes) -> bytes:
+    """A genesis file without the record of a migration: a new chain has no earlier blocks. Raises InvalidInput."""
+    fields = _decode(text, dict[str, msgspec.Raw])
+    return text if fields.pop("migrated", None) is None else msgspec.json.encode(fields)
+
+
+def _parse_migration(migrated: _Migrated) -> Migration:
+    return Migration(
+        RootBlock.decode(_bytes_at("migrated.block_0", migrated.block_0)),
+        Epoch(migrated.first_block),
+        Hash32(_bytes_at("migrated.first_hash", migrated.first_hash, size=32)),
+        Hash32(_bytes_at("migrated.digest", migrated.digest, size=32)),
+    )
 
 
 def _accounts(file: _File) -> Entries:
@@ -367,6 +426,14 @@ def _check(genesis: Genesis) -> None:
             "a development chain must be an archive, because it may go back to any block",
         ),
         (_pays_at_home(genesis), "the coinbase is a contract that doesn't live at its home key"),
+        (
+            genesis.migration is None or genesis.migration.digest == genesis.digest,
+            "the rules or the accounts have been changed since the chain was migrated",
+        ),
+        (
+            genesis.migration is None or genesis.first_block > 0,
+            "migrated.first_block must be positive",
+        ),
     )
     for holds, words in rules:
         if not holds:

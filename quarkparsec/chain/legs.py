@@ -158,6 +158,8 @@ class Legs(NamedTuple):
     credits: tuple[CreditsFrom, ...] = ()
     row_credits: tuple[RowCredit, ...] = ()
     """What this block's transactions add to rows of other shards, one for each row, in order."""
+    original: bytes = b""
+    """In a block from before a migration: what its header commits to, in the encoding of that time."""
 
     @property
     def calls(self) -> tuple[Call, ...]:
@@ -173,28 +175,34 @@ class Legs(NamedTuple):
         """What a header's extra data says: keccak256(rlp([legs, sweep])), or nothing if there is neither."""
         if self == NO_LEGS and not sweep:
             return b""
-        return keccak(rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep)))
+        return keccak(self.original or rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep)))
 
     def encode(self) -> bytes:
-        """rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]])."""
+        """rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]]), and the original if any."""
         return rlp.encode_sequence(
             [
                 rlp.encode_sequence([leg.encode() for leg in self.tickets]),
                 rlp.encode_scalar(self.transfer_count),
                 rlp.encode_sequence([each.encode() for each in self.credits]),
                 rlp.encode_sequence([_encode_credit(credit) for credit in self.row_credits]),
+                rlp.encode_bytes(self.original) if self.original else b"",
             ]
         )
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> Legs:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
-        tickets, transfer_count, credits_, row_credits = _fields(item, 4)
+        fields = _fields(item)
+        original = _bytes(fields[4]) if len(fields) == 5 else b""
+        tickets, transfer_count, credits_, row_credits = _fields(
+            fields[:4] if original else item, 4
+        )
         return cls(
             tuple(map(_ticket_leg, _fields(tickets))),
             rlp.scalar(transfer_count, bits=32),
             tuple(map(CreditsFrom.from_item, _fields(credits_))),
             tuple(map(_row_credit, _fields(row_credits))),
+            original,
         )
 
 
@@ -217,7 +225,7 @@ class Crossings(NamedTuple):
     @classmethod
     def skim(cls, encoded_legs: bytes) -> Crossings:
         """Read only this much of encoded legs. Raises InvalidInput, ValueError."""
-        tickets, _, credits_, _ = rlp.split_list(encoded_legs)
+        tickets, _, credits_, *_ = rlp.split_list(encoded_legs)
         legs = map(rlp.split_list, rlp.split_list(tickets)[:_SKIMMED_TICKETS_MAX])
         kinds = [(_number(kind), _number(ticket)) for kind, _, ticket, _ in legs]
         sent = map(rlp.split_list, rlp.split_list(credits_))

@@ -63,10 +63,13 @@ def block_rewards(
 
 
 def fee_history_view(
-    blocks: Sequence[RootBlock], rewards: Sequence[Sequence[str]] | None
+    blocks: Sequence[RootBlock],
+    rewards: Sequence[Sequence[str]] | None,
+    following: RootBlock | None = None,
 ) -> dict[str, Any]:
-    """The answer of eth_feeHistory for one or more consecutive blocks."""
-    base_fees = [block.header.base_fee for block in blocks] + [base_fee_after(blocks[-1])]
+    """The answer of eth_feeHistory for one or more consecutive blocks, and the one after them if it exists."""
+    base_fees = [block.header.base_fee for block in blocks]
+    base_fees.append(following.header.base_fee if following else base_fee_after(blocks[-1]))
     view: dict[str, Any] = {
         "oldestBlock": quantity(blocks[0].number),
         "baseFeePerGas": [quantity(base_fee) for base_fee in base_fees],

@@ -46,6 +46,8 @@ def first_batch(genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int 
 
 def genesis_root_block(genesis: Genesis) -> RootBlock:
     """Root block 0."""
+    if genesis.migration is not None:
+        return genesis.migration.block_0
     summaries = tuple(_summary(genesis, ShardId(shard)) for shard in range(genesis.shard_count))
     header = Header(
         parent_hash=ZERO_HASH,

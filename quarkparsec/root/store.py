@@ -16,6 +16,7 @@ splits the shards, the batch contains the new topology, too.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 from typing import Final
 
@@ -25,7 +26,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, MemoryStore, Reader, prefix_stop
-from quarkparsec.types import Epoch, Hash32
+from quarkparsec.types import Epoch, Hash32, ShardId
 
 _BLOCK: Final = b"rb"
 _NUMBER: Final = b"rn"
@@ -68,6 +69,20 @@ class RootStore:
             return RootBlock.decode(encoded)
         except InvalidInput as error:
             raise Corrupt(f"root block {epoch}: {error}") from error
+
+    def require(self, epoch: int) -> RootBlock:
+        """Root block `epoch`. Raises Corrupt if it is missing."""
+        block = self.block(Epoch(epoch))
+        if block is None:
+            raise Corrupt(f"root block {epoch} is missing")
+        return block
+
+    def birth_of(self, shard_id: ShardId) -> Epoch:
+        """The first root block that has a shard. Raises Corrupt."""
+        epochs = range(self.head().number)
+        return Epoch(
+            bisect_right(epochs, shard_id, key=lambda each: self.require(each).shard_count)
+        )
 
     def encoded_after(self, epoch: int, bytes_max: int) -> list[bytes]:
         """The encoded root blocks after `epoch`, in order. It stops once they have more than `bytes_max`."""

@@ -318,8 +318,9 @@ def create_state(
     genesis_hash: Hash32,
     place: Place,
     accounts: Mapping[Recipient, GenesisEntry],
+    epoch: Epoch = Epoch(0),
 ) -> Hash32:
-    """Write the state of epoch 0 to an empty store, and return its root.
+    """Write the state after the chain's first block to an empty store, and return its root.
 
     Everything is one synced batch, so after a power cut the store has either all of it or nothing.
     """
@@ -331,8 +332,8 @@ def create_state(
     for recipient, change in changes.items():
         if change.account and change.account.has_code:
             batch[code_key(change.account.code_hash)] = accounts[recipient].code
-    batch[HEAD_KEY] = StateHead(Epoch(0), root).encode()
-    batch[OLDEST_KEY] = encode_epoch(0)
+    batch[HEAD_KEY] = StateHead(epoch, root).encode()
+    batch[OLDEST_KEY] = encode_epoch(epoch)
     batch[PLACE_KEY], batch[SWEEP_KEY] = place.encode(), b""
     batch[FORMAT_ROW], batch[GENESIS_KEY] = FORMAT_MARK, genesis_hash
     store.write(batch, sync=True)

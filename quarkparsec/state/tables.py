@@ -1,7 +1,7 @@
 """The layout of a shard's database: every key that is ever written.
 
     table  rest of the key              value
-    m      name                         data format, genesis hash, place, head, oldest epoch, sweep
+    m      name                         data format, genesis hash, place, head, oldest epoch, sweep, joined
     a      recipient                    account, RLP
     s      recipient ‖ slot             storage word, big endian without leading zeros, never 0
     c      code hash                    code
@@ -9,6 +9,7 @@
     u      recipient ‖ path             node of an account's storage trie
     d      a… or s… ‖ epoch             value of that flat key before the epoch changed it
     e      epoch                        the flat keys that the epoch changed
+    f      a… or s… or c…               that row after the first block of a migrated chain (first_state.py)
     g      see below                    garbage that still has to be deleted
     h b x l r p:…                       blocks, transactions, logs: quarkparsec.shard.blocks.rows
 
@@ -44,6 +45,8 @@ PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""
 SWEEP_KEY: Final = b"m:sweep"
 """The recipient from which the sweep after the last split continues; b"" if it is finished."""
+JOINED_KEY: Final = b"m:joined"
+"""epoch (8 bytes) ‖ recipients: contracts that had no single storage before the migration in that epoch."""
 
 ACCOUNT: Final = b"a"
 STORAGE: Final = b"s"
@@ -52,6 +55,7 @@ ACCOUNT_NODE: Final = b"t"
 STORAGE_NODE: Final = b"u"
 DIFF: Final = b"d"
 CHANGED: Final = b"e"
+FIRST_STATE: Final = b"f"
 GARBAGE: Final = b"g"
 GARBAGE_STORAGE: Final = GARBAGE + b"s"
 GARBAGE_BLOCKS_KEY: Final = GARBAGE + b"b"

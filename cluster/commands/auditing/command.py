@@ -13,9 +13,9 @@ from rich.console import Console
 from cluster import exit_status
 from cluster.command import Command
 from cluster.commands.auditing.opening import opened
-from cluster.commands.auditing.progress import progress_bars
 from cluster.commands.auditing.report import as_json, render
 from cluster.options import data_dir_option
+from cluster.progress import progress_bars
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.types import Epoch
 

@@ -15,12 +15,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from cluster.commands.auditing.copying import copy_database, is_database, still
-from cluster.commands.auditing.locating import candidates
+from cluster.disk.copying import copy_database, is_database, still
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.locating import candidates
 from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
+from cluster.migration.directory import check_is_current
 from quarkparsec.audit.auditor import Databases
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.store import RootStore
@@ -41,6 +42,7 @@ def opened(data_dir: Path) -> Iterator[Databases]:
     The copies are in the data directory, where hard links are possible, or in the system's temporary folder if the
     data directory is read-only. Raises InvalidInput, Unavailable, Corrupt.
     """
+    check_is_current(data_dir)
     identity = load_identity(data_dir / "cluster.json")
     where = data_dir if os.access(data_dir, os.W_OK) else None
     with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as open_ones:

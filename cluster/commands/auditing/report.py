@@ -63,7 +63,12 @@ def _summary(auditor: Auditor) -> Table:
 
 
 def _unchecked(auditor: Auditor) -> Iterator[str]:
-    """Replicas that weren't checked, or not up to the end."""
+    """Replicas that weren't checked, or not up to the end, and blocks that can't be run again."""
+    if epochs := auditor.unreplayable:
+        yield (
+            f"blocks {epochs[0]:,} to {epochs[-1]:,} are from before the chain's migration ended; "
+            "their hashes and roots were checked, but they were not run again"
+        )
     for shard_id, slave in auditor.missing:
         yield f"{slave}'s replica of shard {shard_id} is not here, so it was not checked"
     for (shard_id, slave), epoch in auditor.lagging.items():

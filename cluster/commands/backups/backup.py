@@ -15,7 +15,6 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command, NotTried
-from cluster.commands.auditing.progress import progress_bars
 from cluster.commands.backups.backup_file import (
     Description,
     cluster_mark,
@@ -31,6 +30,7 @@ from cluster.identity import Identity, load_identity
 from cluster.limits import BACKUP_RETRY_MS
 from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
+from cluster.progress import progress_bars
 from cluster.system_errors import explain
 from quarkparsec.audit.auditor import Track
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable

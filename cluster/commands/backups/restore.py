@@ -21,7 +21,6 @@ from msgspec.structs import replace
 
 from cluster.advice import as_typed
 from cluster.command import Command
-from cluster.commands.auditing.progress import progress_bars
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
 from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.commands.backups.workspace import ROOT_FOLDER, interruptible, leave_room, put
@@ -30,12 +29,13 @@ from cluster.data_lock import LOCK_FILE
 from cluster.disk.durable import copy_file, make_folder, rename, sync_folder, sync_tree
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
+from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from cluster.identity import load_identity
 from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import SLAVES, Doors, Replicas, new_config
 from cluster.options import UserPath, data_dir_option
-from cluster.slave.holdings import TOPOLOGY_FILE, save_topology
+from cluster.progress import progress_bars
 from quarkparsec.audit.auditor import Track
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected

@@ -81,9 +81,4 @@ def _audit(databases: Databases, track: Track) -> None:
     auditor = Auditor(databases, track)
     auditor.check_stored()
     if auditor.findings.count:
-        first, more = auditor.findings.noted[0], auditor.findings.count - 1
-        shard = "" if first.shard_id is None else f" of shard {first.shard_id}"
-        others = f" (and {more:,} more)" if more else ""
-        raise Corrupt(
-            f"the backup fails the audit at block {first.epoch}{shard}: {first.words}{others}"
-        )
+        raise Corrupt(f"the backup fails the audit {auditor.findings.first()}")

@@ -19,8 +19,8 @@ from rich.console import Console
 from rich.progress import track
 
 from cluster.command import Command
-from cluster.commands.auditing.copying import copy_database, is_database, still
 from cluster.commands.backups.unpacking import unpack_shard
+from cluster.disk.copying import copy_database, is_database, still
 from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
@@ -31,7 +31,6 @@ from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.types import Epoch, ShardId
 
 
@@ -84,7 +83,7 @@ class _Repairing:
         self._open_ones: Final = open_ones
         self._chain: Final = max(self._chains(), key=lambda chain: chain.head().number)
         self._topology: Final[Topology] = self._chain.topology()
-        self._sources: Final[dict[ShardId, list[BlockStore]]] = {}
+        self._sources: Final[dict[ShardId, list[LevelDBStore]]] = {}
 
     def _chains(self) -> Iterator[RootStore]:
         """The root chain, as each master on this machine has it."""
@@ -113,19 +112,19 @@ class _Repairing:
             restoration = Restoration(self._genesis, self._chain, shard_id, store, self._blocks_of)
             return restoration.run(_track)
 
-    def _blocks_of(self, shard_id: ShardId) -> Sequence[BlockStore]:
-        """The blocks of a shard that can still be read."""
+    def _blocks_of(self, shard_id: ShardId) -> Sequence[LevelDBStore]:
+        """What can still be read of a shard's database."""
         if shard_id not in self._sources:
             self._sources[shard_id] = list(self._read(shard_id))
         return self._sources[shard_id]
 
-    def _read(self, shard_id: ShardId) -> Iterator[BlockStore]:
+    def _read(self, shard_id: ShardId) -> Iterator[LevelDBStore]:
         original = self.folder(shard_id)
         if is_database(original):
             copy = self._folder / shard_folder(shard_id)
             copy_database(original, copy)
             plyvel.repair_db(str(copy), paranoid_checks=True)  # drops what cannot be read
-            yield BlockStore(self._open(copy))
+            yield self._open(copy)
 
     def _open(self, path: Path) -> LevelDBStore:
         return self._open_ones.enter_context(closing(LevelDBStore(path)))

@@ -141,6 +141,12 @@ EXECUTION: Final = record(
     }
 )
 
+_LEGS_BEFORE_MIGRATION: Final = (
+    {"kind": word("call"), "money": or_null(QUANTITY)},
+    {"kind": word("payment"), "sender": RECIPIENT, "money": QUANTITY, "moneyBack": QUANTITY},
+    {"kind": word("claim"), "contract": RECIPIENT, "shardKey": QUANTITY, "amount": QUANTITY},
+)
+
 TICKET: Final = record(
     {
         "status": word("pending", "committed"),
@@ -155,6 +161,7 @@ TICKET: Final = record(
                 record(
                     {"shardId": QUANTITY, "kind": word("writeSet"), "changed": list_of(RECIPIENT)}
                 ),
+                *(record({"shardId": QUANTITY, **leg}) for leg in _LEGS_BEFORE_MIGRATION),
             )
         ),
     }

@@ -9,12 +9,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
-from quarkparsec.chain.legs import Call, TicketLeg
+from quarkparsec.chain.legs import Call, Legs, TicketLeg
 from quarkparsec.chain.serial_order import Turn
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
 from quarkparsec.jsonrpc.views.offsets import BlockMark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
+from quarkparsec.migration.blocks import old_leg_views
 from quarkparsec.questions.blocks import MinedTransaction
 from quarkparsec.types import Fingerprint, ShardId, Stage
 
@@ -108,11 +109,16 @@ def pending_view() -> dict[str, Any]:
 
 def _legs_of(ticket: int, blocks: Mapping[ShardId, ShardBlock]) -> list[dict[str, Any]]:
     return [
-        {"shardId": quantity(shard_id)} | _leg(leg)
+        {"shardId": quantity(shard_id)} | view
         for shard_id in sorted(blocks)
-        for leg in blocks[shard_id].legs.tickets
-        if leg.ticket == ticket
+        for view in _legs_in(blocks[shard_id].legs, ticket)
     ]
+
+
+def _legs_in(legs: Legs, ticket: int) -> list[dict[str, Any]]:
+    if legs.original:
+        return old_leg_views(legs.original, ticket)
+    return [_leg(leg) for leg in legs.tickets if leg.ticket == ticket]
 
 
 def _leg(leg: TicketLeg) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.errors import Corrupt
 from quarkparsec.shard.blocks.rows import genesis_batch
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state, is_created
@@ -31,6 +32,10 @@ def genesis_header(genesis: Genesis, shard_id: ShardId) -> Header:
 
 
 def _create(store: Store, genesis: Genesis, shard_id: ShardId) -> Hash32:
+    if genesis.first_block:
+        raise Corrupt(
+            f"shard {shard_id} has no data, and the genesis file of a migrated chain doesn't have its state"
+        )
     place = Place(shard_id, genesis.shard_count)
     return create_state(store, genesis.hash, place, genesis.accounts(shard_id))
 

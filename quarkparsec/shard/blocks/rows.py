@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from quarkparsec.chain.block import SWEPT, BodyEntry, decode_sweep
+from quarkparsec.chain.block import SWEPT, BodyEntry, ShardBlock, decode_sweep
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
 from quarkparsec.chain.receipt import Receipt
@@ -197,13 +197,17 @@ def genesis_batch(header: Header) -> Batch:
 
 def block_batch(built: BuiltBlock) -> Batch:
     """The rows of a committed block, without its state."""
-    block = built.block
+    return body_batch(built.block, built.receipts)
+
+
+def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
+    """The rows of a block and its receipts."""
     header, entries = block.header, block.entries
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep)
     batch: Batch = {epoch_key(HEADER, epoch): header_row(stored)}
     logs = 0
-    for position, (entry, receipt) in enumerate(zip(entries, built.receipts, strict=True)):
+    for position, (entry, receipt) in enumerate(zip(entries, receipts, strict=True)):
         place = place_row(epoch, position)
         batch[ENTRY + place] = entry_row(StoredTransaction(entry, receipt.encode_stored(), logs))
         batch[INDEX + keccak(entry.raw)] = place

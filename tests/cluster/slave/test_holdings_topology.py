@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.slave.holdings import load_topology, save_topology
+from cluster.disk.topology_file import load_topology, save_topology
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.topology import SlavePlace, first_topology
 from tests.cluster.one_loop import make_identity

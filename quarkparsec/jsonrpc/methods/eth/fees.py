@@ -60,9 +60,11 @@ async def fee_history(
         return {"oldestBlock": "0x0", "baseFeePerGas": [], "gasUsedRatio": []}
     count_max = FEE_HISTORY_REWARD_BLOCKS_MAX if percentiles else FEE_HISTORY_BLOCKS_MAX
     first = max(0, last + 1 - min(count, count_max))
-    blocks = await node.root_blocks([Epoch(epoch) for epoch in range(first, last + 1)])
+    epochs = range(first, min(last + 1, head) + 1)
+    blocks = list(await node.root_blocks(list(map(Epoch, epochs))))
+    following = blocks.pop() if last < head else None
     rewards = await _rewards(node, blocks, percentiles) if percentiles else None
-    return fee_history_view(blocks, rewards)
+    return fee_history_view(blocks, rewards, following)
 
 
 async def _tip(node: Node) -> Wei:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands.auditing.copying import copy_database, still
+from cluster.disk.copying import copy_database, still
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import InvalidInput
 

@@ -1,0 +1,136 @@
+"""Replaces the data of format 2 in a data directory with today's. It can be killed at any moment.
+
+1. The new data is built in `migration/`, and verified. The old data is only read.
+2. The new cluster.json replaces the old one. This is the commit point: the old release refuses that file, so it can't
+   add blocks that the new data lacks. Before it, the next start begins again; after it, that start goes on.
+3. The old data moves to `format-2/`, where the old release can still run it, and the new data takes its place.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from cluster.config import CONFIG_FILE, ClusterConfig, load_config, save_config
+from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
+from cluster.genesis_file import read_genesis
+from cluster.migration.building import OLD_MASTER, build
+from cluster.migration.report import REPORT_FILE, details, summary
+from cluster.progress import progress_bars
+from quarkparsec.errors import Incompatible, InvalidInput, Rejected
+from quarkparsec.migration.files import is_old_config
+
+GENESIS_FILE: Final = "genesis.json"
+ORIGINAL: Final = "format-2"
+
+_DRAFT: Final = "migration"
+_VERIFIED: Final = "verified"
+"""A file in the draft that says that it is complete. It has the summary for the operator."""
+_LOCK: Final = "migration.lock"
+
+
+def needs_migration(folder: Path) -> bool:
+    """Whether a data directory has a chain of format 2, or an unfinished migration."""
+    return (folder / OLD_MASTER).is_dir() or (folder / _DRAFT / _VERIFIED).exists()
+
+
+def check_is_current(folder: Path) -> None:
+    """Raise Incompatible if a data directory must be migrated first."""
+    if needs_migration(folder):
+        raise Incompatible(
+            f"{folder} has data format 2, from an older release. "
+            f"Start the cluster once, which migrates it"
+        )
+
+
+def migrate(config_path: Path, say: Callable[[str], None]) -> None:
+    """Migrate the data beside a cluster.json, if it needs that. Raises QuarkparsecError, OSError.
+
+    The processes of a cluster may all call this at once. One migrates, and the others wait for it.
+    """
+    folder = config_path.parent
+    if not needs_migration(folder):
+        return
+    with (folder / _LOCK).open("ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not needs_migration(folder):
+            return
+        verified = folder / _DRAFT / _VERIFIED
+        config = load_config(config_path)
+        if not verified.exists() or is_old_config(config_path.read_bytes()):
+            say(f"{folder} has data format 2, from an older release. Migrating it…")
+            _prepare(config_path, config)
+            save_config(config_path, msgspec.structs.replace(config, genesis=GENESIS_FILE))
+        words = verified.read_text()
+        _switch(folder)
+        say(words)
+
+
+def _prepare(config_path: Path, config: ClusterConfig) -> None:
+    """Build the draft, and copy the small files that the old release needs into the original."""
+    folder = config_path.parent
+    draft, original = folder / _DRAFT, folder / ORIGINAL
+    _check_has_room_for_names(folder, config)
+    _discard(draft)
+    text = read_genesis(folder / config.genesis)
+    try:
+        make_folder(draft)
+        with progress_bars() as track:
+            result = build(folder, draft, text, track)
+        write_file(draft / GENESIS_FILE, result.genesis)
+        write_file(draft / REPORT_FILE, details(result).encode())
+        sync_tree(draft)
+        make_folder(original)
+        write_file(original / CONFIG_FILE, _with_plain_names(config_path.read_bytes()))
+        write_file(original / GENESIS_FILE, text)
+        for name, path in (("secret", config.secret), ("jwt.hex", config.token)):
+            write_file(original / name, (folder / path).read_bytes(), private=True)
+        write_file(draft / _VERIFIED, summary(result, original, folder / REPORT_FILE).encode())
+    finally:
+        if not (draft / _VERIFIED).exists():  # it may have filled the disk
+            shutil.rmtree(draft, ignore_errors=True)
+
+
+def _with_plain_names(config: bytes) -> bytes:
+    """An old cluster.json that names the copies beside it, wherever its own files were."""
+    names = {"genesis": GENESIS_FILE, "secret": "secret", "token": "jwt.hex"}
+    fields = msgspec.json.decode(config)
+    if names.items() <= fields.items():
+        return config
+    return msgspec.json.format(msgspec.json.encode(fields | names))
+
+
+def _check_has_room_for_names(folder: Path, config: ClusterConfig) -> None:
+    """Raise a QuarkparsecError if the migration would put something where other data is."""
+    for path in (folder / config.masters[0].name, folder / ORIGINAL / OLD_MASTER):
+        if path.exists():
+            raise Rejected(f"{folder / OLD_MASTER} can't be migrated while {path} exists")
+    in_the_way = folder / GENESIS_FILE
+    if in_the_way.exists() and not in_the_way.samefile(folder / config.genesis):
+        raise InvalidInput(f"{in_the_way} isn't this chain's genesis file; move it away")
+
+
+def _discard(draft: Path) -> None:
+    if draft.exists():
+        (draft / _VERIFIED).unlink(missing_ok=True)
+        sync_folder(draft)
+        shutil.rmtree(draft)
+
+
+def _switch(folder: Path) -> None:
+    """Move the old folders out and the new ones in. What has moved already stays."""
+    draft, original = folder / _DRAFT, folder / ORIGINAL
+    for new in sorted(draft.iterdir()):
+        target = folder / new.name
+        if new.is_dir() and target.exists():
+            rename(target, original / new.name)
+        if new.name != _VERIFIED:
+            rename(new, target)
+    if (folder / OLD_MASTER).exists():
+        rename(folder / OLD_MASTER, original / OLD_MASTER)
+    _discard(draft)
