@@ -74,8 +74,8 @@ ETCD_ATTEMPT_MS: Final = 500
 ETCD_TIMEOUT_MS: Final = 2_000
 """How long a master that doesn't lead waits for any of them. etcd chooses a new leader within a second."""
 
-LOG_READ_MAX: Final = 16
-"""Entries that are read at once: 16 MB at most, in less than ETCD_ATTEMPT_MS, but usually 20 KB."""
+LOG_READ_MAX: Final = 3
+"""Entries that are read at once. Each may have 1 MB, and before 3.4.17, a reply of etcd has at most 4 MB."""
 
 # --- processes on one machine
 

@@ -1,13 +1,12 @@
 """A client of etcd for one thread, over etcd's JSON gateway.
 
-It knows every member, and asks the next one if the last didn't answer. Then nobody knows whether the last request was
-carried out. So each request may arrive more than once, and callers send only those for which that does no harm: they
-read, or name in a condition what must not have changed.
+It knows every member, and asks the next one unless the last has answered, or refused as every member would. Then
+nobody knows whether the last request was carried out. So each request may arrive more than once, and callers send
+only those for which that does no harm: they read, or name in a condition what must not have changed.
 """
 
 from __future__ import annotations
 
-import contextlib
 import http.client
 import json
 import ssl
@@ -31,11 +30,13 @@ _REST_S: Final = 0.05
 _OK: Final = 200
 _NO_SUCH_PAGE: Final = 404
 _SERVER_FAULT: Final = 500
-_NOT_FOUND: Final = 5
-_RESOURCE_EXHAUSTED: Final = 8
-_UNAVAILABLE: Final = 14
 _UNAUTHENTICATED: Final = 16
-"""Codes of gRPC."""
+_REFUSALS: Final = (3, 7, 9, 11)
+"""Codes of gRPC: InvalidArgument, PermissionDenied, FailedPrecondition and OutOfRange."""
+_OF_ONE_MEMBER: Final = ("not leader", "not capable", "not supported for learner")
+"""These come with such a code, too, but another member may accept the request."""
+_OLD_LOGIN: Final = ("auth token", "revision of auth store is old")
+_NO_LEASE: Final = "requested lease not found"
 _NO_SPACE: Final = "database space exceeded"
 
 
@@ -119,20 +120,19 @@ class Etcd:
         Raises Rejected if etcd refuses the request, and LeaseEnded.
         """
         deadline_s = time.monotonic() + timeout_ms / 1000
-        fault = "there was no time left"
+        fault = ""
         while (left_s := deadline_s - time.monotonic()) > 0:
             try:
                 return self._attempt(path, body, min(left_s, ETCD_ATTEMPT_MS / 1000))
             except (OSError, http.client.HTTPException, ValueError, Unavailable) as error:
                 if isinstance(error, LeaseEnded):
                     raise
-                if isinstance(error, LoggedOut):
-                    self._token = None
-                fault = str(error) or type(error).__name__
-                self.close()
-                self._endpoints.append(self._endpoints.pop(0))
+                # The last attempt has little time, and its timeout mustn't hide what a member has said.
+                if not (fault and isinstance(error, TimeoutError)):
+                    fault = str(error) or type(error).__name__
+                self._turn_to_next(error)
             time.sleep(min(_REST_S, max(0.0, deadline_s - time.monotonic())))
-        raise Unavailable(f"etcd doesn't answer: {fault}")
+        raise Unavailable(f"etcd doesn't answer: {fault or 'there was no time left'}")
 
     # --- keys
 
@@ -164,7 +164,7 @@ class Etcd:
     def wait_for_change(self, first: str, stop: str, timeout_ms: int) -> bool:
         """Wait until a key from `first` on and below `stop` has changed since the last answer.
 
-        Returns False if the time is over, or if the connection broke.
+        Returns False if the time is over, if the connection broke, or if etcd cancelled the watch.
         """
         has_changed = False
         wanted = {
@@ -172,15 +172,28 @@ class Etcd:
             "range_end": encode(stop),
             "start_revision": self._seen + 1,
         }
-        with contextlib.suppress(OSError, http.client.HTTPException, Unavailable):
+        try:
             connection = self._ready(timeout_ms / 1000)
             with self._post(connection, "watch", {"create_request": wanted}) as stream:
-                stream.readline()  # it has begun
-                has_changed = bool(stream.readline())
+                if not _result(stream.readline()).get(
+                    "canceled"
+                ):  # the first line only confirms it
+                    has_changed = bool(_result(stream.readline()).get("events"))
+        except TimeoutError:
+            pass  # nothing has changed
+        except (OSError, http.client.HTTPException, ValueError, Unavailable, Rejected) as error:
+            self._turn_to_next(error)  # if a refusal is final, the next read reports it
         self.close()  # otherwise the stream would go on
         return has_changed
 
     # --- within
+
+    def _turn_to_next(self, error: Exception) -> None:
+        """Ask another member from now on."""
+        if isinstance(error, LoggedOut):
+            self._token = None
+        self.close()
+        self._endpoints.append(self._endpoints.pop(0))
 
     def _attempt(self, path: str, body: Mapping[str, Any], timeout_s: float) -> dict[str, Any]:
         """One request to the first endpoint. After other errors than these two, nobody knows its outcome."""
@@ -206,7 +219,10 @@ class Etcd:
             connection = http.client.HTTPSConnection(host, port, timeout=timeout_s, context=tls)
         try:
             connection.request("GET", "/version")
-            check_release(json.loads(connection.getresponse().read())["etcdserver"])
+            version = json.loads(connection.getresponse().read()).get("etcdserver")
+            if version is None:
+                raise Unavailable("a member doesn't say its release")
+            check_release(version)
             self._connection = connection
         finally:
             if self._connection is not connection:
@@ -220,10 +236,9 @@ class Etcd:
         text = response.read()
         if response.status != _OK and "json" not in response.headers.get("Content-Type", ""):
             _raise_setup_fault(response.status, text.decode(errors="replace").strip())
-        answer: dict[str, Any] = json.loads(text)
         if response.status != _OK:
-            _raise_fault(answer)
-        return answer
+            _raise_fault(json.loads(text))
+        return _result(text)
 
     def _post(
         self, connection: http.client.HTTPConnection, path: str, body: Mapping[str, Any]
@@ -248,20 +263,33 @@ def _raise_setup_fault(status: int, words: str) -> NoReturn:
     raise Rejected(f"etcd refuses a request: {words}")
 
 
-def _raise_fault(answer: Mapping[str, Any]) -> None:
-    """Raise the error in an answer."""
-    code, words = answer.get("code"), str(answer.get("message") or answer.get("error"))
+def _result(text: bytes) -> dict[str, Any]:
+    """An answer, or one line of a stream. A stream wraps each result, and has its errors in place of one."""
+    answer = json.loads(text)
+    if "error" in answer:
+        _raise_fault(answer)
+    result: dict[str, Any] = answer.get("result", answer)
+    return result
+
+
+def _raise_fault(answer: Mapping[str, Any]) -> NoReturn:
+    """Raise the error in an answer: Rejected only if every member would give it, and otherwise Unavailable."""
+    fault = answer["error"] if isinstance(answer.get("error"), dict) else answer
+    code = fault.get("code", fault.get("grpc_code"))
+    words = str(fault.get("message") or fault.get("error"))
     if _NO_SPACE in words:
         raise Unavailable(
             "etcd has used up its quota; compact and defragment it, then run `etcdctl alarm disarm`"
         )
-    if code == _NOT_FOUND:
+    if _NO_LEASE in words:
         raise LeaseEnded(words)
-    if code == _UNAUTHENTICATED or "auth token" in words:
+    if code == _UNAUTHENTICATED or any(each in words for each in _OLD_LOGIN):
         raise LoggedOut(words)
-    if code in (_RESOURCE_EXHAUSTED, _UNAVAILABLE):
-        raise Unavailable(words)
-    raise Rejected(f"etcd refuses a request: {words}")
+    # The gateway uses the same codes for its own troubles, such as a request that was cut off.
+    is_refusal = code in _REFUSALS and words.startswith("etcdserver: ")
+    if is_refusal and not any(each in words for each in _OF_ONE_MEMBER):
+        raise Rejected(f"etcd refuses a request: {words}")
+    raise Unavailable(words)
 
 
 def _found(pair: Mapping[str, str]) -> Pair:

@@ -99,7 +99,10 @@ class EtcdLog:
             if entry.key != self._prefix + entry_key(position.number + 1):
                 return
             keys = part_keys(position.number + 1, entry.value)
-            parts = self._etcd.read([get(self._prefix + key) for key in keys], ETCD_TIMEOUT_MS)
+            # One by one, because together they may be more than one reply can hold.
+            parts = [
+                self._etcd.read([get(self._prefix + key)], ETCD_TIMEOUT_MS)[0] for key in keys
+            ]
             read = read_entry(position, entry.value, [_value(part) for part in parts])
             if read is None:
                 return

@@ -69,7 +69,7 @@ class LeaderLease:
             answer = self._etcd.ask("lease/keepalive", {"ID": self._id}, self.left_ms())
         except Unavailable as error:
             raise Deposed(f"the lease of this master couldn't be renewed: {error}") from error
-        left_s = int(answer["result"].get("TTL", 0))
+        left_s = int(answer.get("TTL", 0))
         if not left_s:
             raise Deposed("the lease of this master has ended")
         self._set_end(began_ms, left_s)

@@ -50,17 +50,26 @@ class RunningEtcd:
         member.kill()
         member.wait(PATIENCE_S)
 
+    def restart(self, number: int) -> None:
+        """Stop a member with SIGTERM, start it again, and wait until it answers."""
+        member = self._members[number]
+        member.terminate()
+        member.wait(PATIENCE_S)
+        self.start(number)
+        self.wait_until_ready(number)
+
     def pause(self, number: int) -> None:
         os.kill(self._members[number].pid, signal.SIGSTOP)
 
     def resume(self, number: int) -> None:
         os.kill(self._members[number].pid, signal.SIGCONT)
 
-    def wait_until_ready(self) -> None:
-        """Wait until a majority answers."""
+    def wait_until_ready(self, number: int | None = None) -> None:
+        """Wait until a majority answers: through this member, or through any."""
+        endpoints = self.access.endpoints if number is None else (self.access.endpoints[number],)
 
         def answers() -> bool:
-            etcd = Etcd(self.access)
+            etcd = Etcd(self.access._replace(endpoints=endpoints))
             try:
                 etcd.read([get("anything")], 1_000)
             except Unavailable:

@@ -164,6 +164,52 @@ def test_the_error_says_how_to_set_up_etcd_for_masters(
         server.shutdown()
 
 
+@pytest.mark.parametrize(
+    ("status", "fault"),
+    [
+        (408, {"code": 1, "message": "grpc: the client connection is closing"}),
+        (500, {"code": 2, "message": "raft proposal dropped"}),
+        (504, {"code": 4, "message": "context deadline exceeded"}),
+        (400, {"code": 3, "message": "unexpected EOF"}),
+        (400, {"code": 3, "message": "etcdserver: revision of auth store is old"}),
+        (412, {"code": 9, "message": "etcdserver: not leader"}),
+        (503, {"error": {"code": 14, "message": "etcdserver: no leader"}}),
+        (200, {"error": {"grpc_code": 14, "message": "transport is closing"}}),
+    ],
+)
+def test_the_next_member_is_asked_unless_a_refusal_is_final(
+    etcd: RunningEtcd, status: int, fault: object
+) -> None:
+    class Failing(_NotSetUp):
+        refusal = status, json.dumps(fault)
+
+        def end_headers(self) -> None:
+            self.send_header("Content-Type", "application/json")
+            super().end_headers()
+
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            super().do_POST()
+
+    with HTTPServer(("127.0.0.1", 0), Failing) as server:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        endpoints = (Endpoint("127.0.0.1", server.server_port), *etcd.access.endpoints)
+        with closing(Etcd(Access(endpoints, None, None))) as client:
+            assert client.ask("lease/keepalive", {"ID": "7"}, 60_000)["ID"] == "7"
+        server.shutdown()
+
+
+def test_a_cancelled_watch_is_no_change(client: Etcd, etcd: RunningEtcd) -> None:
+    with closing(Etcd(etcd.access)) as other:
+        for value in (b"1", b"2", b"3"):
+            header = other.ask("kv/txn", {"success": [put("other", value)]}, 5_000)["header"]
+        other.ask("kv/compaction", {"revision": header["revision"], "physical": True}, 60_000)
+        assert not client.wait_for_change("k", "l", 60_000)
+        client.read([get("k")], 5_000)
+        other.commit([], [put("k", b"v")], [], 5_000)
+    assert client.wait_for_change("k", "l", 60_000)
+
+
 def test_a_client_with_a_certificate_can_use_tls(tmp_path: Path, etcd: RunningEtcd) -> None:
     port, peer_port = free_row("127.0.0.1", free_port() % 10_000 + 10_000, 2, ())
     files = f"-keyout {tmp_path}/key.pem -out {tmp_path}/cert.pem -days 2 -subj /CN=etcd"

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -127,6 +130,65 @@ def test_an_entry_larger_than_a_transaction_arrives_whole(scene: Scene) -> None:
     scene.store.write(large, sync=True)
     ((_, batch),) = scene.log.batches_after(start)
     assert batch == large
+
+
+def test_no_reply_is_larger_than_old_releases_allow(
+    scene: Scene, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    position, sizes, read = read_position(scene.database), [], scene.etcd.read
+    assert position is not None
+    lengths = [LOG_PART_BYTES - 1_000] * 5 + [5 * LOG_PART_BYTES]
+    batches = [{b"large": random.Random(1).randbytes(length)} for length in lengths]
+    for batch in batches:
+        scene.store.write(batch, sync=True)
+
+    def measured(*arguments: Any) -> Any:
+        found = read(*arguments)
+        sizes.append(sum(len(pair.value) for some in found for pair in some))
+        return found
+
+    monkeypatch.setattr(scene.etcd, "read", measured)
+    found: list[object] = []
+    while entries := list(scene.log.batches_after(position)):
+        position = entries[-1][0]
+        found += [batch for _, batch in entries]
+    assert found == batches
+    assert max(sizes) < 4_000_000
+
+
+def test_every_entry_is_written_once_while_the_members_restart(
+    scene: Scene, etcd: RunningEtcd
+) -> None:
+    start = read_position(scene.database)
+    assert start is not None
+    store = LogStore(scene.database, scene.log, scene.claim._replace(left_ms=lambda: 60_000))
+    lease, count = scene.etcd.ask("lease/grant", {"TTL": 600}, 60_000)["ID"], 0
+    with ThreadPoolExecutor(1) as thread:
+        restarts = thread.submit(partial(list, map(etcd.restart, range(3))))
+        while not restarts.done():
+            count += 1
+            store.write(tickets_batch(count), sync=True)
+            assert int(scene.etcd.ask("lease/keepalive", {"ID": lease}, 60_000)["TTL"]) > 0
+        restarts.result()
+    last = scene.log.state().last
+    assert last is not None
+    assert (last, last.number) == (read_position(scene.database), start.number + count)
+
+
+def test_a_full_etcd_says_so_and_the_log_goes_on_afterwards(scene: Scene) -> None:
+    before = scene.log.state().last
+    member = scene.etcd.ask("maintenance/status", {}, 5_000)["header"]["member_id"]
+    alarm = {"memberID": member, "alarm": "NOSPACE"}
+    scene.etcd.ask("maintenance/alarm", alarm | {"action": "ACTIVATE"}, 60_000)
+    try:
+        store = LogStore(scene.database, scene.log, scene.claim._replace(left_ms=lambda: 2_000))
+        with pytest.raises(Deposed, match="etcdctl alarm disarm"):
+            store.write(tickets_batch(5), sync=True)
+        assert scene.log.state().last == before
+    finally:
+        scene.etcd.ask("maintenance/alarm", alarm | {"action": "DEACTIVATE"}, 60_000)
+    scene.store.write(tickets_batch(5), sync=True)
+    assert scene.log.state().last == read_position(scene.database) != before
 
 
 def test_etcd_keeps_only_the_last_entries(scene: Scene) -> None:
