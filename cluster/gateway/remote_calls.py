@@ -151,7 +151,9 @@ def surroundings_of(block: RootBlock) -> Surroundings:
     """What a call can read of a block."""
     header = block.header
     base_fee = to_amount(header.base_fee)
-    return Surroundings(block.number, header.timestamp, base_fee, header.prevrandao, block.hash)
+    return Surroundings(
+        block.number, header.timestamp, base_fee, header.prevrandao, block.hash, block.shard_count
+    )
 
 
 def _planned(

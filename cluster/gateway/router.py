@@ -27,12 +27,12 @@ from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
 )
-from quarkparsec.questions.accounts import ReadCode
+from quarkparsec.questions.accounts import ReadAccount, ReadCode
 from quarkparsec.questions.question import Question
 from quarkparsec.questions.table import encode_question, read_answer
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.account import delegate_of
-from quarkparsec.types import Address, Recipient, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Answer, Ask, LogsAnswer, ReadLogs, Submission
 from quarkparsec.wire.root_queries import Locate, Located, Location
 
@@ -114,14 +114,11 @@ class Router:
 
     async def ask(self, question: Question[Any, Any]) -> bytes:
         """Ask the shard that a question is about. Returns the encoded answer. Raises Unavailable."""
-        encoded, place = encode_question(question), question.place
+        place, epoch = question.place, question.as_of
 
         async def attempt() -> bytes:
-            key = place if isinstance(place, int) else await self._key_of_place(place)
-            shard_count = self.root.head().shard_count
-            shard_id = shard_of(key, shard_count)
-            asked = Ask(shard_id, shard_count, encoded)
-            return (await self.slaves.ask_replica(shard_id, asked, Answer)).value
+            key = place if isinstance(place, int) else await self._key_of_place(place, epoch)
+            return await self._ask_at(key, question)
 
         return await self.settled(attempt)
 
@@ -158,21 +155,41 @@ class Router:
 
     # --- within
 
-    async def _key_of_place(self, place: Recipient | Address) -> ShardKey:
-        """Where an account is found. A contract is in one place, whatever key is named with it."""
-        if not isinstance(place, Address):
-            return await self.key_of(place)
-        recipient, named = place
-        location = (await self.locate([recipient]))[recipient]
-        is_contract = location.is_contract and not await self._delegates(recipient, location)
-        return location.shard_key if is_contract else named
+    async def _ask_at(self, key: ShardKey, question: Question[Any, Any]) -> bytes:
+        """Ask the shard with a key, once. Raises Elsewhere, Unavailable."""
+        shard_count = self.root.head().shard_count
+        shard_id = shard_of(key, shard_count)
+        asked = Ask(shard_id, shard_count, encode_question(question))
+        return (await self.slaves.ask_replica(shard_id, asked, Answer)).value
 
-    async def _delegates(self, recipient: Recipient, location: Location) -> bool:
-        """Whether this is a user's account that delegates to code. The directory has those, too, at their homes."""
-        if location.shard_key != home_key(recipient):
-            return False
-        question = ReadCode(recipient, self.root.head().number)
-        return delegate_of(read_answer(question, await self.ask(question))) is not None
+    async def _key_of_place(self, place: Recipient | Address, epoch: Epoch | None) -> ShardKey:
+        """Where an account is found after an epoch, or now.
+
+        A contract is in one place, whatever key is named with it. Before its creation, its address was a user's.
+        """
+        recipient, key = place if isinstance(place, Address) else (place, home_key(place))
+        location = (await self.locate([recipient]))[recipient]
+        if location.is_contract and location.shard_key != key:
+            address = Address(recipient, location.shard_key)
+            return address.shard_key if await self._is_contract(address, epoch) else key
+        return key
+
+    async def _is_contract(self, address: Address, epoch: Epoch | None) -> bool:
+        """Whether an address of the directory is a contract after an epoch, or now.
+
+        The directory also has the homes of users who have ever delegated to code.
+        """
+        (recipient, key), head = address, self.root.head().number
+        epoch = head if epoch is None else epoch
+        if key == home_key(recipient):
+            wanted = ReadCode(recipient, epoch)
+            code = read_answer(wanted, await self._ask_at(key, wanted))
+            return bool(code) and delegate_of(code) is None
+        if epoch >= head:
+            return True
+        question = ReadAccount(recipient, epoch)
+        account = read_answer(question, await self._ask_at(key, question))
+        return account is not None and account.is_taken and account.shard_key == key
 
     async def _ask_directory(self, recipients: list[Recipient]) -> dict[Recipient, Location]:
         answer = await self.root.ask(Locate(list(recipients)))

@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SANDBOXES_MAX
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.sandbox import AskShard, Sandbox, fork_server
+from cluster.slave.sandbox import AskCluster, Sandbox, fork_server
 from quarkparsec.calls.fair_queue import FairQueue
 from quarkparsec.calls.messages import SandboxAnswer, SandboxQuery, TraceQuery, parameters_of
 from quarkparsec.chain.genesis import Genesis
@@ -35,9 +35,9 @@ Turn = asyncio.Future[None]
 class Calls:
     """The sandboxes of one slave, and the queue for them."""
 
-    def __init__(self, genesis: Genesis, ask_shard: AskShard) -> None:
+    def __init__(self, genesis: Genesis, ask: AskCluster) -> None:
         self._chain: Final = parameters_of(genesis)
-        self._ask_shard: Final = ask_shard
+        self._ask: Final = ask
         self._queue: Final[FairQueue[Turn]] = FairQueue(SANDBOXES_MAX, LONG_CALLS_MAX)
         self._sandboxes: Final[set[Sandbox]] = set()
 
@@ -119,7 +119,7 @@ class Calls:
         free = [each for each in self._sandboxes if each.is_free]
         if free and not (is_long and len(self._sandboxes) < SANDBOXES_MAX):
             return free[0]
-        sandbox = Sandbox(self._chain, self._ask_shard)
+        sandbox = Sandbox(self._chain, self._ask)
         self._sandboxes.add(sandbox)
         return sandbox
 

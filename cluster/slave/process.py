@@ -33,7 +33,7 @@ from cluster.slave.open_shard import OpenShard
 from cluster.slave.rehearsals import Rehearsals
 from cluster.slave.scrubber import Scrubber
 from cluster.slave.shard_host import ShardHost
-from quarkparsec.calls.messages import SandboxQuery
+from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.notes import Notes
@@ -71,7 +71,7 @@ class Slave:
         """Set when the slave was removed from the cluster."""
         self._name: Final = name
         self._master: Connection | None = None
-        self._calls: Final = Calls(identity.genesis, self._ask_shard)
+        self._calls: Final = Calls(identity.genesis, self._ask_for_call)
         self._rehearsals: Final = Rehearsals(self._calls)
         self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._step)
         self.holdings: Final = Holdings(
@@ -240,8 +240,10 @@ class Slave:
             return await host.answer(message)
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
-    async def _ask_shard(self, question: queries.Ask) -> Message:
-        """Ask a shard for a call of this slave. Raises Elsewhere, Unavailable, and the question's errors."""
+    async def _ask_for_call(self, question: PassedOn) -> Message:
+        """Ask a shard or the master for a call of this slave. Raises Elsewhere, Unavailable, and their errors."""
+        if not isinstance(question, queries.Ask):
+            return await self.ask_master(question)
         holder = self.lanes.holder(ShardId(question.shard_id))
         if holder != self._name:
             return await self.lanes.ask(holder, question)

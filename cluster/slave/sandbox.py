@@ -4,8 +4,8 @@ Rows for a sandbox are read on the event loop, which costs a tenth of what a thr
 interpreter lock, and threads that execute transactions may take it, so a read can block the loop. The time for which
 that happens is measured and limited.
 
-A call can need accounts of other shards. The slave passes such a question on, and its answer or error back. It never
-waits longer than a call may take, so a shard that is away can't keep a sandbox.
+A call can need accounts of other shards, or old block hashes of the master. The slave passes such a question on, and
+its answer or error back. It never waits longer than a call may take, so a shard that is away can't keep a sandbox.
 
 Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it may
 continue, its process gets the lowest priority on the machine. A process can't raise its priority again, so this
@@ -37,6 +37,7 @@ from quarkparsec.calls.messages import (
     FromSandbox,
     Get,
     GetWords,
+    PassedOn,
     SandboxAnswer,
     SandboxQuery,
     SandboxQuestion,
@@ -65,21 +66,21 @@ _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[FromSandbox]] = msgspec.msgpack.Decoder(FromSandbox)
 
 
-AskShard = Callable[[Ask], Awaitable[Message]]
-"""Asks any shard of the cluster. Raises Elsewhere, Unavailable."""
+AskCluster = Callable[[PassedOn], Awaitable[Message]]
+"""Asks any shard of the cluster, or the master. Raises Elsewhere, Unavailable."""
 
 
 class Sandbox(asyncio.Protocol):
     """One sandbox. It answers one query at a time."""
 
-    def __init__(self, chain: ChainParameters, ask_shard: AskShard) -> None:
+    def __init__(self, chain: ChainParameters, ask: AskCluster) -> None:
         self.is_free = True
         """Whether it can take a query. It can't while it is answering one, or after one that took long."""
         self.is_lost = False
         """Whether its process has ended."""
         self._is_lowered = False
         self._chain: Final = chain
-        self._ask_shard: Final = ask_shard
+        self._ask_cluster: Final = ask
         self._number = 0
         self._transport: asyncio.Transport | None = None
         self._frames: Final = FrameBuffer(FRAME_BYTES_MAX)
@@ -181,18 +182,18 @@ class Sandbox(asyncio.Protocol):
         self, snapshot: Reader, question: SandboxQuestion
     ) -> tuple[Value | Words | Scanned | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
-        if isinstance(question, Ask):
+        if isinstance(question, PassedOn):
             return await self._pass_on(question), ASKING_MS
         return await _read(snapshot, question)
 
-    async def _pass_on(self, question: Ask) -> Message:
-        """The answer of another shard, or its error."""
+    async def _pass_on(self, question: PassedOn) -> Message:
+        """The answer of another shard or the master, or its error."""
         try:
             async with asyncio.timeout(ASKING_TIMEOUT_MS / 1000):
-                return await self._ask_shard(question)
+                return await self._ask_cluster(question)
         except TimeoutError:
-            away = f"shard {question.shard_id} didn't answer in time, try again in a moment"
-            return to_failure(Unavailable(away))
+            who = f"shard {question.shard_id}" if isinstance(question, Ask) else "the master"
+            return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
         except QuarkparsecError as error:
             return to_failure(error)
 

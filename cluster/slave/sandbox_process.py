@@ -95,18 +95,18 @@ class SandboxProcess:
             if isinstance(task.query, ReadLogs):
                 return find(reader, task.query)
             shard_count, block_hash = task.query.shard_count, task.query.upon.block_hash
-            lend = RemoteShards(shard_count, block_hash, self._known, self._ask).lend
+            ask = RemoteShards(shard_count, block_hash, self._known, self._ask).ask
             if isinstance(task.query, QuickCalls):
-                return execute_quickly(chain, reader, lend, task.query, out_of_time)
+                return execute_quickly(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, TraceTransactions):
-                return trace_again(chain, reader, lend, task.query, out_of_time)
+                return trace_again(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, TraceCall):
-                return trace_call(chain, reader, lend, task.query, out_of_time)
+                return trace_call(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, RehearseTransaction):
-                return rehearse(chain, reader, lend, task.query, out_of_time)
+                return rehearse(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, Simulate):
-                return simulate(chain, reader, lend, task.query, out_of_time)
-            return execute(chain, reader, lend, task.query, out_of_time)
+                return simulate(chain, reader, ask, task.query, out_of_time)
+            return execute(chain, reader, ask, task.query, out_of_time)
         except QuarkparsecError as error:
             return to_failure(error)
 

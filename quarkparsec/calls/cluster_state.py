@@ -17,7 +17,7 @@ from typing import Final
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.questions.accounts import Lend
 from quarkparsec.state.account import Account
-from quarkparsec.state.view import StateView
+from quarkparsec.state.view import ShardView
 from quarkparsec.state.visibility import is_contract
 from quarkparsec.types import Address, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy
@@ -30,7 +30,7 @@ class ClusterState:
     """A `StateSource` for the journal of a call."""
 
     def __init__(
-        self, here: StateView, epoch: Epoch, ask: AskShard, named: Iterable[Address] = ()
+        self, here: ShardView, epoch: Epoch, ask: AskShard, named: Iterable[Address] = ()
     ) -> None:
         """The state after `epoch`. `here` has the part of the shard where the call runs.
 

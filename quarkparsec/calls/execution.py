@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Final
 
 from quarkparsec.calls.cluster_state import AskShard, ClusterState
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
+from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.errors import Elsewhere, Rejected
@@ -22,11 +23,12 @@ from quarkparsec.shard.blocks.log_search import LogPlace, find_logs
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
-from quarkparsec.state.view import StateView
+from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.store import Reader
-from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
+from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
 from quarkparsec.wire import queries
 from quarkparsec.wire.queries import AccessesAnswer, CallAnswer
+from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
 
 TIMED_OUT: Final = "execution aborted (timeout = 2s)"
@@ -38,7 +40,7 @@ EVERYWHERE: Final = Place(ShardId(0), 1)
 def execute(
     chain: ChainParameters,
     reader: Reader,
-    ask: AskShard,
+    ask: AskAny,
     query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses,
     out_of_time: Callable[[], bool],
 ) -> CallAnswer | AccessesAnswer:
@@ -65,18 +67,41 @@ def execute(
 def scene_of(
     chain: ChainParameters,
     reader: Reader,
-    ask: AskShard,
+    ask: AskAny,
     query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
 ) -> tuple[Journal, CallMessage, BlockContext]:
     """The state and the block that a call sees, and the call itself."""
     epoch = Epoch(query.upon.epoch)
-    view = view_of(reader, query, epoch)
     wanted = to_call(query.call)
     transaction = wanted.unsigned()
+    view, lend = shards_of(reader, ask, query, transaction.named)
     check_target(Journal(view, view.place), transaction, chain.fork)
-    journal = Journal(ClusterState(view, epoch, ask, transaction.named), EVERYWHERE)
+    journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
     block = block_of(chain, reader, query.upon)
     return journal, wanted, override(journal, block, query.overrides, transaction.named)
+
+
+def shards_of(
+    reader: Reader,
+    ask: AskAny,
+    query: queries.ReadOnlyCall
+    | queries.EstimateGas
+    | queries.ListAccesses
+    | TraceCall
+    | Simulate,
+    named: Collection[Address],
+) -> tuple[ShardView, AskShard]:
+    """The shard where a call runs, and how it asks the others. Raises Elsewhere, PrunedHistory.
+
+    What a call finds under an explicit key depends on which keys share a shard. So if it has `named` accounts, it
+    sees the shards of its block. Any other call finds the same in the present ones, with fewer questions.
+    """
+    epoch, shard_count = Epoch(query.upon.epoch), query.upon.shard_count
+    view = view_of(reader, query, epoch)
+    if not named or shard_count is None:
+        return view, ask
+    past = PastShards(view, epoch, shard_count, ask)
+    return past.own, past.lend
 
 
 def view_of(reader: Reader, query: queries.AtKey, epoch: Epoch) -> StateView:

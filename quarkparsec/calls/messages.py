@@ -10,6 +10,8 @@
     Words               ─>
                         <─    Ask                  for each account of another shard
     Answer or Failure   ─>
+                        <─    ReadRootHashes       for each block hash that the shard no longer has
+    RootHashes, Failure ─>
                         <─    the query's answer, or a Failure
 
 A sandbox has one task at a time, and asks one question at a time.
@@ -24,6 +26,7 @@ import msgspec
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.types import Epoch, Gas, Recipient
+from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import (
     AccessesAnswer,
@@ -139,8 +142,10 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
     are_all: bool
 
 
-SandboxQuestion = Get | GetWords | Scan | Ask
-ToSandbox = ChainParameters | SandboxTask | Value | Words | Scanned | Answer | Failure
+PassedOn = Ask | ReadRootHashes
+"""The questions that a slave passes on to a shard or to the master."""
+SandboxQuestion = Get | GetWords | Scan | PassedOn
+ToSandbox = ChainParameters | SandboxTask | Value | Words | Scanned | Answer | RootHashes | Failure
 SandboxAnswer = (
     CallAnswer | Outputs | AccessesAnswer | Simulated | NeedsAnswer | LogsAnswer | Traces | Failure
 )

@@ -3,6 +3,7 @@
 *In the sandbox*, `RemoteReader` asks for rows, and `RemoteShards` for accounts of other shards. Each question costs
 messages, and takes time that slaves need for their blocks. So values that can't have changed are cached: code under
 its hash, accounts and storage words while the shard has the same head, and what other shards had after an epoch.
+A shard keeps only the block hashes that its next block can ask for, so those for earlier blocks come from the master.
 
 *In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
 share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because
@@ -13,7 +14,7 @@ can't keep other slaves busy either.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Final
+from typing import Any, Final
 
 from quarkparsec.cache import Cache
 from quarkparsec.calls.messages import (
@@ -26,7 +27,7 @@ from quarkparsec.calls.messages import (
     Value,
     Words,
 )
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, InvariantBroken, PrunedHistory
 from quarkparsec.limits import (
     CODE_CACHE_MAX,
     KNOWN_ROWS_MAX,
@@ -37,10 +38,12 @@ from quarkparsec.limits import (
     SCANNED_ROWS_MIN,
 )
 from quarkparsec.questions.accounts import Lend
+from quarkparsec.questions.question import Question, Result
 from quarkparsec.questions.table import encode_question, read_answer
+from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.state.tables import ACCOUNT, CODE, HEAD_KEY, PLACE_KEY, STORAGE
 from quarkparsec.types import Epoch, shard_of
-from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.queries import Answer, Ask
 
 AskSlave = Callable[[SandboxQuestion], object]
@@ -55,7 +58,7 @@ class KnownRows:
         self.rows: Final[Cache[bytes, bytes]] = Cache(KNOWN_ROWS_MAX)
         """By shard, head and key. b"" means that there is no row, because no account or word is stored as b"".
 
-        Also the answers of other shards, by block and question. Those with code are among the codes.
+        Also the answers of other shards, by block and question. Large ones are among the codes.
         """
 
 
@@ -67,6 +70,8 @@ class RemoteReader:
         self._known: Final = known
         self._ask: Final = ask
         self._version: Final = task.query.shard_id.to_bytes(4, "big") + task.head
+        self._hashes: Final[dict[bytes, bytes]] = {}
+        """The block hashes that the master was asked for, by their keys."""
 
     def get(self, key: bytes) -> bytes | None:
         table = key[:1]
@@ -74,6 +79,8 @@ class RemoteReader:
             return self._remembered(self._known.rows, self._version + key, key)
         if table == CODE:
             return self._remembered(self._known.codes, key, key)
+        if table == ROOT:
+            return self._hashes.get(key) or self._get(key) or self._old_hash(key)
         if key == HEAD_KEY:
             return self._task.head
         return self._task.place if key == PLACE_KEY else self._get(key)
@@ -108,6 +115,17 @@ class RemoteReader:
             cache.put(name, value)
         return value or None
 
+    def _old_hash(self, key: bytes) -> bytes:
+        """Raises Unavailable, PrunedHistory."""
+        number = epoch_of(key, ROOT)
+        answer = self._ask(ReadRootHashes(number, number))
+        if not isinstance(answer, RootHashes):
+            raise InvalidInput(f"a block hash was answered with {type(answer).__name__}")
+        if not answer.hashes:
+            raise PrunedHistory(f"the hash of block {number} is no longer kept")
+        self._hashes[key] = answer.hashes[0]
+        return answer.hashes[0]
+
     def _get(self, key: bytes) -> bytes | None:
         answer = self._ask(Get(key))
         if not isinstance(answer, Value):
@@ -127,13 +145,16 @@ class RemoteShards:
         self._known: Final = known
         self._ask: Final = ask
 
-    def lend(self, question: Lend) -> EntryCopy:
+    def ask(self, question: Question[Any, Result]) -> Result:
         """The answer of the shard with the question's key. Raises Elsewhere, Unavailable."""
-        encoded = encode_question(question)
-        cache = self._known.codes if question.with_code else self._known.rows
+        encoded, key = encode_question(question), question.place
+        if not isinstance(key, int):
+            raise InvariantBroken("only a gateway knows where an account lives")
+        is_large = not isinstance(question, Lend) or question.with_code
+        cache = self._known.codes if is_large else self._known.rows
         value = cache.get(self._block_hash + encoded)
         if value is None:
-            shard_id = shard_of(question.shard_key, self._shard_count)
+            shard_id = shard_of(key, self._shard_count)
             answer = self._ask(Ask(shard_id, self._shard_count, encoded))
             if not isinstance(answer, Answer):
                 raise InvalidInput(f"a question was answered with {type(answer).__name__}")

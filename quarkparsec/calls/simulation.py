@@ -19,10 +19,11 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from quarkparsec.calls.cluster_state import AskShard, ClusterState
-from quarkparsec.calls.execution import EVERYWHERE, TIMED_OUT, block_of, to_call, view_of
+from quarkparsec.calls.cluster_state import ClusterState
+from quarkparsec.calls.execution import EVERYWHERE, TIMED_OUT, block_of, shards_of, to_call
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
+from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.fees import next_base_fee
 from quarkparsec.chain.header import ZERO_HASH, Header
@@ -99,7 +100,7 @@ class Refused(Rejected):
 def simulate(
     chain: ChainParameters,
     reader: Reader,
-    ask: AskShard,
+    ask: AskAny,
     query: Simulate,
     out_of_time: Callable[[], bool],
 ) -> Simulated:
@@ -108,7 +109,8 @@ def simulate(
         epoch, planned = Epoch(query.upon.epoch), planned_blocks(query)
         calls = (to_call(each.call) for block in planned for each in block.calls)
         named = {address for call in calls for address in call.unsigned().named}
-        state = ClusterState(view_of(reader, query, epoch), epoch, ask, named)
+        view, lend = shards_of(reader, ask, query, named)
+        state = ClusterState(view, epoch, lend, named)
         simulation = _Simulation(state, block_of(chain, reader, query.upon), query, out_of_time)
         for address in named:
             simulation.journal.ensure(address)

@@ -3,7 +3,7 @@
 A committed transaction is traced by running its block again. The body of a shard block has everything that its
 transactions have read of other shards (`chain.legs`). So its shard can run them again alone, in their serial order,
 on its state before the block. The transaction that is wanted runs under the eyes of a tracer. It must have the same
-result as in its receipt.
+result as in its receipt. If the shard has been split since, the other half has a part of that state (`past_shard`).
 
 Only a transfer to another shard leaves something open: the block doesn't know the recipient, because the money
 arrived there later. Its home is asked what it was before the block.
@@ -18,14 +18,15 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from quarkparsec.calls.cluster_state import AskShard
-from quarkparsec.calls.execution import block_of, scene_of
+from quarkparsec.calls.execution import block_of, scene_of, view_of
 from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.errors import Corrupt, PrunedHistory, Rejected, Unavailable
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
 from quarkparsec.questions.accounts import Lend
 from quarkparsec.runners.block_context import BlockContext
@@ -40,9 +41,8 @@ from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.journal import Journal
-from quarkparsec.state.view import StateView
 from quarkparsec.store import Reader
-from quarkparsec.types import Epoch, Gas, Hash32, Lane, Nonce
+from quarkparsec.types import Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.queries import Surroundings
@@ -55,7 +55,7 @@ TIMED_OUT: Final = "execution timeout"
 def trace_again(
     chain: ChainParameters,
     reader: Reader,
-    ask: AskShard,
+    ask: AskAny,
     query: TraceTransactions,
     out_of_time: Clock,
 ) -> Traces:
@@ -73,7 +73,7 @@ def trace_again(
 def trace_call(
     chain: ChainParameters,
     reader: Reader,
-    ask: AskShard,
+    ask: AskAny,
     query: TraceCall,
     out_of_time: Clock,
 ) -> Traces:
@@ -118,12 +118,11 @@ class _Replay:
         self,
         chain: ChainParameters,
         reader: Reader,
-        ask: AskShard,
+        ask: AskAny,
         query: TraceTransactions,
         out_of_time: Clock,
     ) -> None:
         self._query: Final = query
-        self._ask: Final = ask
         self._out_of_time: Final = out_of_time
         epoch, blocks = Epoch(query.upon.epoch), BlockStore(reader)
         block = blocks.block(epoch)
@@ -132,7 +131,10 @@ class _Replay:
         self._block: Final[ShardBlock] = block
         self._receipts: Final = blocks.receipts(epoch)
         self._before: Final = Epoch(epoch - 1)
-        view = StateView(reader, self._before, query.upon.shard_count)
+        here = view_of(reader, query, self._before)
+        self._shards: Final = PastShards(here, self._before, query.upon.shard_count, ask)
+        view = self._shards.own
+        view.expect(_parties(block, query.position))
         context = _context(chain, reader, block)
         self._draft: Final = BlockDraft(Journal(view, view.place), context)
 
@@ -172,8 +174,16 @@ class _Replay:
         to = transaction.to
         if due.lane is not Lane.TRANSFERS or to is None or self._draft.journal.owns(frame_key):
             return due.borrowed
-        copy = self._ask(Lend(to, frame_key, self._before))
+        copy = self._shards.lend(Lend(to, frame_key, self._before))
         return (EntryCopy(to, b"") if copy.is_reference else copy,)
+
+
+def _parties(block: ShardBlock, last: int | None) -> Iterator[Recipient]:
+    """The senders and targets of a block's transactions, up to a position."""
+    for entry in block.entries[: None if last is None else last + 1]:
+        yield entry.sender
+        if (to := decode_transaction(entry.raw, entry.sender).to) is not None:
+            yield to
 
 
 def _agree(done: Done, receipt: Receipt) -> bool:
@@ -186,15 +196,8 @@ def _agree(done: Done, receipt: Receipt) -> bool:
 
 def _context(chain: ChainParameters, reader: Reader, block: ShardBlock) -> BlockContext:
     """What the block's transactions could read about it."""
-    header, blocks = block.header, BlockStore(reader)
-
-    def block_hash(number: int) -> Hash32:
-        found = blocks.root_hash(number)
-        if found is None:
-            raise PrunedHistory(f"the hash of block {number} is no longer kept")
-        return found
-
+    header = block.header
     upon = Surroundings(
         header.number, header.timestamp, to_amount(header.base_fee), header.prevrandao, header.hash
     )
-    return block_of(chain, reader, upon)._replace(block_hash=block_hash)
+    return block_of(chain, reader, upon)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from msgspec import Struct
 
@@ -22,10 +23,13 @@ from quarkparsec.runners.block_context import STUB
 from quarkparsec.state.account import Account
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.proof import Proof
-from quarkparsec.state.view import StateView
+from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
 from quarkparsec.types import Address, Epoch, Nonce, Recipient, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
+
+READ_ACCOUNTS_MAX: Final = 200
+"""Accounts in one `ReadAccounts`. Each takes two seeks, while the slave's shards wait."""
 
 SentProof = tuple[bytes, list[bytes], list[tuple[bytes, list[bytes]]]]
 """The encoded account (b"" if there is none), its proof, and the word and the proof of each slot."""
@@ -50,6 +54,10 @@ class StateQuestion(KeyQuestion[Sent, Result], frozen=True):
     def since(self) -> Epoch:
         return self.epoch
 
+    @property
+    def as_of(self) -> Epoch:
+        return self.epoch
+
     def seen(self, view: StateView) -> Account | None:
         """The account as it appears under the key."""
         account = view.account(self.recipient)
@@ -67,8 +75,8 @@ class ReadAccount(StateQuestion[bytes | None, Account | None], frozen=True):
         return None if sent is None else Account.decode(sent)
 
 
-class PursesQuestion(ShardQuestion[Sent, Result], frozen=True):
-    """A question about the balances and nonces of accounts after an epoch."""
+class EntriesQuestion(ShardQuestion[Sent, Result], frozen=True):
+    """A question about some entries of one shard after an epoch."""
 
     epoch: Epoch
     recipients: Sequence[Recipient]
@@ -78,7 +86,18 @@ class PursesQuestion(ShardQuestion[Sent, Result], frozen=True):
         return self.epoch
 
 
-class ReadPurses(PursesQuestion[list[SentPurse], list[Purse]], frozen=True):
+class ReadAccounts(EntriesQuestion[list[bytes], list[Account | None]], frozen=True):
+    """Read accounts as one shard sees them, wherever they live; None for those of which it has nothing."""
+
+    def answer(self, shard: Shard) -> list[bytes]:
+        accounts = map(shard.view(self.epoch).account, self.recipients)
+        return [b"" if each is None else each.encode() for each in accounts]
+
+    def read(self, sent: list[bytes]) -> list[Account | None]:
+        return [Account.decode(each) if each else None for each in sent]
+
+
+class ReadPurses(EntriesQuestion[list[SentPurse], list[Purse]], frozen=True):
     """Read the balances and nonces of accounts that live in one shard."""
 
     def answer(self, shard: Shard) -> list[SentPurse]:
@@ -88,7 +107,7 @@ class ReadPurses(PursesQuestion[list[SentPurse], list[Purse]], frozen=True):
         return list(map(_read_purse, sent))
 
 
-class ReadPursesAtHome(PursesQuestion[list[SentPurse | None], list[Purse | None]], frozen=True):
+class ReadPursesAtHome(EntriesQuestion[list[SentPurse | None], list[Purse | None]], frozen=True):
     """The same for accounts that have their home in one shard; None for contracts that live elsewhere.
 
     A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
@@ -167,7 +186,7 @@ class Lend(AccountQuestion[EntryCopy, EntryCopy], frozen=True):
     def answer(self, shard: Shard) -> EntryCopy:
         return self.lent_by(shard.view(self.epoch))
 
-    def lent_by(self, view: StateView) -> EntryCopy:
+    def lent_by(self, view: ShardView) -> EntryCopy:
         """The answer from a state that is at hand."""
         address = Address(self.recipient, self.shard_key)
         return Journal(view, view.place).lend(address, self.slots, with_code=self.with_code)
@@ -200,6 +219,10 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
     @property
     def since(self) -> Epoch:
         return self.epoch or Epoch(0)
+
+    @property
+    def as_of(self) -> Epoch | None:
+        return self.epoch
 
     def is_heavy(self, shard: Shard) -> bool:
         if len(self.slots) > PROOF_LIGHT_SLOTS_MAX:

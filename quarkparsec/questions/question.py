@@ -40,6 +40,11 @@ class Question(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=
         """The root block that the shard must have applied before it answers."""
         return Epoch(0)
 
+    @property
+    def as_of(self) -> Epoch | None:
+        """The epoch after which its account is to be found; None for the latest one."""
+        return None
+
     def under(self, key: ShardKey) -> Self:
         """The same question under a shard key, unless it already has one or doesn't depend on it."""
         return self

@@ -12,6 +12,7 @@ from quarkparsec.questions.accounts import (
     Lend,
     Prove,
     ReadAccount,
+    ReadAccounts,
     ReadCode,
     ReadPendingNonce,
     ReadPurses,
@@ -34,6 +35,7 @@ from quarkparsec.questions.shard import Shard
 
 QUESTIONS: Final = (
     ReadAccount,
+    ReadAccounts,
     ReadPurses,
     ReadPursesAtHome,
     ReadCode,

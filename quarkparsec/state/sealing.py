@@ -8,7 +8,7 @@ that only has storage (`chain.rows`) disappears with its last word. Only its new
 
 After a split, the stored form of a foreign entry may have more than the visible one (`visibility`). The surplus is
 marked as garbage and deleted later, since there may be a lot of it. The history doesn't record that an entry was
-swept, because readers see no difference.
+swept: the shard that owns it has its past (`calls/past_shard.py`).
 """
 
 from __future__ import annotations

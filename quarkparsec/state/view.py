@@ -1,17 +1,18 @@
 """The state of a shard after an epoch, for readers. It never changes, whatever is committed later.
 
 After a split, earlier epochs also show only the accounts that the shard still owns. So no balance is counted in two
-shards, whatever the epoch.
+shards, whatever the epoch. `calls/past_shard.py` shows a shard as it was before the split.
 """
 
 from __future__ import annotations
 
 from itertools import islice
-from typing import Final
+from typing import Final, Protocol
 
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.state.account import Account
 from quarkparsec.state.history import changed_keys, first_changes, last_changes, value_as_of
+from quarkparsec.state.place import Place
 from quarkparsec.state.stored import (
     decode_account,
     decode_word,
@@ -22,27 +23,35 @@ from quarkparsec.state.stored import (
 )
 from quarkparsec.state.tables import ACCOUNT, account_key, storage_key
 from quarkparsec.state.visibility import seen_in
+from quarkparsec.state.visible_accounts import StateSource
 from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, Recipient, Slot
 
 
-class StateView:
-    """A `StateSource` over a snapshot, for any thread."""
+class ShardView(StateSource, Protocol):
+    """The state of one shard after an epoch."""
 
-    def __init__(
-        self, snapshot: Reader, epoch: Epoch | None, shard_count: int | None = None
-    ) -> None:
+    @property
+    def place(self) -> Place:
+        """Which shard it is."""
+
+    def code(self, code_hash: Hash32) -> bytes:
+        """The code of one of its accounts."""
+
+
+class StateView:
+    """A `ShardView` over a snapshot, for any thread."""
+
+    def __init__(self, snapshot: Reader, epoch: Epoch | None) -> None:
         """Open the state after `epoch`, by default the head.
 
-        `shard_count`: shows what the shard owned when there were so many. It runs its old blocks again on that.
         Epochs after the head read as the head, because a shard without work makes no block. Raises PrunedHistory if
         the epoch's state is no longer kept.
         """
         head = read_head(snapshot).epoch
         self.epoch: Final = head if epoch is None else min(epoch, head)
         self._snapshot: Final = snapshot
-        place = read_place(snapshot)
-        self.place: Final = place._replace(shard_count=shard_count or place.shard_count)
+        self.place: Final = read_place(snapshot)
         """The shard that the snapshot belongs to."""
         self._is_head: Final = self.epoch == head
         if not self._is_head and self.epoch < read_oldest(snapshot):

@@ -263,6 +263,8 @@ class Surroundings(msgspec.Struct, frozen=True, array_like=True):
     prevrandao: bytes
     block_hash: bytes
     """Tells this block from others with the same number, which a development chain may have had."""
+    shard_count: int | None = None
+    """The number of shards after this block; None if it is the present one."""
 
 
 class ReadOnlyCall(AtKey, frozen=True):

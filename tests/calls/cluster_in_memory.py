@@ -82,7 +82,7 @@ class ClusterInMemory:
     def state(self, shard_id: int, *named: Address) -> ClusterState:
         """What a call sees that runs in this shard."""
         here = StateView(self.stores[ShardId(shard_id)].snapshot(), self._epoch)
-        return ClusterState(here, self._epoch, self._shards().lend, named)
+        return ClusterState(here, self._epoch, self._shards().ask, named)
 
     def answer(
         self,
@@ -107,10 +107,10 @@ class ClusterInMemory:
     ) -> CallAnswer | AccessesAnswer | Simulated:
         """Answer a query as the sandbox of its shard does."""
         reader = self.stores[ShardId(query.shard_id)].snapshot()
-        chain, lend = parameters_of(self._genesis), self._shards().lend
+        chain, ask = parameters_of(self._genesis), self._shards().ask
         if isinstance(query, Simulate):
-            return simulate(chain, reader, lend, query, lambda: False)
-        return execute(chain, reader, lend, query, lambda: False)
+            return simulate(chain, reader, ask, query, lambda: False)
+        return execute(chain, reader, ask, query, lambda: False)
 
     def _execute(
         self,
@@ -132,7 +132,7 @@ class ClusterInMemory:
         query = RehearseTransaction(shard_id, count, raw, sender, frame_key, upon, "client")
         reader = self.stores[ShardId(shard_id)].snapshot()
         chain = parameters_of(self._genesis)
-        return rehearse(chain, reader, self._shards().lend, query, lambda: False).needs
+        return rehearse(chain, reader, self._shards().ask, query, lambda: False).needs
 
     def key_of(self, to: Recipient) -> ShardKey:
         """The key of a call's frames."""

@@ -98,4 +98,4 @@ def test_an_answer_to_another_question_is_refused() -> None:
     with pytest.raises(InvalidInput):
         next(confused.scan(b"a", b"b"))
     with pytest.raises(InvalidInput):
-        RemoteShards(4, b"", KnownRows(), lambda _: None).lend(Lend(WHO, ShardKey(1), Epoch(0)))
+        RemoteShards(4, b"", KnownRows(), lambda _: None).ask(Lend(WHO, ShardKey(1), Epoch(0)))

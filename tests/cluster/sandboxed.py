@@ -53,8 +53,9 @@ def creation(
     )
 
 
-async def no_other_shard(question: Ask) -> Message:
+async def no_other_shard(question: object) -> Message:
     """For calls that need nothing of other shards."""
+    assert isinstance(question, Ask)
     raise Unavailable(f"shard {question.shard_id} is away")
 
 

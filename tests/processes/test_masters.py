@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import signal
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -12,8 +15,9 @@ import pytest
 from web3 import Web3
 
 from cluster.config import load_config
+from cluster.master.etcd import Access, Etcd, get
 from tests.cluster.free_port import free_port
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.payers import pay
 from tests.processes.running_cluster import RunningCluster
@@ -42,6 +46,28 @@ def test_receipts_stay_when_the_leading_master_is_killed(cluster: RunningCluster
         pay(rpc, ALICE, BOB.address, 1)
         found = rpc.ask("eth_getTransactionReceipt", receipt["transactionHash"].to_0x_hex())
         assert int(found["blockNumber"], 16) == receipt["blockNumber"]
+
+
+def test_no_master_ends_while_the_members_of_etcd_restart(cluster: RunningCluster) -> None:
+    config, rpc = load_config(cluster.data_dir / "cluster.json"), JsonRpc(cluster.url)
+    assert config.etcd is not None
+    masters = {each.name: cluster.pid(each.name) for each in config.masters}
+
+    def restart(name: str) -> None:
+        pid = cluster.pid(name)
+        os.kill(pid, signal.SIGTERM)
+        wait_for(
+            lambda: pay(rpc, ALICE, BOB.address, 1) and cluster.pid(name) != pid,
+            f"{name} was not started again",
+            0,
+        )
+
+    for name, endpoint in zip(config.etcd.names, config.etcd.endpoints, strict=True):
+        restart(name)
+        with closing(Etcd(Access((endpoint,), None, None))) as member:
+            member.read([get("anything")], PATIENCE_S * 1_000)
+    pay(rpc, ALICE, BOB.address, 1)
+    assert {name: cluster.pid(name) for name in masters} == masters
 
 
 def test_a_gateway_that_hears_only_from_an_old_master_calls_no_block_the_latest(

@@ -6,7 +6,6 @@ import random
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -164,7 +163,7 @@ def test_every_entry_is_written_once_while_the_members_restart(
     store = LogStore(scene.database, scene.log, scene.claim._replace(left_ms=lambda: 60_000))
     lease, count = scene.etcd.ask("lease/grant", {"TTL": 600}, 60_000)["ID"], 0
     with ThreadPoolExecutor(1) as thread:
-        restarts = thread.submit(partial(list, map(etcd.restart, range(3))))
+        restarts = thread.submit(lambda: list(map(etcd.restart, range(3))))
         while not restarts.done():
             count += 1
             store.write(tickets_batch(count), sync=True)

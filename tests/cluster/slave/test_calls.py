@@ -12,7 +12,7 @@ import pytest
 from cluster.limits import SANDBOXES_MAX
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.calls import Calls
-from cluster.slave.sandbox import AskShard
+from cluster.slave.sandbox import AskCluster
 from quarkparsec.calls import fair_queue
 from quarkparsec.errors import Elsewhere, Rejected, Unavailable
 from quarkparsec.types import Recipient, Wei, home_key
@@ -43,7 +43,7 @@ class Host:
 
 
 def play(
-    scene: Callable[[Calls, Any], Awaitable[None]], ask_shard: AskShard = no_other_shard
+    scene: Callable[[Calls, Any], Awaitable[None]], ask_shard: AskCluster = no_other_shard
 ) -> None:
     async def on_stage() -> None:
         calls, host = Calls(GENESIS, ask_shard), Host()
@@ -144,7 +144,8 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
     looks = creation(assemble(f"0x{far.hex()} BALANCE {returning(1)}"))
     answers: list[Message | Exception] = []
 
-    async def ask_shard(question: Ask) -> Message:
+    async def ask_shard(question: object) -> Message:
+        assert isinstance(question, Ask)
         assert (question.shard_id, question.shard_count) == (1, GENESIS.shard_count)
         if not answers:
             await asyncio.sleep(60)
