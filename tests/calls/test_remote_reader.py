@@ -67,9 +67,9 @@ def test_code_is_only_requested_once() -> None:
 
 
 def test_other_rows_are_requested_every_time() -> None:
-    slave = Slave({b"r1": b"hash"})
+    slave = Slave({b"h1": b"row"})
     remote = reader(slave, KnownRows())
-    assert [remote.get(b"r1"), remote.get(b"r1"), remote.get(b"r2")] == [b"hash", b"hash", None]
+    assert [remote.get(b"h1"), remote.get(b"h1"), remote.get(b"h2")] == [b"row", b"row", None]
     assert len(slave.questions) == 3
 
 
