@@ -67,9 +67,9 @@ def test_code_is_only_requested_once() -> None:
 
 
 def test_other_rows_are_requested_every_time() -> None:
-    slave = Slave({b"r1": b"hash"})
+    slave = Slave({b"h1": b"row"})
     remote = reader(slave, KnownRows())
-    assert [remote.get(b"r1"), remote.get(b"r1"), remote.get(b"r2")] == [b"hash", b"hash", None]
+    assert [remote.get(b"h1"), remote.get(b"h1"), remote.get(b"h2")] == [b"row", b"row", None]
     assert len(slave.questions) == 3
 
 
@@ -98,4 +98,4 @@ def test_an_answer_to_another_question_is_refused() -> None:
     with pytest.raises(InvalidInput):
         next(confused.scan(b"a", b"b"))
     with pytest.raises(InvalidInput):
-        RemoteShards(4, b"", KnownRows(), lambda _: None).lend(Lend(WHO, ShardKey(1), Epoch(0)))
+        RemoteShards(4, b"", KnownRows(), lambda _: None).ask(Lend(WHO, ShardKey(1), Epoch(0)))
