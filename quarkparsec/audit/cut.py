@@ -1,7 +1,7 @@
 """Brings copies of shards, made at different moments, to the end of one root block. A backup is such a cut.
 
 A copy only goes forward, by executing the blocks that it lacks. Going back would need its history, which is pruned,
-and which doesn't record a sweep.
+and which lacks the storage that a sweep deletes.
 """
 
 from __future__ import annotations

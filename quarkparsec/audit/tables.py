@@ -6,7 +6,7 @@ or left over.
 
 Entries that a split leaves behind stay until they are swept, with everything that belongs to them. Up to the sweep's
 cursor, entries must look as they are seen from here; after it, they may still be whole. Storage that is listed as
-garbage belongs to nothing any more, however much of it is left. A sweep leaves no history, so the past can be read
+garbage belongs to nothing any more, however much of it is left. Swept storage has no history, so the past can be read
 only back to the end of the last sweep.
 """
 

@@ -1,7 +1,7 @@
 """The state of a shard from before a split, put together from the shards that it has become: its *successors*.
 
 A successor keeps the history only of the entries that it still owns. Of the others, the sweep leaves the reduced form
-(`state/visibility.py`), or nothing, and the history doesn't record that. So whatever one successor shows of an
+(`state/visibility.py`), or nothing, and their storage is deleted. So whatever one successor shows of an
 earlier epoch is the entry itself, a form of it that names its key, or nothing. Then any other one may own it.
 """
 

@@ -25,7 +25,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
-from quarkparsec.types import Address, Epoch, Nonce, Recipient, ShardKey, Slot
+from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 
 READ_ACCOUNTS_MAX: Final = 200
@@ -215,6 +215,8 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
     slots: tuple[Slot, ...]
     epoch: Epoch | None = None
     """None for the shard's last block."""
+    roots: tuple[Hash32, ...] = ()
+    """The state roots of all shards then, if they have been split since: a new half lacks the earlier headers."""
 
     @property
     def since(self) -> Epoch:
@@ -232,7 +234,7 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
         )
 
     def answer(self, shard: Shard) -> SentProof:
-        proof = shard.prove(self.recipient, self.slots, self.epoch)
+        proof = shard.prove(self.recipient, self.slots, self.epoch, self.roots)
         account = proof.account
         if account is not None and seen_under(self.key, account, shard.view().code) != account:
             raise Rejected(

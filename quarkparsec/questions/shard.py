@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
@@ -11,10 +11,10 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.pool.pool import Pool
 from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.proof import Proof, prove
-from quarkparsec.state.stored import read_oldest
+from quarkparsec.state.stored import StateHead, read_oldest
 from quarkparsec.state.view import StateView
 from quarkparsec.store import Store
-from quarkparsec.types import Epoch, Nonce, Recipient, ShardId, Slot
+from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
 
 
 class Shard:
@@ -60,10 +60,22 @@ class Shard:
             raise Elsewhere(f"another replica leads shard {self._shard_id}")
         return self._pool
 
-    def prove(self, recipient: Recipient, slots: Iterable[Slot], epoch: Epoch | None) -> Proof:
-        """An account and some of its slots, with the trie nodes that prove them after an epoch, or now."""
-        snapshot = self._store.snapshot()
-        then = None if epoch is None else BlockStore(snapshot).state_after(epoch)
+    def prove(
+        self,
+        recipient: Recipient,
+        slots: Iterable[Slot],
+        epoch: Epoch | None,
+        roots: Sequence[Hash32] = (),
+    ) -> Proof:
+        """An account and some of its slots, with the trie nodes that prove them after an epoch, or now.
+
+        `roots`: the state roots of all shards after that epoch, if known.
+        """
+        snapshot, then = self._store.snapshot(), None
+        if epoch is not None and roots:
+            then = StateHead(epoch, roots[self._shard_id % len(roots)])
+        elif epoch is not None:
+            then = BlockStore(snapshot).state_after(epoch)
         return prove(snapshot, recipient, slots, then)
 
     def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:

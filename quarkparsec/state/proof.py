@@ -17,7 +17,7 @@ from quarkparsec.limits import PROOF_CACHE_NODES_MAX, PROOF_CHANGES_BYTES_MAX
 from quarkparsec.state.account import Account
 from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
-from quarkparsec.state.stored import StateHead, decode_account, read_head
+from quarkparsec.state.stored import StateHead, decode_account, read_head, read_place
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
 from quarkparsec.store import Batch, Reader
 from quarkparsec.trie.nodes import NodeCache
@@ -42,7 +42,7 @@ def prove(
     Raises Corrupt, PrunedHistory.
     """
     cache = NodeCache(PROOF_CACHE_NODES_MAX)
-    head = read_head(snapshot)
+    head, slots = read_head(snapshot), tuple(slots)
     then = then or head
     earlier = {} if then.root == head.root else _undo(snapshot, cache, head.root, then, recipient)
 
@@ -55,6 +55,8 @@ def prove(
     leaf = accounts.get(keccak(recipient))
     account = decode_account(leaf) if leaf else None
     storage_root = account.storage_root if account else EMPTY_TRIE_ROOT
+    if earlier and slots and account and not read_place(snapshot).owns(account.shard_key):
+        raise PrunedHistory(f"the storage of 0x{recipient.hex()} is in another shard now")
     storage = trie(storage_node_prefix(recipient), storage_root)
     proven = [(_word(storage, slot), storage.prove(keccak(slot))) for slot in slots]
     return Proof(account, accounts.prove(keccak(recipient)), proven)
@@ -68,7 +70,7 @@ def _undo(
         raise PrunedHistory(f"{refusal}: too much has changed since")
     try:
         return earlier_nodes(snapshot, cache, now, then, recipient)
-    except NoWayBack as error:  # that is normal after a sweep, and must not stop the shard
+    except NoWayBack as error:  # earlier releases left sweeps out of the history
         raise PrunedHistory(f"{refusal}: {error}") from error
 
 

@@ -5,7 +5,8 @@ Nothing was copied for it: the history has the old value of every row that has c
 again, and the tries are updated with them in one pass. They must then have the roots of that epoch, so a row that is
 missing or wrong is always noticed.
 
-The history doesn't record the sweep after a split, so it doesn't lead back beyond a block that has swept anything.
+The history lacks the storage that the sweep after a split deletes. So beyond a block that has swept anything, it
+serves only proofs of the shard's own accounts.
 
 Codes stay. They are stored under their hashes, so no state sees one that it shouldn't have.
 """

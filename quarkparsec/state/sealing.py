@@ -7,8 +7,8 @@ A deleted entry loses all its storage. If it is created again in the same epoch,
 that only has storage (`chain.rows`) disappears with its last word. Only its new storage root shows that.
 
 After a split, the stored form of a foreign entry may have more than the visible one (`visibility`). The surplus is
-marked as garbage and deleted later, since there may be a lot of it. The history doesn't record that an entry was
-swept: the shard that owns it has its past (`calls/past_shard.py`).
+marked as garbage and deleted later, since there may be a lot of it. The history records the swept account, which
+proofs of earlier states need, but not its storage: the shard that owns it has that (`calls/past_shard.py`).
 """
 
 from __future__ import annotations
@@ -72,7 +72,8 @@ class Sealing:
         for recipient in rewrites.keys() - changes.keys():
             stored, seen = rewrites[recipient]
             self._discard(recipient, stored, {})
-            self.batch[account_key(recipient)] = leaves[keccak(recipient)] = _encoded(seen)
+            self._put(account_key(recipient), _encoded(seen), stored.encode())
+            leaves[keccak(recipient)] = _encoded(seen)
         return self._update(ACCOUNT_NODE, root, leaves), accounts
 
     def _discard(self, recipient: Recipient, stored: Account, storage: Mapping[Slot, int]) -> None:

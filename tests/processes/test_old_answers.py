@@ -33,7 +33,6 @@ KEY: Final = ShardKey(0xABCDEF0C)
 COUNTER: Final = deploying(assemble("0 SLOAD 1 ADD DUP1 0 SSTORE 0 MSTORE 32 0 LOG0 32 0 RETURN"))
 REGISTER: Final = assemble("42 0 SSTORE") + assemble("0x5f545f5260205ff3 0 MSTORE 8 24 RETURN")
 """Stores 42 once, and returns it ever after."""
-PRUNED: Final = 4444
 
 NOT_ABOUT_OLD_BLOCKS: Final = {
     "changes something": "eth_sendRawTransaction eth_sendRawTransactionSync qp_sendRawTransaction",
@@ -162,14 +161,8 @@ def answers(cluster: RunningCluster, questions: Sequence[Question]) -> list[Any]
 
 
 def check(cluster: RunningCluster, questions: list[Question], before: list[Any]) -> None:
-    """Proofs don't reach back beyond a sweep. They may be refused, but never differ."""
     compared = zip(2 * questions, before, answers(cluster, questions), strict=True)
-    assert [
-        (question, was, now)
-        for question, was, now in compared
-        if was != now
-        and (question[0], now.get("error", {}).get("code")) != ("eth_getProof", PRUNED)
-    ] == []
+    assert [(question, was, now) for question, was, now in compared if was != now] == []
 
 
 def test_every_method_is_asked_or_has_a_reason_not_to_be() -> None:

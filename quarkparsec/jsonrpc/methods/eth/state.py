@@ -23,7 +23,7 @@ from quarkparsec.questions.accounts import (
     ReadPendingNonce,
     ReadStorage,
 )
-from quarkparsec.types import Recipient, Slot
+from quarkparsec.types import Epoch, Hash32, Recipient, Slot
 
 _ADDRESS: Final = Argument("address", parse_recipient)
 
@@ -84,13 +84,26 @@ async def get_proof(
     slots = tuple(key.slot for key in keys)
     client.pay(Cost.SEARCH * len(slots) + (0 if isinstance(block, Tag) else Cost.TRACE))
     try:
-        proof = await node.ask(Prove(recipient, slots, await resolve_epoch(node, block)))
+        epoch = await resolve_epoch(node, block)
+        proof = await node.ask(Prove(recipient, slots, epoch, await _roots_if_split(node, epoch)))
     except PrunedHistory:
         if not isinstance(block, Tag):
             raise
         # The shard already has a later block that it can't undo, so that one is the latest.
         proof = await node.ask(Prove(recipient, slots))
     return await node.make(len(keys), lambda: proof_view(recipient, keys, proof))
+
+
+async def _roots_if_split(node: Node, epoch: Epoch) -> tuple[Hash32, ...]:
+    """The state roots of all shards after an epoch, if some shard may be younger than its state."""
+    if epoch == node.head().number:
+        return ()
+    (root,) = await node.root_blocks([epoch])
+    if root.shard_count == node.head().shard_count and not any(
+        each.sweep for each in root.summaries
+    ):
+        return ()
+    return tuple([each.shard_header().state_root for each in root.summaries])
 
 
 METHODS: Final = (
