@@ -72,7 +72,7 @@ class VisibleAccounts:
         if code is None:
             code = self.source.code(code_hash)
         if code is None:
-            if recipient in self.entries and recipient not in self._guests.borrowed:
+            if recipient in self.entries and not self._guests.is_foreign(recipient):
                 raise Corrupt(f"the code {code_hash.hex()} is missing")
             # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
             keys = recipient, code_key_of(recipient)
@@ -120,7 +120,7 @@ class VisibleAccounts:
         if slot is not None:
             needs.append(Need(recipient + slot, shard_key))
         self.missing.note(*needs)
-        stand_in = Entry(recipient, row.to_account() if is_known else None, shard_key)
+        stand_in = Entry(recipient, reference.to_account() if is_known else None, shard_key)
         self._guests.stand_in(stand_in)
         return stand_in
 

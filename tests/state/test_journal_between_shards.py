@@ -135,6 +135,19 @@ def test_a_borrowed_reference_says_where_the_rest_is(shards: Shards, journal: Jo
     assert needs(missing) == (Need(MOVED, FAR_KEY), Need(MOVED + slot(1), FAR_KEY))
 
 
+@pytest.mark.parametrize("with_code", [False, True])
+def test_a_run_that_goes_on_needs_everything_from_where_the_contract_lives(
+    shards: Shards, journal: Journal, with_code: bool
+) -> None:
+    """The agent locks all keys of an account in one place, so a single wrong need would send it back to the home."""
+    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, MOVED, with_code=with_code)])
+    journal.missing.begin(is_scouting=True)
+    assert [journal.storage(MOVED, slot(number)) for number in (1, 2)] == [0, 0]
+    assert journal.code(MOVED) == (OTHER_CODE if with_code else b"")
+    keys = [MOVED, MOVED + slot(1), MOVED + slot(2), *([] if with_code else [code_key_of(MOVED)])]
+    assert journal.missing.needs({}) == tuple(Need(key, FAR_KEY) for key in keys)
+
+
 def test_code_is_needed_from_where_its_contract_lives_and_with_it(
     shards: Shards, journal: Journal
 ) -> None:
