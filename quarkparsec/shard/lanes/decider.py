@@ -246,14 +246,16 @@ class Decider:
         return self._answer(source, item, executed) + said
 
     def _lacking(self, item: lanes.Execute, transaction: Transaction) -> tuple[Need, ...]:
-        """What the transaction will probably need, and the ticket hasn't locked."""
+        """What the transaction will probably need, and the ticket hasn't locked.
+
+        The agent locks an account where it was told last. So a guess must not replace the place that a run has found.
+        """
         held = {need.key for need in item.needs}
-        places = {need.recipient: need.shard_key for need in item.expected}
-        forecast = [
-            replace(need, shard_key=places.get(need.recipient, need.shard_key))
-            for need in self._forecasts.of(transaction)
-        ]
-        expected = {need.key: need for need in (*forecast, *item.expected)}
+        places = {need.recipient: need.shard_key for need in (*item.expected, *item.needs)}
+        expected = {
+            need.key: replace(need, shard_key=places.get(need.recipient, need.shard_key))
+            for need in (*self._forecasts.of(transaction), *item.expected)
+        }
         elsewhere = self._neighbourhood.elsewhere(expected.values())
         return tuple([need for need in elsewhere if need.key not in held])
 

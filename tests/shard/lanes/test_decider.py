@@ -28,7 +28,7 @@ from quarkparsec.shard.lanes.participant import Participant
 from quarkparsec.state.account import Account
 from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes
-from quarkparsec.wire.borrowing import EntryCopy, code_key_of
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 from quarkparsec.wire.lanes import Outgoing
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
@@ -334,6 +334,15 @@ def test_a_wrong_forecast_does_not_make_a_transaction_wait_for_an_absent_shard()
     shard.forecasts.learn(sign(GUEST, 0, COUNTING), read(AWAY), {})
     ((_, answer),) = shard.execute(COUNTING)
     assert isinstance(answer, lanes.TicketExecuted)
+
+
+def test_a_forecast_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> (
+    None
+):
+    shard, key, slot = Shard(), ShardKey(2), AWAY + bytes(32)
+    shard.forecasts.learn(sign(GUEST, 0, COUNTING), (Need(slot, home_key(AWAY)),), {})
+    said = shard.execute(COUNTING, needs=(Need(AWAY, key),))
+    assert said == [(FROM, lanes.MissingKeys(TICKET, 1, (Need(slot, key),)))]
 
 
 def test_a_call_of_a_contract_that_lives_elsewhere_is_rerouted() -> None:
