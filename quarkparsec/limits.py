@@ -463,6 +463,10 @@ TICKET_LANE_BUDGET_MS: Final = 200
 """After this time, no new ticket starts and no undecided one continues, because the whole cluster waits for the
 lane."""
 
+OVERDUE_TICKET_MS: Final = 2_000
+"""One ticket of each shard may continue this much longer, if the lane's time was too short for its transaction
+before. That is enough for a few round trips on a busy machine, and ends before a waiting shard counts as silent."""
+
 EARLY_MESSAGES_MAX: Final = 4_096
 """Messages about a lane that isn't open here yet. Each shard sends a few before it needs an answer."""
 

@@ -64,6 +64,8 @@ class TicketedTransaction(NamedTuple):
     is_rehearsed: bool = False
     expected: lanes.Needs = ()
     """What it will probably need outside the shard of execution, which may borrow that for several at once."""
+    is_overdue: bool = False
+    """Whether the lane's time has ended an earlier ticket of the transaction."""
 
 
 class TicketEnding(Enum):
@@ -97,6 +99,8 @@ class Agent:
         """Where the contract really lives, if the destination has corrected it."""
         self.is_stuck = False
         """Whether it needs a shard that is away."""
+        self.is_out_of_time = False
+        """Whether the lane's time has ended this ticket."""
         self.abandoned_gas = transaction.abandoned_gas
         """The same, with the runs that have been abandoned since."""
         self.said_ms = now_ms
@@ -157,7 +161,7 @@ class Agent:
 
     def give_up(self, now_ms: int) -> list[Outgoing]:
         """Release everything, and leave the transaction to another epoch. Only an undecided agent may do that."""
-        self._now_ms, self.ending = now_ms, TicketEnding.LATER
+        self._now_ms, self.ending, self.is_out_of_time = now_ms, TicketEnding.LATER, True
         return self._roll_back(set(self._locks))
 
     @property

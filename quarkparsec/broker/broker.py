@@ -5,6 +5,9 @@ repeats messages without an answer, and ends undecided tickets when time is up. 
 (try_lock, prepare, commit, rollback) are the agents' messages, batched by shard on the way out. A ticket is finished
 once every shard has answered its commit or its rollback.
 
+On a busy machine or a slow network, the lane's time may be too short for the round trips of a ticket, in every epoch.
+So a transaction that has run out of time is *overdue*, and in each round the first overdue one gets more time.
+
 Nothing has to be recovered, because a broker lives only as long as its round. If its shard, the master or any
 participant fails, the round is aborted, and all shards forget its tickets, locks and legs. Once the root block is
 durable, everything is committed. So PArSEC's table of recovery has only two rows here.
@@ -19,7 +22,7 @@ from typing import Any, Final
 
 from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
 from quarkparsec.broker.ticket_machine import numbers
-from quarkparsec.limits import RESEND_MS, TICKETS_LIVE_MAX
+from quarkparsec.limits import OVERDUE_TICKET_MS, RESEND_MS, TICKETS_LIVE_MAX
 from quarkparsec.types import ShardId, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import Tickets
@@ -49,6 +52,8 @@ class Broker:
         self._shard_of: Final = shard_of
         self._deadline_ms: Final = deadline_ms
         self._agents: Final[dict[int, Agent]] = {}
+        self._overdue: int | None = None
+        """The ticket that gets more time."""
 
     @property
     def is_idle(self) -> bool:
@@ -67,8 +72,8 @@ class Broker:
         agents = self._agents.values()
         if any(agent.stage is AgentStage.RESTING for agent in agents):
             return now_ms + 1
-        is_undecided = now_ms < self._deadline_ms and any(each.is_undecided for each in agents)
-        return min(now_ms + RESEND_MS, self._deadline_ms) if is_undecided else now_ms + RESEND_MS
+        deadlines = {self._deadline_of(agent) for agent in agents if agent.is_undecided}
+        return min([now_ms + RESEND_MS, *(at_ms for at_ms in deadlines if now_ms < at_ms)])
 
     def begin(
         self, now_ms: int, transaction: TicketedTransaction, needs: Iterable[Need]
@@ -78,6 +83,10 @@ class Broker:
         if ticket is None:
             return None
         agent = self._agents[ticket] = Agent(ticket, transaction, self._shard_of, now_ms)
+        if transaction.is_overdue and self._overdue is None:
+            self._overdue = ticket
+            # A ticket that has its locks joins no group, whose leader might run out of time.
+            agent.need(transaction.expected)
         agent.need(needs)
         return agent
 
@@ -89,7 +98,7 @@ class Broker:
     def wake(self, now_ms: int) -> Iterator[tuple[Agent, list[Outgoing]]]:
         """Wake the agents that have rested, have waited too long for an answer, or have run out of time."""
         for agent in list(self._agents.values()):
-            if agent.is_undecided and now_ms >= self._deadline_ms:
+            if agent.is_undecided and now_ms >= self._deadline_of(agent):
                 yield agent, agent.give_up(now_ms)
             elif agent.stage is AgentStage.RESTING or now_ms - agent.said_ms >= RESEND_MS:
                 yield agent, agent.wake(now_ms)
@@ -97,3 +106,6 @@ class Broker:
     def finish(self, agent: Agent) -> None:
         """Forget a ticket; its number is never used again."""
         del self._agents[agent.ticket]
+
+    def _deadline_of(self, agent: Agent) -> int:
+        return self._deadline_ms + (OVERDUE_TICKET_MS if agent.ticket == self._overdue else 0)

@@ -44,6 +44,8 @@ class Candidate(Struct, frozen=True, gc=False):
     abandoned_gas: Gas = Gas(0)
     """The gas that those runs used (runners.trial)."""
     rehearsal: Rehearsal = Rehearsal.NONE
+    is_overdue: bool = False
+    """Whether one of its tickets was ended because the time of lane 2 was up (broker.broker)."""
 
     def abandoned(self, gas_used: int, needs: tuple[Need, ...] | None = None) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
 from quarkparsec.broker.broker import Broker
-from quarkparsec.limits import RESEND_MS, TICKETS_LIVE_MAX
+from quarkparsec.limits import OVERDUE_TICKET_MS, RESEND_MS, TICKETS_LIVE_MAX
 from quarkparsec.types import Recipient, ShardId, ShardKey, shard_of
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets
@@ -72,6 +72,21 @@ def test_an_undecided_ticket_is_rolled_back_at_the_deadline() -> None:
     ((woken, said),) = made.wake(DEADLINE_MS)
     assert (woken, said) == (agent, [(HOME, lanes.Rollback(agent.ticket, 1))])
     assert agent.ending is TicketEnding.LATER
+
+
+def test_only_the_first_overdue_ticket_gets_more_time_and_not_forever() -> None:
+    made, overdue = broker(), TASK._replace(is_overdue=True)
+    agents = [made.begin(0, task, write(SENDER)) for task in (TASK, overdue, overdue)]
+
+    def out_of_time(now_ms: int) -> list[bool]:
+        list(made.wake(now_ms))
+        return [agent.is_out_of_time for agent in agents if agent is not None]
+
+    end_ms = DEADLINE_MS + OVERDUE_TICKET_MS
+    assert out_of_time(0) == [False, False, False]
+    assert out_of_time(DEADLINE_MS) == out_of_time(end_ms - 1) == [True, False, True]
+    assert made.wake_ms(end_ms - 1) == end_ms
+    assert out_of_time(end_ms) == [True, True, True]
 
 
 def test_a_ticket_waiting_for_its_decision_continues_after_the_deadline() -> None:

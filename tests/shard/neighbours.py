@@ -168,8 +168,12 @@ class Neighbours:
         *,
         any_key: bool = True,
         deployer: bytes = b"",
+        keys: Mapping[Recipient, int] | None = None,
     ) -> None:
-        """`contracts` live at home with one ether each. `balances`: (recipient, key) → wei. `deployer`: its code."""
+        """`contracts` have one ether each, and live at home or under their `keys`.
+
+        `balances`: (recipient, key) → wei. `deployer`: its code.
+        """
         self.any_key = any_key
         self.everywhere = frozenset({DEPLOYER} if deployer else ())
         self.epoch = 0
@@ -178,8 +182,13 @@ class Neighbours:
         for group in PEOPLE:
             for wallet in group:
                 _put(entries, wallet.recipient, home_key(wallet.recipient), ETHER)
+        self.contracts = {
+            at: ShardKey((keys or {}).get(at, home_key(at))) for at in contracts or {}
+        }
+        """Where contracts live, as in the gateway's directory."""
         for at, code in (contracts or {}).items():
-            _put(entries, at, home_key(at), ETHER, code)
+            entries[home_of(at)][at] = GenesisEntry(self.contracts[at], 1, 0, code, {})
+            _put(entries, at, self.contracts[at], ETHER, code)
         for (who, key), balance in (balances or {}).items():
             _put(entries, who, key, balance)
         if deployer:
@@ -187,8 +196,6 @@ class Neighbours:
             for shard_id in SHARDS:
                 entries[shard_id][DEPLOYER] = known
         self.states = {shard_id: _state(shard_id, entries[shard_id]) for shard_id in SHARDS}
-        self.contracts = {at: home_key(at) for at in contracts or {}}
-        """Where contracts live, as in the gateway's directory."""
         self.stores = {shard_id: state._store for shard_id, state in self.states.items()}
 
     # --- the user's view
@@ -245,11 +252,12 @@ class Neighbours:
         repeated: float = 0.0,
         present: Iterable[int] = SHARDS,
         deadline_ms: int = NO_DEADLINE_MS,
+        delay_ms: int = 0,
     ) -> Settled:
         """Run and commit one round, with these transactions in the pools of their senders' shards."""
         here = tuple(map(ShardId, present))
         drafts = self._run_in_shard(transactions, here)
-        network = Shuffling(random or Random(0), lost, repeated)
+        network = Shuffling(random or Random(0), lost, repeated, delay_ms)
         neighbourhoods = {each: Neighbourhood(each, SHARD_COUNT, frozenset(here)) for each in here}
         tickets: dict[ShardId, Lane] = {
             each: TicketLane(

@@ -28,12 +28,15 @@ _decode: Final = msgspec.msgpack.Decoder(LaneMessages).decode
 
 
 class Shuffling:
-    """The messages in transit. `lost` and `repeated` are probabilities."""
+    """The messages in transit. `lost` and `repeated` are probabilities. Each delivery takes `delay_ms`."""
 
-    def __init__(self, random: Random, lost: float = 0.0, repeated: float = 0.0) -> None:
+    def __init__(
+        self, random: Random, lost: float = 0.0, repeated: float = 0.0, delay_ms: int = 0
+    ) -> None:
         self._random = random
         self._lost = lost
         self._repeated = repeated
+        self._delay_ms = delay_ms
         self._under_way: list[bytes] = []
         self.now_ms = 0
         self.delivered: list[LaneMessages] = []
@@ -62,6 +65,7 @@ class Shuffling:
             return
         message = _decode(encoded)
         self.delivered.append(message)
+        self.now_ms += self._delay_ms
         self._step(lanes, message.shard_id, [(message.source, item) for item in message.items])
 
     def _let_time_pass(self, lanes: Mapping[ShardId, Lane]) -> None:

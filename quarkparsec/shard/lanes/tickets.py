@@ -144,6 +144,7 @@ class TicketLane:
             candidate.abandoned_gas,
             candidate.rehearsal is Rehearsal.DONE,
             candidate.needs,
+            candidate.is_overdue,
         )
 
     def _wake_agents(self) -> list[Outgoing]:
@@ -179,6 +180,8 @@ class TicketLane:
         known = candidate.abandoned(gas_used, tuple(needs.values()))
         if agent.ending is TicketEnding.UNREHEARSED:
             known = replace(known, rehearsal=Rehearsal.WANTED)
+        if agent.is_out_of_time:
+            known = replace(known, is_overdue=True)
         if agent.is_stuck:
             self._draft.stuck.add(candidate.transaction.hash)
         if agent.key_elsewhere is not None:
