@@ -412,6 +412,13 @@ CALL_GRACE_MS: Final = 500
 """Extra time for code that doesn't check the clock, such as a slow precompiled contract. After that, its process is
 killed."""
 
+REHEARSAL_PAUSE_MS: Final = 250
+"""The delay before a rehearsal is repeated that found the sandboxes or another shard too busy."""
+
+REHEARSAL_TIMEOUT_MS: Final = 60_000
+"""How long a rehearsal may take with all its repetitions. Its sender's transactions wait meanwhile, which is better
+than to be given up."""
+
 SANDBOXES_MAX: Final = 4
 """Calls and searches that run at once in one slave: three for one client, and one that is reserved for others."""
 

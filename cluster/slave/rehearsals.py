@@ -1,6 +1,7 @@
 """Rehearsals of waiting transactions (`shard.candidate.Rehearsal`). They run in the sandboxes, like calls.
 
-A rehearsal always ends. If it fails or the sandboxes are too busy, the transaction finds out by itself what it needs.
+A rehearsal is repeated while the sandboxes or other shards are too busy for it, but it always ends. If it fails, the
+transaction finds out by itself what it needs, and is given up if that takes too many runs.
 """
 
 from __future__ import annotations
@@ -8,10 +9,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.limits import REHEARSAL_PAUSE_MS, REHEARSAL_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 from cluster.slave.calls import Calls
 from cluster.slave.shard_host import ShardHost
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import Elsewhere, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.shard.events import Rehearse
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.queries import NeedsAnswer, RehearseTransaction, Surroundings
@@ -41,14 +42,27 @@ class Rehearsals:
     async def _rehearse(self, host: ShardHost, effect: Rehearse) -> None:
         needs: tuple[Need, ...] = ()
         try:
-            async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
-                with host.in_use():
-                    answer = await self._calls.answer(host, _query(host, effect))
-            if isinstance(answer, NeedsAnswer):
-                needs = answer.needs
+            async with asyncio.timeout(REHEARSAL_TIMEOUT_MS / 1000):
+                while (found := await self._attempt(host, effect)) is None:  # noqa: ASYNC110 - no event says when
+                    await asyncio.sleep(REHEARSAL_PAUSE_MS / 1000)
+                needs = found
         except (QuarkparsecError, TimeoutError):
             pass
         host.end_rehearsal(effect.candidate.transaction.hash, needs)
+
+    async def _attempt(self, host: ShardHost, effect: Rehearse) -> tuple[Need, ...] | None:
+        """What the transaction needs, or None if another attempt may find out."""
+        if host.driver.failed.done():  # its database may have been closed during the pause
+            return ()
+        try:
+            async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
+                with host.in_use():
+                    answer = await self._calls.answer(host, _query(host, effect))
+        except (Elsewhere, PrunedHistory):
+            return ()
+        except (Unavailable, TimeoutError):
+            return None
+        return answer.needs if isinstance(answer, NeedsAnswer) else ()
 
 
 def _query(host: ShardHost, effect: Rehearse) -> RehearseTransaction:

@@ -9,7 +9,8 @@ waits longer than a call may take, so a shard that is away can't keep a sandbox.
 
 Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it may
 continue, its process gets the lowest priority on the machine. A process can't raise its priority again, so this
-sandbox isn't reused. Searches always end by themselves, so they keep their priority.
+sandbox isn't reused. Searches always end by themselves, so they keep their priority. So do rehearsals: without one,
+a transaction runs again and again in its shard, and may be given up.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import Ask, ReadLogs
+from quarkparsec.wire.queries import Ask, ReadLogs, RehearseTransaction
 
 OUT_OF_MEMORY: Final = "execution aborted (out of memory)"
 
@@ -109,7 +110,7 @@ class Sandbox(asyncio.Protocol):
                     raise Unavailable(WAITED_TOO_LONG)
                 if not may_go_on():
                     return None
-                if not isinstance(query, ReadLogs):
+                if not isinstance(query, ReadLogs | RehearseTransaction):
                     self._lower()
             answer = work.result()
         finally:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
+from types import SimpleNamespace
 from typing import Any, Final
 
 import pytest
@@ -14,14 +15,14 @@ from cluster.slave.calls import Calls
 from cluster.slave.rehearsals import Rehearsals
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Elsewhere, Rejected, Unavailable
+from quarkparsec.errors import Elsewhere, PrunedHistory, Rejected, Unavailable
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import Rehearse
 from quarkparsec.types import Hash32, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import Need
-from quarkparsec.wire.queries import Nothing
+from quarkparsec.wire.queries import NeedsAnswer, Nothing
 from tests.broker.lock_keys import write
 from tests.cluster.one_loop import KEYS, settled, transfer
 from tests.cluster.sandboxed import GENESIS, fresh_store, no_other_shard
@@ -42,6 +43,7 @@ class Host:
         self.shard_id = SHARD
         self.store = fresh_store()
         self.state = open_shard(self.store, GENESIS, SHARD)
+        self.driver = SimpleNamespace(failed=asyncio.get_running_loop().create_future())
         self.ended: asyncio.Queue[tuple[Hash32, tuple[Need, ...]]] = asyncio.Queue()
 
     async def reached(self, epoch: int) -> None:
@@ -96,7 +98,7 @@ def test_a_sandbox_finds_out_what_a_transaction_needs() -> None:
 
 
 @pytest.mark.parametrize(
-    "error", [Unavailable("busy"), Elsewhere("split"), Rejected("too large"), None], ids=repr
+    "error", [PrunedHistory("old"), Elsewhere("split"), Rejected("too large"), None], ids=repr
 )
 def test_a_rehearsal_that_fails_has_an_empty_result(error: Exception | None) -> None:
     async def fail() -> Any:
@@ -107,11 +109,47 @@ def test_a_rehearsal_that_fails_has_an_empty_result(error: Exception | None) -> 
     assert asyncio.run(result_of(Answers(fail))) == ()
 
 
-def test_a_rehearsal_that_takes_too_long_has_an_empty_result(
+def test_a_rehearsal_is_repeated_while_the_sandboxes_are_busy(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(rehearsals_module, "REQUEST_TIMEOUT_MS", 20)
-    assert asyncio.run(result_of(Answers(asyncio.Event().wait))) == ()
+    monkeypatch.setattr(rehearsals_module, "REHEARSAL_PAUSE_MS", 1)
+    refusals, needs = [Unavailable("busy")] * 3, write(TO_ITSELF.sender)
+
+    async def answer() -> NeedsAnswer:
+        if refusals:
+            raise refusals.pop()
+        return NeedsAnswer(needs)
+
+    assert asyncio.run(result_of(Answers(answer))) == needs
+
+
+def test_a_rehearsal_is_not_repeated_on_a_shard_that_has_stopped() -> None:
+    async def scene() -> None:
+        async def stop() -> None:
+            host.driver.failed.set_result(None)  # a second time, this would raise an error
+            raise Unavailable("busy")
+
+        _, host = begin(Answers(stop))
+        async with asyncio.timeout(PATIENCE_S):
+            assert await host.ended.get() == (TO_ITSELF.hash, ())
+
+    asyncio.run(scene())
+
+
+async def always_busy() -> None:
+    raise Unavailable("busy")
+
+
+async def never_answering() -> None:
+    await asyncio.Event().wait()
+
+
+@pytest.mark.parametrize("answer", [always_busy, never_answering])
+def test_a_rehearsal_that_takes_too_long_has_an_empty_result(
+    answer: Callable[[], Awaitable[None]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(rehearsals_module, "REHEARSAL_TIMEOUT_MS", 20)
+    assert asyncio.run(result_of(Answers(answer))) == ()
 
 
 def test_a_slave_that_stops_cancels_its_rehearsals() -> None:

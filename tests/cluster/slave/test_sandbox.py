@@ -11,17 +11,20 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from cluster.slave import sandbox as sandbox_module
 from cluster.slave.sandbox import Sandbox, fork_server
 from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import CALL_TIME_MS_MAX
+from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Failure
-from quarkparsec.wire.queries import CallAnswer
+from quarkparsec.wire.queries import CallAnswer, NeedsAnswer, RehearseTransaction
 from tests.cluster.alive import is_alive
 from tests.cluster.one_loop import settled
 from tests.cluster.sandboxed import (
     CHAIN,
     ENDLESS,
+    GENESIS,
     SEVEN,
     THREE_MEGABYTES,
     creation,
@@ -29,6 +32,7 @@ from tests.cluster.sandboxed import (
     no_other_shard,
     sandbox_pids,
 )
+from tests.simulation.wallet import wallets
 
 AMPLE_MS = 60_000
 
@@ -91,6 +95,25 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
         assert time.monotonic() - began >= CALL_TIME_MS_MAX / 1000
         assert os.getpriority(os.PRIO_PROCESS, pid) > ordinary > 0
         assert not sandbox.is_free
+
+    play(scene)
+
+
+def test_a_long_rehearsal_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) -> None:
+    sender = wallets(GENESIS.shard_count, 1)[ShardId(0)][0]
+    raw, upon = sender.sign(0, sender.recipient).raw, creation(SEVEN).upon
+    query = RehearseTransaction(0, GENESIS.shard_count, raw, sender.recipient, 0, upon, "")
+
+    async def scene(sandbox: Sandbox, pid: int) -> None:
+        def wake_it() -> bool:
+            os.kill(pid, signal.SIGCONT)
+            return True
+
+        monkeypatch.setattr(sandbox_module, "QUICK_CALL_MS", 1)
+        os.kill(pid, signal.SIGSTOP)  # until the rehearsal counts as long
+        answer = await sandbox.answer(query, fresh_store(), AMPLE_MS, wake_it)
+        assert isinstance(answer, NeedsAnswer)
+        assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
     play(scene)
 
