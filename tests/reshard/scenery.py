@@ -60,9 +60,12 @@ def born_of(contract: Recipient) -> list[Recipient]:
 
 
 def entries(
-    codes: dict[Recipient, bytes], vault: bytes, *, has_abroad: bool
+    codes: dict[Recipient, bytes], vault: bytes, *, has_abroad: bool, shift: int = 0
 ) -> dict[Address, GenesisEntry]:
-    """The genesis, with the given programs. `has_abroad`: with accounts that have another key than their home's."""
+    """The genesis, with the given programs. `has_abroad`: with accounts that have another key than their home's.
+
+    `shift`: how many keys from its home each of the programs lives.
+    """
     made: dict[Address, GenesisEntry] = {}
 
     def put(who: Recipient, balance: int, key: ShardKey | None = None, nonce: int = 0) -> None:
@@ -78,6 +81,8 @@ def entries(
         put(who, ETHER, key, nonce=3)
     for contract, code in (codes | {VAULT: vault, DEPLOYER: DEPLOYER_CODE}).items():
         key = home_key(contract)
+        if shift and contract != DEPLOYER:
+            key = KEYS[(key + shift) % len(KEYS)]
         made[Address(contract, key)] = GenesisEntry(key, 1, 1_000_000, code, {})
     for who in DELEGATED:
         key = home_key(who)

@@ -120,6 +120,8 @@ class Shards:
         self._waiting: Candidate | None = None
         """What the last round has learned about its transaction, if that has to wait for another one."""
         self.epoch = 0
+        self.rehearses = True
+        """Whether rehearsals succeed."""
         self.stores: dict[ShardId, MemoryStore] = {}
         self.states: dict[ShardId, ShardState] = {}
         for shard_id in map(ShardId, range(count)):
@@ -128,6 +130,12 @@ class Shards:
                 for address, entry in entries.items()
                 if shard_of(address.shard_key, count) == shard_id
             }
+            here |= {
+                recipient: GenesisEntry(key, 1, 0, entry.code, {})
+                for (recipient, key), entry in entries.items()
+                if entry.code
+                and shard_of(home_key(recipient), count) == shard_id != shard_of(key, count)
+            }  # the references at the homes of contracts that live elsewhere
             store = MemoryStore()
             create_state(store, GENESIS_HASH, Place(shard_id, count), here)
             self._open(shard_id, store)
@@ -235,6 +243,8 @@ class Shards:
 
     def _rehearsed(self, candidate: Candidate) -> Candidate:
         """The candidate with its needs, as a slave finds them out."""
+        if not self.rehearses:
+            return replace(candidate, rehearsal=Rehearsal.DONE)
         transaction, context = candidate.transaction, self.context()
         origin = shard_of(transaction.origin_key, self.count)
         base_fee = context.base_fee.to_bytes(32, "big")

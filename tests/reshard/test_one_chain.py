@@ -3,39 +3,88 @@
 from __future__ import annotations
 
 import os
+from unittest.mock import patch
 
-from hypothesis import HealthCheck, given, settings
+import pytest
+from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from quarkparsec.limits import ABANDONED_RUNS_MAX
+from quarkparsec.runners import trial
 from quarkparsec.types import Recipient
+from tests.plants import Symptom, expect
 from tests.reshard import programs
-from tests.reshard.scenery import entries
+from tests.reshard.scenery import CONTRACTS, KEYS, RICH, VAULT, entries
 from tests.reshard.shards import Shards
 from tests.reshard.signing import Wish
+from tests.runners.assembler import assemble
+from tests.serializability.violation import require
+from tests.shard.programs import calling
+from tests.simulation.sabotage_lanes import PATCHES
 
 ROUNDS = int(os.environ.get("QUARKPARSEC_RESHARD_ROUNDS", "60"))
 
+UNREHEARSED_RUNS_MAX = 8 * ABANDONED_RUNS_MAX
+"""Without rehearsals, a deep program may need more runs than usual. But each run must find something new."""
 
-@settings(max_examples=ROUNDS, deadline=None, suppress_health_check=list(HealthCheck))
-@given(
-    st.lists(programs.wishes(has_abroad=False), min_size=1, max_size=8),
-    st.sampled_from([2, 4, 8]),
-    st.none() | st.integers(0, 7),
-    programs.codes(),
-    programs.programs(),
+FAR_CALL = (
+    [Wish(RICH[0], CONTRACTS[0])],
+    4,
+    None,
+    dict.fromkeys(CONTRACTS, calling(VAULT)),
+    assemble("0 SLOAD 1 SLOAD"),
+    1,
+    False,
 )
-def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
+"""The caller, the home of the vault and the vault are in three shards."""
+
+
+def compare(
     wanted: list[Wish],
     count: int,
     split: int | None,
     codes: dict[Recipient, bytes],
     vault: bytes,
+    shift: int,
+    rehearses: bool,
 ) -> None:
-    genesis = entries(codes, vault, has_abroad=False)
+    """Send the transactions to one shard and to many. Raises Violation if a result differs."""
+    genesis = entries(codes, vault, has_abroad=False, shift=shift)
     one, many = Shards(1, genesis), Shards(count, genesis)
+    many.rehearses = rehearses
+    runs_max = ABANDONED_RUNS_MAX if rehearses else UNREHEARSED_RUNS_MAX
     for index, wish in enumerate(wanted):
         if index == split:
             many.split()
         transaction = one.sign(wish)
-        assert many.send(transaction, wish) == one.send(transaction, wish), (index, wish)
+        with patch.object(trial, "ABANDONED_RUNS_MAX", runs_max):
+            ours, plain = many.send(transaction, wish), one.send(transaction, wish)
+        require(ours == plain, f"{wish}: one shard says {plain}, and many say {ours}")
         assert many.own() == one.own(), (index, wish)
+
+
+@settings(max_examples=ROUNDS, deadline=None, suppress_health_check=list(HealthCheck))
+@given(
+    st.tuples(
+        st.lists(programs.wishes(has_abroad=False), min_size=1, max_size=8),
+        st.sampled_from([2, 4, 8]),
+        st.none() | st.integers(0, 7),
+        programs.codes(),
+        programs.programs(),
+        st.integers(0, len(KEYS) - 1),
+        st.booleans(),
+    )
+)
+@example(FAR_CALL)
+def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
+    case: tuple[list[Wish], int, int | None, dict[Recipient, bytes], bytes, int, bool],
+) -> None:
+    compare(*case)
+
+
+def test_a_valid_call_that_is_given_up_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    PATCHES["gives stand-ins the home key"].plant(monkeypatch)
+    given_up = Symptom(
+        r"one shard says Ending\(status=1.* many say Ending\(status=0, gas_used=500000"
+    )
+    expect(given_up, lambda _: compare(*FAR_CALL), range(1))

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from typing import Final
 
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.root.store import RootStore
+from quarkparsec.runners.trial import is_given_up
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.store import MemoryStore, Reader
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Epoch, Recipient, ShardId
 from tests.serializability.comparison import Comparison
 from tests.serializability.conflicts import ConflictGraph, find_cycle
 from tests.serializability.replicas import Replicas
@@ -33,8 +34,13 @@ class Audit:
         contents: Mapping[ShardId, MemoryStore],
         *,
         is_plain: bool,
+        restless: Set[Recipient] = frozenset(),
     ) -> None:
-        """`is_plain`: whether a single plain chain must give the same results."""
+        """`is_plain`: whether a single plain chain must give the same results.
+
+        `restless`: contracts that are built to need something new in every run. Only calls of these may be given up.
+        """
+        self._restless: Final = restless
         self.roots: Final = [root]
         self.replicas: Final = Replicas(genesis, contents)
         self.graph: Final = ConflictGraph()
@@ -63,6 +69,7 @@ class Audit:
         for shard_id, each in reexecutions.items():
             for step in in_live_order(each.steps, (live_order or {}).get(shard_id)):
                 self.graph.add(shard_id, step.place, step.access)
+                self._check_not_given_up(step)
         if self._comparison is not None:
             hashes = [block.hash for block in reversed(self.roots)]
             self._comparison.follow(root, hashes, reexecutions)
@@ -71,6 +78,16 @@ class Audit:
             self._split(root)
         self.roots.append(root)
         self._check_root(root)
+
+    def _check_not_given_up(self, step: Step) -> None:
+        """One plain EVM runs every transaction to its end, whether that succeeds or not."""
+        transaction, done = step.transaction, step.done
+        if transaction is None or done is None or transaction.to in self._restless:
+            return
+        require(
+            not is_given_up(transaction, done.abandoned_gas),
+            f"{step.place}: a transaction is given up that one plain EVM would run",
+        )
 
     def _split(self, root: RootBlock) -> None:
         require(root.shard_count == 2 * self.replicas.shard_count, "shards are split in two")

@@ -1,7 +1,7 @@
 """A plain Ethereum chain without shards: unmodified py-evm, one state, one transaction at a time.
 
 Given the cluster's transactions in fingerprint order, it must give the same results. It knows only one thing about
-sharding: a transaction that needed many runs pays for them.
+sharding: a transaction that was given up pays for all its gas. `audit` checks which ones may be given up.
 """
 
 from __future__ import annotations

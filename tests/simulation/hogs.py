@@ -38,7 +38,7 @@ def with_hogs(traffic: Traffic, random: Random, for_each: int) -> Traffic:
         wishes[hog.recipient] = row + [
             _greedy(random, hog, len(row) + number, shard) for number in range(ROW)
         ]
-    return traffic._replace(wishes=wishes, is_plain=False, has_hogs=True)
+    return traffic._replace(wishes=wishes, has_hogs=True)
 
 
 def _greedy(random: Random, hog: Wallet, nonce: int, shard: int) -> Transaction:

@@ -14,7 +14,7 @@ from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.broker.ticket_states import Granted, Reply, TicketState
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.root.store import RootStore
-from quarkparsec.runners.outcome import NeedKeys
+from quarkparsec.runners.outcome import Done, NeedKeys
 from quarkparsec.shard.lanes import decider as deciders
 from quarkparsec.shard.lanes import participant as participants
 from quarkparsec.shard.lanes.decider import Decider
@@ -24,8 +24,10 @@ from quarkparsec.shard.lanes.legs import apply_write_set, run_call
 from quarkparsec.shard.lanes.participant import Participant, copies
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.account import Account
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.guests import Guests
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import LockType, Recipient, ShardId
+from quarkparsec.types import LockType, Recipient, ShardId, home_key
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.lanes import Outgoing
@@ -118,7 +120,14 @@ def _knows_contracts_too_early(self: Journal, copy: EntryCopy) -> None:
     """Knows where contracts live before their creation is committed, and even if it never is."""
     _TAKE_BACK(self, copy)
     if copy.account and not self.owns(Account.decode(copy.account).shard_key):
-        self.source._accounts[copy.recipient] = Account.decode(copy.account)  # type: ignore[attr-defined]
+        self.source._accounts.put(copy.recipient, Account.decode(copy.account))  # type: ignore[attr-defined]
+
+
+def _gives_stand_ins_the_home_key(self: Guests, entry: Entry) -> None:
+    """Gives a stand-in the home key, although a borrowed reference says where the contract lives."""
+    if entry.recipient in self.references:
+        entry.shard_key = home_key(entry.recipient)
+    _STAND_IN(self, entry)
 
 
 def _releases_when_prepared(
@@ -180,7 +189,13 @@ def _asks_no_homes(*arguments: Any) -> Any:
         return outcome
     draft, call, *rest = arguments
     free = [EntryCopy(need.recipient, b"") for need in outcome.needs]
-    return _RUN_CALL(draft, call._replace(borrowed=(*call.borrowed, *free)), *rest)
+    outcome = _RUN_CALL(draft, call._replace(borrowed=(*call.borrowed, *free)), *rest)
+    if not isinstance(outcome, Done):
+        return outcome
+    lent = {copy.recipient for copy in call.borrowed}
+    return replace(
+        outcome, returned=tuple(each for each in outcome.returned if each.recipient in lent)
+    )
 
 
 def _prepares_too_early(self: Agent, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
@@ -247,6 +262,7 @@ _APPLY_WRITE_SET: Final = apply_write_set
 _COPIES: Final = copies
 _ADD: Final = agents._add
 _TAKE_BACK: Final = Journal.take_back
+_STAND_IN: Final = Guests.stand_in
 _JUDGE: Final = Decider._judge
 _RUN_CALL: Final = run_call
 _LOCKING: Final = agents.AgentStage.LOCKING
@@ -289,4 +305,5 @@ PATCHES: Final[dict[str, Patch]] = {
     "accepts old credits": Patch(TransferLane, "_take_credits", _accepts_old_credits),
     "accepts everything": Patch(TransferLane, "_is_refused", _accepts_everything),
     "ends without answers": Patch(TransferLane, "_end_if_taken", _ends_without_answers),
+    "gives stand-ins the home key": Patch(Guests, "stand_in", _gives_stand_ins_the_home_key),
 }

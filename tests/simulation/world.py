@@ -39,6 +39,7 @@ from tests.simulation.network import Network
 from tests.simulation.operator import Operator
 from tests.simulation.process import Process
 from tests.simulation.rehearsals import Rehearsals
+from tests.simulation.restless import restless_of
 from tests.simulation.scenery import WALLETS_PER_SHARD, contents_of, genesis_of
 from tests.simulation.traffic import (
     NO_SPLITS,
@@ -172,7 +173,8 @@ class World:
         beginnings = {ShardId(index): store for index, store in enumerate(contents)}
         for shard_id, store in beginnings.items():
             self._put(shard_id, Disk(store))
-        audit = Audit(genesis, RootStore(master).head(), beginnings, is_plain=traffic.is_plain)
+        first, restless = RootStore(master).head(), set(map(restless_of, range(traffic.groups)))
+        audit = Audit(genesis, first, beginnings, is_plain=traffic.is_plain, restless=restless)
         self.checker = Checker(audit, self.master.disk, self._disks)
         self._applied: dict[str, tuple[Any, int]] = {}
         """Process → its machine, and the last root block that this has applied."""

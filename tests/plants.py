@@ -1,0 +1,36 @@
+"""Checks that a planted bug causes the violation that it is meant to cause.
+
+A plant with a mistake of its own raises an exception, too, and proves nothing about the checkers. So every other
+exception fails the test.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+import pytest
+
+from tests.serializability.violation import Violation
+
+
+class Symptom(NamedTuple):
+    """The error by which a planted bug must be found."""
+
+    words: str
+    """A regular expression that its message contains."""
+    error: type[Exception] = Violation
+
+
+def expect(symptom: Symptom, run: Callable[[int], object], seeds: Iterable[int]) -> None:
+    """Run seeds until one raises an error. Fails unless there is one, and it is the symptom."""
+    for seed in seeds:
+        try:
+            run(seed)
+        except Exception as error:
+            if isinstance(error, symptom.error) and re.search(symptom.words, str(error)):
+                return
+            error.add_note(f"seed {seed}; the planted bug should cause {symptom}")
+            raise
+    pytest.fail(f"no seed causes {symptom}")
