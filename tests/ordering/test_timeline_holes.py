@@ -6,6 +6,7 @@ The bugs are those of Anoma's v0.2 specification. Each class replaces one of our
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from typing import Any
 
 import pytest
@@ -17,6 +18,8 @@ from quarkparsec.ordering.supervisor import Supervisor
 from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.types import Fingerprint
 from tests.ordering.any_order import RIGHT, Kinds, verdict
+from tests.plants import Symptom, expect
+from tests.serializability.violation import require
 
 SEEDS = 150
 
@@ -168,30 +171,31 @@ class HasNoEmptyValue(Timeline):
             super()._serve(markers, keys)
 
 
-TIMELINES = [
-    NoGate,
-    LosesRequests,
-    SkipsPendingMays,
-    GatesByTheReadWatermark,
-    OpensStrictlyBelow,
-    KeepsWillsOfFailures,
-    CollectsWhatIsPending,
-    ForgetsOnRepeatedLocks,
-    AssignsWatermarks,
-    HasNoEmptyValue,
-]
-SUPERVISORS = [WritesBeforeSuccess, StepsOnReadsOnly]
+STALL, WRONG = Symptom("the verdict is stall"), Symptom("the verdict is wrong")
+
+TIMELINES = {
+    NoGate: WRONG,
+    LosesRequests: STALL,
+    SkipsPendingMays: WRONG,
+    GatesByTheReadWatermark: STALL,
+    OpensStrictlyBelow: STALL,
+    KeepsWillsOfFailures: STALL,
+    CollectsWhatIsPending: WRONG,
+    ForgetsOnRepeatedLocks: STALL,
+    AssignsWatermarks: STALL,
+    HasNoEmptyValue: STALL,
+}
+SUPERVISORS = {WritesBeforeSuccess: WRONG, StepsOnReadsOnly: STALL}
 
 
 def verdicts(kinds: Kinds, pool: int | None = None) -> Counter[str]:
-    """Count the results of random runs. An engine that crashes counts as a find, too."""
-    found: Counter[str] = Counter()
-    for seed in range(SEEDS):
-        try:
-            found[verdict(seed, kinds, pool)] += 1
-        except (KeyError, AssertionError, IndexError, TypeError):
-            found["broken"] += 1
-    return found
+    """Count the results of random runs."""
+    return Counter(verdict(seed, kinds, pool) for seed in range(SEEDS))
+
+
+def check(kinds: Kinds, seed: int) -> None:
+    found = verdict(seed, kinds)
+    require(found == "ok", f"the verdict is {found}")
 
 
 def test_the_correct_engines_pass() -> None:
@@ -200,12 +204,12 @@ def test_the_correct_engines_pass() -> None:
 
 @pytest.mark.parametrize("kind", TIMELINES, ids=lambda kind: str(kind.__doc__)[:3].strip(":"))
 def test_a_bug_in_the_timeline_is_found(kind: type[Timeline]) -> None:
-    assert verdicts(RIGHT._replace(timeline=kind))["ok"] < SEEDS
+    expect(TIMELINES[kind], partial(check, RIGHT._replace(timeline=kind)), range(SEEDS))
 
 
 @pytest.mark.parametrize("kind", SUPERVISORS, ids=lambda kind: str(kind.__doc__)[:3])
 def test_a_bug_in_the_supervisor_is_found(kind: type[Supervisor]) -> None:
-    assert verdicts(RIGHT._replace(supervisor=kind))["ok"] < SEEDS
+    expect(SUPERVISORS[kind], partial(check, RIGHT._replace(supervisor=kind)), range(SEEDS))
 
 
 @pytest.mark.parametrize("pool", [1, 2])

@@ -27,10 +27,13 @@ from tests.replication.scribe import (
     committed,
     sealed,
 )
+from tests.serializability.violation import require
 from tests.simulation.disk import Disk
 
 SHARD: Final = ShardId(0)
 NAMES: Final = ("ann", "bob", "cat")
+STEPS: Final = 3_000
+"""The length of each phase of a run."""
 ATTEMPT_MS: Final = 5_000
 """How long the master waits for a sealed number."""
 
@@ -97,6 +100,21 @@ class Group:
             if (replica.machine is None or has_news) and self.random.random() < 0.02:
                 self.start(name)
 
+    def run(self) -> None:
+        """Run with faults, then without, then without work. Raises Violation."""
+        self._take_steps()
+        self.is_calm, before = True, self.head[0]
+        self._take_steps()
+        require(self.head[0] > before + 5, "the group is stuck")
+        self.has_work = False
+        self._take_steps()
+        standings = {read_standing(replica.disk) for replica in self.replicas.values()}
+        require(len(standings) == 1, "a follower is left behind")
+
+    def _take_steps(self) -> None:
+        for _ in range(STEPS):
+            self.step()
+
     # --- the master
 
     def act(self) -> None:
@@ -142,7 +160,9 @@ class Group:
         elif replica.scribe is not None:
             self.is_ready = True
             if replica.scribe.head == self.head[0] - 1:
-                assert sealed(replica.disk) == self.head, "the leader has lost a committed number"
+                require(
+                    sealed(replica.disk) == self.head, "the leader has lost a committed number"
+                )
                 self.feed(name, CommitNumber(*self.head))
             if sealed(replica.disk) == attempt and self.opened_ms >= 0:
                 self.commit(attempt)  # it had sealed the number before it restarted
@@ -158,7 +178,7 @@ class Group:
             return
         safe = [replica.disk.safe for replica in self.replicas.values()]
         having = sum(self.head in (committed(disk), sealed(disk)) for disk in safe)
-        assert having >= 2, f"epoch {self.head[0]} is on {having} disks"
+        require(having >= 2, f"epoch {self.head[0]} is on {having} disks")
 
     # --- processes
 

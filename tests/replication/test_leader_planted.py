@@ -12,10 +12,12 @@ from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
 from quarkparsec.store import Batch
 from quarkparsec.wire.replication import FollowerReport, Reached
+from tests.plants import Symptom, expect
 from tests.replication.group import Group
 
 SEEDS = 60
-STEPS = 3_000
+
+NO_MAJORITY = Symptom(r"epoch \d+ is on [01] disks")
 
 
 def a_write_is_safe_on_one_disk(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -60,31 +62,17 @@ def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-@pytest.mark.parametrize(
-    "plant",
-    [
-        a_write_is_safe_on_one_disk,
-        a_new_leader_keeps_its_sealed_record_to_itself,
-        a_follower_attaches_anywhere,
-        a_follower_confirms_what_it_has_not_written,
-        a_follower_begins_the_stream_again,
-        anybody_leads,
-    ],
-)
+SYMPTOMS = {
+    a_write_is_safe_on_one_disk: NO_MAJORITY,
+    a_new_leader_keeps_its_sealed_record_to_itself: NO_MAJORITY,
+    a_follower_attaches_anywhere: NO_MAJORITY,
+    a_follower_confirms_what_it_has_not_written: NO_MAJORITY,
+    a_follower_begins_the_stream_again: NO_MAJORITY,
+    anybody_leads: Symptom("the leader has lost a committed number"),
+}
+
+
+@pytest.mark.parametrize("plant", SYMPTOMS)
 def test_a_planted_bug_is_found(plant: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     plant(monkeypatch)
-    assert any(map(fails, range(SEEDS))), "nothing was found"
-
-
-def fails(seed: int) -> bool:
-    group = Group(seed)
-    try:
-        for _ in range(STEPS):
-            group.step()
-        group.is_calm = True
-        before = group.head[0]
-        for _ in range(STEPS):
-            group.step()
-    except Exception:  # noqa: BLE001 - any failure shows the bug
-        return True
-    return group.head[0] <= before + 5
+    expect(SYMPTOMS[plant], lambda seed: Group(seed).run(), range(SEEDS))

@@ -9,8 +9,10 @@ import os
 
 import pytest
 
+from tests.plants import expect
 from tests.simulation.replicas.planted import PLANTED
 from tests.simulation.replicas.world import ReplicatedWorld
+from tests.simulation.symptoms import REPLICA_SYMPTOMS
 
 SEEDS = int(os.environ.get("SIMULATION_SEEDS", "12"))
 SEEDS_PER_TEST = 4
@@ -33,9 +35,8 @@ def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> No
     first, patches, faults, splits = PLANTED[bug]
     for patch in patches:
         patch.plant(monkeypatch)
-    for seed in range(first, first + SEEDS_UNTIL_FOUND):
-        try:
-            ReplicatedWorld(seed, None, faults, splits).run()
-        except Exception:  # noqa: BLE001 - whatever stops the run has found it
-            return
-    pytest.fail(f"nothing is wrong if {bug}, in {SEEDS_UNTIL_FOUND} runs")
+    expect(
+        REPLICA_SYMPTOMS[bug],
+        lambda seed: ReplicatedWorld(seed, None, faults, splits).run(),
+        range(first, first + SEEDS_UNTIL_FOUND),
+    )

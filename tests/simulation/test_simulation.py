@@ -15,7 +15,9 @@ from pathlib import Path
 import pytest
 
 from quarkparsec.chain.genesis import Shuffle
+from tests.plants import expect
 from tests.simulation.planted import FOUND_BY, PLANTED
+from tests.simulation.symptoms import SYMPTOMS
 from tests.simulation.world import SHUFFLES, Outcome, simulate
 
 SEEDS_BY_DEFAULT = 60
@@ -56,12 +58,11 @@ def test_a_planted_bug_is_found_with_and_without_shuffling(
     first = FOUND_BY.get(bug, 0)
     if patch is not None:
         patch.plant(monkeypatch)
-    for seed in range(first, first + SEEDS_UNTIL_FOUND):
-        try:
-            simulate(seed, machines, faults, only, splits, shuffle)
-        except Exception:  # noqa: BLE001 - whatever stops the run has found it
-            return
-    pytest.fail(f"a cluster that {bug} breaks no promise in {SEEDS_UNTIL_FOUND} runs")
+    expect(
+        SYMPTOMS[bug],
+        lambda seed: simulate(seed, machines, faults, only, splits, shuffle),
+        range(first, first + SEEDS_UNTIL_FOUND),
+    )
 
 
 def test_a_seed_gives_the_same_run_with_any_hash_seed() -> None:

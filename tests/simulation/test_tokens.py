@@ -10,7 +10,9 @@ from random import Random
 
 import pytest
 
+from tests.plants import expect
 from tests.simulation.sabotage_rows import ROW_PATCHES
+from tests.simulation.symptoms import ROW_SYMPTOMS
 from tests.simulation.tokens import token_traffic
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, Outcome, World
@@ -38,9 +40,4 @@ def test_no_token_is_lost_or_made(first: int) -> None:
 @pytest.mark.parametrize("bug", ROW_PATCHES)
 def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
     ROW_PATCHES[bug].plant(monkeypatch)
-    for seed in range(SEEDS_UNTIL_FOUND):
-        try:
-            run(seed)
-        except Exception:  # noqa: BLE001 - whatever stops the run has found it
-            return
-    pytest.fail(f"a cluster that {bug} breaks no promise in {SEEDS_UNTIL_FOUND} runs")
+    expect(ROW_SYMPTOMS[bug], run, range(SEEDS_UNTIL_FOUND))

@@ -96,7 +96,7 @@ _always: Final[Callable[..., bool]] = lambda *_: True  # noqa: E731
 
 PLANTED: Final = {
     "a master reads the head before it owns the leader key": Planted(
-        1,
+        3,
         (
             Patch(LogFollower, "__init__", _follows_and_remembers),
             Patch(RootMachine, "__init__", _reads_what_it_remembers),
@@ -113,7 +113,7 @@ PLANTED: Final = {
         (Patch(master, "next_leader", _anybody), Patch(root_machine, "has_block", _always)),
         REMOTE,
     ),
-    "a leader counts itself only": Planted(1, (Patch(Leader, "_is_safe", _always),)),
+    "a leader counts itself only": Planted(2, (Patch(Leader, "_is_safe", _always),)),
     "a follower attaches to a leader of an older topology": Planted(
         3, (Patch(Topology, "is_older", lambda *_: False),), LATE
     ),
