@@ -99,11 +99,13 @@ def pay_a_key(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     home = int(cluster.rpc("qp_getAddress", ALICE.address)["shardKey"], 16)
     key: Any = KEY
+    account = text(address(NEWCOMERS[0], key))
+    before = int(cluster.rpc("qp_getBalance", account), 16)
     raw = native(cluster, ALICE, home, address(NEWCOMERS[0], key), 5)  # type: ignore[arg-type]
     sent = w3.eth.send_raw_transaction(raw)
     assert w3.eth.wait_for_transaction_receipt(sent, PATIENCE_S, 0.01)["status"] == 1
     assert network(cluster, key).eth.chain_id == w3.eth.chain_id * 2**32 + key
-    assert int(cluster.rpc("qp_getBalance", text(address(NEWCOMERS[0], key))), 16) >= 0
+    assert int(cluster.rpc("qp_getBalance", account), 16) == before + 5
 
 
 def send_too_early(w3: Any, account: Any) -> str:

@@ -37,6 +37,15 @@ def look(leader: Leader, first_ms: int, last_ms: int) -> None:
         leader.step(now_ms, Tick())
 
 
+def goes_on(leader: Leader, first_ms: int, last_ms: int) -> bool:
+    """Whether the leader is still running after this time without a follower."""
+    try:
+        look(leader, first_ms, last_ms)
+    except Unavailable:
+        return False
+    return True
+
+
 def test_a_leader_stops_when_all_followers_fall_silent(leader: Leader) -> None:
     leader.step(0, FollowerSaid("bob", REPORT))
     look(leader, 0, MAJORITY_TIMEOUT_MS)
@@ -48,16 +57,19 @@ def test_one_of_two_followers_is_enough(leader: Leader) -> None:
     leader.step(0, FollowerSaid("cat", REPORT))
     for now_ms in range(0, 10 * MAJORITY_TIMEOUT_MS, POLL_MS):
         leader.step(now_ms, FollowerSaid("bob", REPORT))
-        leader.step(now_ms, Tick())
+        assert goes_on(leader, now_ms, now_ms + POLL_MS)
+    assert not goes_on(leader, 10 * MAJORITY_TIMEOUT_MS, 12 * MAJORITY_TIMEOUT_MS)
 
 
 def test_a_leader_that_was_paused_listens_before_it_stops(leader: Leader) -> None:
     leader.step(0, FollowerSaid("bob", REPORT))
     awake_ms = 100 * MAJORITY_TIMEOUT_MS
-    look(leader, awake_ms, awake_ms + 3 * POLL_MS)
+    assert goes_on(leader, awake_ms, awake_ms + 3 * POLL_MS)
     leader.step(awake_ms + 3 * POLL_MS, FollowerSaid("bob", REPORT))
-    look(leader, awake_ms + 3 * POLL_MS, awake_ms + MAJORITY_TIMEOUT_MS // 2)
+    later_ms = awake_ms + MAJORITY_TIMEOUT_MS // 2
+    assert goes_on(leader, awake_ms + 3 * POLL_MS, later_ms)
+    assert not goes_on(leader, later_ms, later_ms + 2 * MAJORITY_TIMEOUT_MS)
 
 
 def test_a_leader_that_never_had_followers_waits_for_them(leader: Leader) -> None:
-    look(leader, 0, 10 * MAJORITY_TIMEOUT_MS)
+    assert goes_on(leader, 0, 10 * MAJORITY_TIMEOUT_MS)

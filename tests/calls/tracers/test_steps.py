@@ -22,13 +22,18 @@ def steps(scene: str, **options: Any) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize(
-    ("scene", "error"),
-    [("all gas used", "out of gas"), ("too few words", "stack underflow (1 <=> 2)")],
+    ("scene", "error", "op", "charged"),
+    [
+        ("all gas used", "out of gas", "SLOAD", 0),
+        ("too few words", "stack underflow (1 <=> 2)", "ADD", 3),
+    ],
 )
-def test_the_step_that_fails_for_gas_or_stack_says_so(scene: str, error: str) -> None:
+def test_the_step_that_fails_for_gas_or_stack_says_so(
+    scene: str, error: str, op: str, charged: int
+) -> None:
+    """Its cost is what was charged before it failed."""
     *others, last = steps(scene)
-    assert last["error"] == error
-    assert last["gasCost"] >= 0
+    assert (last["op"], last["error"], last["gasCost"]) == (op, error, charged)
     assert not any("error" in step for step in others)
 
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ast
 import re
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -24,12 +26,52 @@ ALL = {**METHODS, **ADMIN_METHODS, **DEVELOPMENT_METHODS}
 each_method = pytest.mark.parametrize("method", ALL.values(), ids=ALL)
 
 
+def checked_strings(source: str) -> set[object]:
+    """The constants of all tests that compare a value, with those of the tables and functions that these use."""
+    body = ast.parse(source).body
+    functions = [node for node in body if isinstance(node, ast.FunctionDef)]
+    defined: dict[str, ast.AST] = {node.name: node for node in functions}
+    for node in body:
+        if isinstance(node, ast.Assign | ast.AnnAssign):
+            target = node.targets[0] if isinstance(node, ast.Assign) else node.target
+            defined |= {name.id: node for name in ast.walk(target) if isinstance(name, ast.Name)}
+    left: list[ast.AST] = [
+        test
+        for test in functions
+        if test.name.startswith("test_")
+        and any(
+            isinstance(node, ast.Assert) and isinstance(node.test, ast.Compare)
+            for node in ast.walk(test)
+        )
+    ]
+    found: set[object] = set()
+    while left:
+        nodes = list(ast.walk(left.pop()))
+        found |= {node.value for node in nodes if isinstance(node, ast.Constant)}
+        names = {node.id for node in nodes if isinstance(node, ast.Name)}
+        left += [defined.pop(name) for name in names & defined.keys()]
+    return found
+
+
+@cache
+def checked_names() -> set[object]:
+    paths = [path for path in HERE.rglob("test_*.py") if path.stem != "test_table"]
+    return {name for path in paths for name in checked_strings(path.read_text())}
+
+
 @each_method
-def test_a_method_has_a_test(method: Method) -> None:
-    tests = "".join(
-        path.read_text() for path in HERE.rglob("test_*.py") if path.stem != "test_table"
-    )
-    assert f'"{method.name}"' in tests
+def test_a_method_has_a_test_that_compares_a_value(method: Method) -> None:
+    assert method.name in checked_names()
+
+
+def test_a_method_that_is_only_named_or_called_counts_as_untested() -> None:
+    source = """
+UNUSED = ["unused"]
+USED = ["used"]
+def test_one(): ask("called")  # "mentioned"
+def test_two(): assert ask(USED) == "compared"
+"""
+    assert checked_strings(source) == {"used", "compared"}
 
 
 @each_method
