@@ -24,7 +24,7 @@ from quarkparsec.chain.genesis import Genesis, parse_genesis, with_first_block
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.migration.databases import convert_root_chain, convert_shard
 from quarkparsec.migration.files import MASTER, old_gas_limit
-from quarkparsec.migration.transition import JoinedContract, Transition
+from quarkparsec.migration.transition import JoinedContract, MigrationBlock
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -49,7 +49,7 @@ def build(folder: Path, draft: Path, text: bytes, track: Track) -> Migrated:
     """Fill `draft` from the data directory `folder` and its genesis file. Raises QuarkparsecError, OSError."""
     genesis, gas_limit = parse_genesis(text), old_gas_limit(text)
     with ExitStack() as held:
-        copies = _Copies(folder, draft, held, genesis)
+        copies = _OldDatabases(folder, draft, held, genesis)
         with _blaming(folder / OLD_MASTER):
             master = copies.open(Path(OLD_MASTER), Path(MASTER))
             chain = convert_root_chain(master, genesis, gas_limit, track)
@@ -61,7 +61,7 @@ def build(folder: Path, draft: Path, text: bytes, track: Track) -> Migrated:
         replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
         databases = Databases(genesis, master, replicas, (), True, copies.empty_store)
         _verify(databases, track, is_whole=False)
-        transition = Transition(genesis, master, shards)
+        transition = MigrationBlock(genesis, master, shards)
         first = transition.run(track)
         text = with_first_block(text, genesis, chain.require(0), first)
         genesis = parse_genesis(text, genesis.alloc)
@@ -77,7 +77,7 @@ def _idle_slaves_here(folder: Path, topology: Topology) -> set[str]:
     return {slave.name for slave in topology.slaves if (folder / slave.name).is_dir()}
 
 
-class _Copies:
+class _OldDatabases:
     """Opens copies of the old databases, which stay locked, so that the old release can't start meanwhile."""
 
     def __init__(self, folder: Path, draft: Path, held: ExitStack, genesis: Genesis) -> None:

@@ -9,8 +9,10 @@
 from __future__ import annotations
 
 import fcntl
+import os
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -31,7 +33,6 @@ ORIGINAL: Final = "format-2"
 _DRAFT: Final = "migration"
 _VERIFIED: Final = "verified"
 """A file in the draft that says that it is complete. It has the summary for the operator."""
-_LOCK: Final = "migration.lock"
 
 
 def needs_migration(folder: Path) -> bool:
@@ -56,8 +57,7 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
     folder = config_path.parent
     if not needs_migration(folder):
         return
-    with (folder / _LOCK).open("ab") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with _in_turn(folder):
         if not needs_migration(folder):
             return
         verified = folder / _DRAFT / _VERIFIED
@@ -71,11 +71,22 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
         say(words)
 
 
+@contextmanager
+def _in_turn(folder: Path) -> Iterator[None]:
+    """Wait until no other process migrates a folder, and keep the others waiting."""
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
+
+
 def _prepare(config_path: Path, config: ClusterConfig) -> None:
     """Build the draft, and copy the small files that the old release needs into the original."""
     folder = config_path.parent
     draft, original = folder / _DRAFT, folder / ORIGINAL
-    _check_has_room_for_names(folder, config)
+    _check_nothing_in_the_way(folder, config)
     _discard(draft)
     text = read_genesis(folder / config.genesis)
     try:
@@ -105,7 +116,7 @@ def _with_plain_names(config: bytes) -> bytes:
     return msgspec.json.format(msgspec.json.encode(fields | names))
 
 
-def _check_has_room_for_names(folder: Path, config: ClusterConfig) -> None:
+def _check_nothing_in_the_way(folder: Path, config: ClusterConfig) -> None:
     """Raise a QuarkparsecError if the migration would put something where other data is."""
     for path in (folder / config.masters[0].name, folder / ORIGINAL / OLD_MASTER):
         if path.exists():

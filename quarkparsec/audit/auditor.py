@@ -111,7 +111,7 @@ class Auditor:
         first_block = self._genesis.first_block
         if replay and first < first_block:
             self.unreplayable = range(first, min(last, first_block) + 1)
-            self._check_tables(max(oldest, min(last, first_block) - 1), min(last - 1, first_block))
+            self._check_tables(oldest, Epoch(min(last, first_block) - 1))
         self._check_tables(max(oldest, last if replay else first), last)
         if replay and last >= first_block:
             self._replay(first, last)

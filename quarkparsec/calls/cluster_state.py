@@ -16,6 +16,7 @@ from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.questions.accounts import Lend
+from quarkparsec.runners.block_context import STUB_HASH
 from quarkparsec.state.account import Account
 from quarkparsec.state.view import ShardView
 from quarkparsec.state.visibility import is_contract
@@ -76,8 +77,9 @@ class ClusterState:
         if copy.is_reference and not copy.account:
             copy = self._lent(recipient, home, with_code=True)
         if copy.is_reference:  # whoever knows where a contract lives also has its code
-            key = Account.decode(copy.account).shard_key
-            copy = self._lent(recipient, key, with_code=False)
+            reference = Account.decode(copy.account)
+            is_stub = reference.code_hash == STUB_HASH  # except before a migration
+            copy = self._lent(recipient, reference.shard_key, with_code=is_stub)
         return _account_in(copy)
 
     def _lent(self, recipient: Recipient, key: ShardKey, *, with_code: bool) -> EntryCopy:

@@ -134,7 +134,12 @@ def find(reader: Reader, query: queries.ReadLogs) -> queries.LogsAnswer:
 
 
 def block_of(chain: ChainParameters, reader: Reader, upon: queries.Surroundings) -> BlockContext:
-    """The block that a call sees."""
+    """The block that a call sees.
+
+    Before a migration, shards had no references to each other's contracts, and all but the well-known ones could only
+    be called under their own key.
+    """
+    is_old = upon.epoch < chain.first_block
     return BlockContext(
         chain_id=chain.chain_id,
         number=upon.epoch,
@@ -145,8 +150,8 @@ def block_of(chain: ChainParameters, reader: Reader, upon: queries.Surroundings)
         prevrandao=Hash32(upon.prevrandao),
         block_hash=lambda number: _root_hash(reader, number, upon.epoch),
         fork=chain.fork,
-        any_key=chain.any_key,
-        everywhere=chain.everywhere,
+        any_key=chain.any_key and not is_old,
+        everywhere=chain.well_known if is_old else chain.everywhere,
     )
 
 

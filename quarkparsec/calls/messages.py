@@ -73,6 +73,8 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
     fork: Fork
     any_key: bool
     everywhere: frozenset[Recipient]
+    first_block: int = 0
+    well_known: frozenset[Recipient] = frozenset()
 
 
 def parameters_of(genesis: Genesis) -> ChainParameters:
@@ -85,6 +87,8 @@ def parameters_of(genesis: Genesis) -> ChainParameters:
         genesis.fork,
         genesis.contract_calls == "any_key",
         genesis.everywhere,
+        genesis.first_block,
+        frozenset(genesis.well_known),
     )
 
 

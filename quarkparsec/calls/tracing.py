@@ -125,6 +125,11 @@ class _Replay:
         self._query: Final = query
         self._out_of_time: Final = out_of_time
         epoch, blocks = Epoch(query.upon.epoch), BlockStore(reader)
+        if 0 < epoch < chain.first_block:
+            raise Rejected(
+                f"block {epoch} ran under the rules of an earlier release, so it can't be traced; "
+                f"traces begin with block {chain.first_block}"
+            )
         block = blocks.block(epoch)
         if block is None:
             raise Unavailable(f"shard {query.shard_id} has no block {epoch}")

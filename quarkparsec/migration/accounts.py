@@ -10,14 +10,11 @@ each shard key, in a *part*: an entry without code, at an address that follows f
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.runners.block_context import STUB
+from quarkparsec.runners.block_context import STUB_HASH
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.types import RECIPIENT_BYTES, SHARD_KEY_BYTES, Hash32, Recipient, ShardKey, Wei
-
-STUB_HASH: Final = keccak(STUB)
 
 
 def part_of(contract: Recipient, key: ShardKey) -> Recipient:

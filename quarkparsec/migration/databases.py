@@ -13,12 +13,11 @@ from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
 from quarkparsec.migration import blocks
-from quarkparsec.migration.accounts import STUB_HASH
 from quarkparsec.migration.last_block import complete
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import HEAD_ROW, TOPOLOGY_ROW, RootStore, topology_batch
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
-from quarkparsec.runners.block_context import STUB
+from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.state.place import Place

@@ -63,7 +63,7 @@ class StateEdits:
     def account(self, recipient: Recipient) -> Account | None:
         return self.accounts[recipient] if recipient in self.accounts else self.stored(recipient)
 
-    def word(self, recipient: Recipient, slot: Slot) -> int:
+    def storage(self, recipient: Recipient, slot: Slot) -> int:
         changed = self.words.get(recipient, {}).get(slot)
         return self._stored_word(recipient, slot) if changed is None else changed
 

@@ -47,7 +47,7 @@ Words = Mapping[ShardKey, int]
 """What one slot holds under each key that has used it."""
 
 
-class Joined(NamedTuple):
+class JoinedSlot(NamedTuple):
     """A slot that several keys have used, and what became of it."""
 
     slot: Slot
@@ -61,7 +61,7 @@ def join(
     code_hash: Hash32,
     parts: Mapping[ShardKey, Mapping[Slot, int]],
     logs: Iterable[tuple[ShardKey, Log]],
-) -> tuple[dict[Slot, int], list[Joined]]:
+) -> tuple[dict[Slot, int], list[JoinedSlot]]:
     """The contract's one storage, and the decisions that it took.
 
     `logs` are all that the contract has emitted, in their serial order, each with the key of its frames.
@@ -80,10 +80,12 @@ def join(
     return {each.slot: each.word for each in joined if each.word}, sorted(shared)
 
 
-def _join_unknown(contract: Recipient, slot: Slot, words: Words) -> Joined:
+def _join_unknown(contract: Recipient, slot: Slot, words: Words) -> JoinedSlot:
     if home_key(contract) in words:
-        return Joined(slot, words, words[home_key(contract)], "unknown slot: the home key's word")
-    return Joined(slot, words, max(words.values()), "unknown slot: the highest word")
+        return JoinedSlot(
+            slot, words, words[home_key(contract)], "unknown slot: the home key's word"
+        )
+    return JoinedSlot(slot, words, max(words.values()), "unknown slot: the highest word")
 
 
 # --- the EntryPoint
@@ -91,7 +93,7 @@ def _join_unknown(contract: Recipient, slot: Slot, words: Words) -> Joined:
 
 def _join_entry_point(
     slots: Mapping[Slot, Words], logs: Iterable[tuple[ShardKey, Log]]
-) -> list[Joined]:
+) -> list[JoinedSlot]:
     deposits = {
         _mapped(_DEPOSITS, log.topics[1])
         for _, log in logs
@@ -99,12 +101,14 @@ def _join_entry_point(
     }
     stakes = {Slot(((int.from_bytes(slot) + 1) & WORD_MAX).to_bytes(32)) for slot in deposits}
 
-    def joined(slot: Slot, words: Words) -> Joined:
+    def joined(slot: Slot, words: Words) -> JoinedSlot:
         if slot in deposits:
-            return Joined(slot, words, sum(words.values()), "deposit: the sum")
+            return JoinedSlot(slot, words, sum(words.values()), "deposit: the sum")
         if slot in stakes:
-            return Joined(slot, words, _join_stakes(words), "stake: the sum, the longest delay")
-        return Joined(slot, words, max(words.values()), "nonce: the highest")
+            return JoinedSlot(
+                slot, words, _join_stakes(words), "stake: the sum, the longest delay"
+            )
+        return JoinedSlot(slot, words, max(words.values()), "nonce: the highest")
 
     return [joined(*each) for each in slots.items()]
 
@@ -123,7 +127,7 @@ def _join_stakes(words: Words) -> int:
 
 def _join_permit2(
     slots: Mapping[Slot, Words], logs: Iterable[tuple[ShardKey, Log]]
-) -> list[Joined]:
+) -> list[JoinedSlot]:
     set_last: dict[Slot, ShardKey] = {}
     for key, log in logs:
         event, *named = log.topics
@@ -134,14 +138,14 @@ def _join_permit2(
         elif event == _NONCE_INVALIDATION:
             set_last.setdefault(_mapped(_ALLOWANCES, *named), key)
 
-    def joined(slot: Slot, words: Words) -> Joined:
+    def joined(slot: Slot, words: Words) -> JoinedSlot:
         if slot not in set_last:
-            return Joined(slot, words, reduce(or_, words.values()), "used nonces: all of them")
+            return JoinedSlot(slot, words, reduce(or_, words.values()), "used nonces: all of them")
         words = {set_last[slot]: 0, **words}  # a revoked allowance may have left no word
         amount, _ = _unpacked(words[set_last[slot]], _ALLOWANCE_BITS)
         nonce = max(_unpacked(word, _ALLOWANCE_BITS)[1] for word in words.values())
         word = _packed((amount, nonce), _ALLOWANCE_BITS)
-        return Joined(slot, words, word, "allowance: the one set last, the highest nonce")
+        return JoinedSlot(slot, words, word, "allowance: the one set last, the highest nonce")
 
     return [joined(*each) for each in slots.items()]
 

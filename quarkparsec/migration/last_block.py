@@ -7,39 +7,41 @@ it, and the legs are applied by hand. The result counts only if it has the heade
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
 from quarkparsec.chain.block import SWEPT, BodyEntry, ShardBlock
+from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.legs import Credit
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.chain.transaction import Authorization, Transaction, decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, Rejected
-from quarkparsec.migration.accounts import STUB_HASH, part_of, swept
+from quarkparsec.migration.accounts import part_of, swept
 from quarkparsec.migration.blocks import Endowment, OldCall, OldClaim, OldPayment, old_legs
 from quarkparsec.migration.edits import StateEdits, blank_account
-from quarkparsec.runners.block_context import STUB
-from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.block_context import STUB, STUB_HASH
+from quarkparsec.runners.dispatch import the_evm
+from quarkparsec.runners.outcome import Done, Outcome
 from quarkparsec.runners.transfer import debit
-from quarkparsec.runners.validity import check
+from quarkparsec.runners.trial import FIRST_TRIAL
+from quarkparsec.runners.validity import gas_terms
 from quarkparsec.shard.blocks.rows import body_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import UNSEALED_ROOT, Account
+from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_sweep
 from quarkparsec.store import Batch, Reader
 from quarkparsec.trie.building import ordered_root
 from quarkparsec.types import (
-    Gas,
     Hash32,
     Nonce,
     Recipient,
@@ -87,7 +89,7 @@ class _BlockRun:
         )
         header, root_hash = block.header, BlockStore(reader).root_hash
         context = open_block_again(rules, header.parent_hash, header, root_hash).context
-        self._draft: Final = BlockDraft(Journal(_Shown(self, ShardKey(0)), _EVERYTHING), context)
+        self._draft: Final = BlockDraft(Journal(self.edits, _EVERYTHING), context)
         """It only makes the receipts: each transaction has a journal of its own."""
 
     def lanes(self) -> list[Receipt]:
@@ -177,51 +179,86 @@ class _BlockRun:
         *,
         is_debit: bool = False,
     ) -> None:
-        transaction, key = decode_transaction(entry.raw, entry.sender), entry.frame_key
-        shown = _Shown(self, key)
+        transaction = decode_transaction(entry.raw, entry.sender)
+        shown = _Shown(self, entry.frame_key, entry.sender)
         shown.lend(transaction, money, endowments)
-        journal, context = Journal(shown, _EVERYTHING), self._draft.context
-        if is_debit:
-            journal.begin_transaction(key)
-            terms = check(journal, transaction, context, Gas(self._draft.gas_left))
-            outcome = debit(journal, transaction, terms)
-        elif not isinstance(outcome := execute(journal, transaction, key, context), Done):
+        journal, outcome = self._run(shown, transaction, is_debit)
+        if found := shown.hidden & {each.recipient for each in journal.newborn}:
+            shown.reveal(found)  # a new contract sees the money that has waited for it
+            journal, outcome = self._run(shown, transaction, is_debit)
+        if not isinstance(outcome, Done):
             raise Rejected(f"a transaction can't run: {outcome}")
-        self._draft.include(transaction, key, outcome)
-        self._keep(journal, shown, transaction)
-
-    def _keep(self, journal: Journal, shown: _Shown, transaction: Transaction) -> None:
-        """Adopt what a transaction has changed."""
+        self._draft.include(transaction, shown.key, outcome)
         self.edits.codes.update(journal.codes)
         for recipient, change in journal.changes().items():
-            if recipient in shown.lent and not change.is_new_contract:
-                continue
             holder = self.holder(recipient, shown.key)
-            before = self.seen(holder) or blank_account(home_key(holder))
-            after = change.account and change.account._replace(storage_root=before.storage_root)
-            if after is not None and holder != recipient:
-                after = before._replace(nonce=after.nonce, balance=after.balance)
-            elif after is not None and transaction.to_key is not None:
-                is_paid = recipient == transaction.to and after.balance
-                key = self._addressed(holder, shown.key).shard_key if is_paid else after.shard_key
-                after = after._replace(shard_key=key)
-            self.edits.accounts[holder] = after
+            self.edits.accounts[holder] = self._after(shown, transaction, recipient, change)
             self.edits.words.setdefault(holder, {}).update(change.storage)
+
+    def _run(
+        self, shown: _Shown, transaction: Transaction, is_debit: bool
+    ) -> tuple[Journal, Outcome]:
+        journal, context = Journal(shown, _EVERYTHING), self._draft.context
+        journal.begin_transaction(shown.key)
+        terms = gas_terms(transaction, context)  # the block is committed, so it was valid
+        if is_debit:
+            return journal, debit(journal, transaction, terms)
+        transaction = _as_authorized(transaction, shown.key)
+        return journal, the_evm()(journal, transaction, context, terms, FIRST_TRIAL)
+
+    def _after(
+        self, shown: _Shown, transaction: Transaction, recipient: Recipient, change: EntryChange
+    ) -> Account | None:
+        """The entry to store for an account that a transaction has changed."""
+        holder, after = self.holder(recipient, shown.key), change.account
+        before = self.seen(holder) or blank_account(home_key(holder))
+        if after is None:
+            return None
+        if holder != recipient:
+            return before._replace(nonce=after.nonce, balance=after.balance)
+        if recipient in shown.hidden:
+            after = before._replace(balance=Wei(before.balance + after.balance))
+        elif recipient in shown.lent and not change.is_new_contract:
+            after = after._replace(nonce=before.nonce, balance=before.balance)
+        if transaction.to_key is not None and recipient == transaction.to:
+            after = after._replace(shard_key=self._addressed(holder, shown.key).shard_key)
+        return after._replace(storage_root=before.storage_root)
+
+
+def _as_authorized(transaction: Transaction, frame_key: ShardKey) -> Transaction:
+    """A transaction without the authorizations that format 2 skipped: those of accounts with another key."""
+
+    def key_of(authorization: Authorization) -> ShardKey | None:
+        _, named_key = split_chain_id(authorization.chain_id)
+        authority = authorization.authority()
+        return home_key(authority) if authority and named_key is None else named_key
+
+    kept = tuple([each for each in transaction.authorizations if key_of(each) == frame_key])
+    return replace(transaction, authorizations=kept)
 
 
 class _Shown:
     """The state as one transaction saw it: a `StateSource`."""
 
-    def __init__(self, run: _BlockRun, key: ShardKey) -> None:
+    def __init__(self, run: _BlockRun, key: ShardKey, sender: Recipient) -> None:
         self.key: Final = key
         self.lent: Final[dict[Recipient, Account]] = {}
         """Accounts with money that stays with other shards, unless a contract is created there."""
+        self.hidden: Final[set[Recipient]] = set()
+        """Accounts of other keys. Frames saw nothing of their money, and nothing at all of such users."""
+        self._revealed: Final = {sender}
         self._run: Final = run
+
+    def reveal(self, recipients: Set[Recipient]) -> None:
+        """Show accounts as they are from now on."""
+        self._revealed.update(recipients)
+        self.hidden.difference_update(recipients)
 
     def lend(
         self, transaction: Transaction, money: int | None, waited: Mapping[Recipient, Endowment]
     ) -> None:
         """Show the money of a sender from another shard, and what waited for new contracts."""
+        self.reveal(waited.keys())
         for recipient, (balance, is_taken) in waited.items():
             own = self.account(recipient) or blank_account(home_key(recipient))
             nonce = Nonce(own.nonce or int(is_taken))
@@ -240,13 +277,17 @@ class _Shown:
                 raise Corrupt(f"the well-known contract 0x{recipient.hex()} is missing")
             nonce = max(part.nonce, contract.nonce)
             account = part._replace(nonce=nonce, code_hash=contract.code_hash)
+        elif account and account.shard_key != self.key and recipient not in self._revealed:
+            self.hidden.add(recipient)
+            left = swept(account, self.code)
+            return left if left is not None and left.has_code else None
         is_new = account is not None and account.storage_root == EMPTY_TRIE_ROOT
         if account is not None and is_new and self._run.edits.words.get(holder):
             return account._replace(storage_root=UNSEALED_ROOT)
         return account
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        return self._run.edits.word(self._run.holder(recipient, self.key), slot)
+        return self._run.edits.storage(self._run.holder(recipient, self.key), slot)
 
     def code(self, code_hash: Hash32) -> bytes | None:
         return STUB if code_hash == STUB_HASH else self._run.edits.code(code_hash)

@@ -25,7 +25,7 @@ from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.migration.accounts import part_of, swept
 from quarkparsec.migration.databases import Track
 from quarkparsec.migration.edits import StateEdits, blank_account
-from quarkparsec.migration.joining import Joined, join
+from quarkparsec.migration.joining import JoinedSlot, join
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -60,11 +60,11 @@ class JoinedContract(NamedTuple):
     recipient: Recipient
     balances: Mapping[ShardKey, Wei]
     """What it owned under each key."""
-    slots: list[Joined]
+    slots: list[JoinedSlot]
     """The slots that several keys had used."""
 
 
-class Transition:
+class MigrationBlock:
     """The migration block of one chain, whose databases are converted and at the same head."""
 
     def __init__(self, genesis: Genesis, master: Store, shards: Mapping[ShardId, Store]) -> None:
@@ -213,7 +213,7 @@ def _logs_in(store: Store, contract: Recipient) -> Iterator[tuple[Fingerprint, S
     blocks = BlockStore(store)
     start = rows.epoch_key(rows.ENTRY, blocks.born + 1)
     for key, row in store.scan(start, prefix_stop(rows.ENTRY)):
-        if contract in row:  # most rows needn't be decoded
+        if row.find(contract) >= 0:  # most rows needn't be decoded
             stored = rows.decode_entry_row(row)
             turn = blocks.fingerprint(rows.decode_place_row(key.removeprefix(rows.ENTRY)))
             logs = (log for log in stored.receipt().logs if log.recipient == contract)

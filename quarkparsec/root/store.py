@@ -81,7 +81,7 @@ class RootStore:
         """The first root block that has a shard. Raises Corrupt."""
         epochs = range(self.head().number)
         return Epoch(
-            bisect_right(epochs, shard_id, key=lambda each: self.require(each).shard_count)
+            bisect_right(epochs, int(shard_id), key=lambda each: self.require(each).shard_count)
         )
 
     def encoded_after(self, epoch: int, bytes_max: int) -> list[bytes]:

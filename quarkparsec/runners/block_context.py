@@ -6,10 +6,12 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 STUB: Final = bytes.fromhex("600080fd")
 """What contracts see of code that they can't call (runners/evm/contract_rule.py): PUSH1 0, DUP1, REVERT."""
+STUB_HASH: Final = keccak(STUB)
 
 BLOB_BASE_FEE_MIN: Final = Wei(1)
 """The price in EIP-4844 if no block ever had a blob. Ours never have."""

@@ -132,6 +132,11 @@ def _check_block(
     check_target(journal, transaction, block.fork)
     if transaction.gas_limit > gas_left:
         raise GasLimitReached(f"gas limit reached: have {gas_left}, want {transaction.gas_limit}")
+    return gas_terms(transaction, block)
+
+
+def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
+    """What a transaction has to pay, whatever the state. Raises Rejected."""
     if transaction.type == SET_CODE and block.fork == "cancun":
         raise UnsupportedType("transaction type not supported")
     intrinsic = intrinsic_gas(transaction, block.fork)

@@ -12,6 +12,7 @@ from quarkparsec.state.tables import (
     EPOCH_BYTES,
     GENESIS_KEY,
     HEAD_KEY,
+    JOINED_KEY,
     OLDEST_KEY,
     PLACE_KEY,
     SWEEP_KEY,
@@ -72,6 +73,15 @@ def read_oldest(reader: Reader) -> Epoch:
     if encoded is None or len(encoded) != EPOCH_BYTES:
         raise Corrupt("the record of the oldest epoch is missing or malformed")
     return decode_epoch(encoded)
+
+
+def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:
+    """The contracts whose storages, one for each shard key, were joined by a migration after `epoch`."""
+    encoded = reader.get(JOINED_KEY) or b""
+    if decode_epoch(encoded[:EPOCH_BYTES]) <= epoch:
+        return ()
+    starts = range(EPOCH_BYTES, len(encoded), RECIPIENT_BYTES)
+    return tuple([encoded[start : start + RECIPIENT_BYTES] for start in starts])
 
 
 def read_code(reader: Reader, code_hash: Hash32) -> bytes:

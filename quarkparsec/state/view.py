@@ -9,8 +9,8 @@ from __future__ import annotations
 from itertools import islice
 from typing import Final, Protocol
 
-from quarkparsec.errors import PrunedHistory
-from quarkparsec.state.account import Account
+from quarkparsec.errors import PrunedHistory, Rejected
+from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.history import changed_keys, first_changes, last_changes, value_as_of
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import (
@@ -18,6 +18,7 @@ from quarkparsec.state.stored import (
     decode_word,
     read_code,
     read_head,
+    read_joined,
     read_oldest,
     read_place,
 )
@@ -56,13 +57,17 @@ class StateView:
         self._is_head: Final = self.epoch == head
         if not self._is_head and self.epoch < read_oldest(snapshot):
             raise PrunedHistory(f"the state of block {epoch} is no longer kept")
+        self._joined: Final = () if self._is_head else read_joined(snapshot, self.epoch)
 
     def account(self, recipient: Recipient) -> Account | None:
         """An account as this shard sees it (`visibility`)."""
         encoded = self._value(account_key(recipient))
         if encoded is None:
             return None
-        return seen_in(self.place, decode_account(encoded), self.code)
+        account = seen_in(self.place, decode_account(encoded), self.code)
+        if account is not None and recipient in self._joined:
+            return account._replace(storage_root=UNSEALED_ROOT)  # or readers would assume zeros
+        return account
 
     def recipients(self, after: bytes, count: int) -> list[Recipient]:
         """The next recipients that may have an account, in order. Those deleted since are only in the diffs."""
@@ -74,6 +79,12 @@ class StateView:
         return [Recipient(key.removeprefix(ACCOUNT)) for key in sorted(keys)[:count]]
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
+        """The word in a slot. Raises Rejected if the contract had no single storage yet."""
+        if recipient in self._joined:
+            raise Rejected(
+                f"before the chain was migrated, 0x{recipient.hex()} had a storage for each shard key; "
+                f"ask for a later block"
+            )
         return decode_word(self._value(storage_key(recipient, slot)))
 
     def code(self, code_hash: Hash32) -> bytes:

@@ -152,10 +152,11 @@ class RunningCluster:
 def _free_port() -> int:
     """A free RPC port. The next port, for the admin API, and the bus ports are free, too.
 
-    All of them are below the range from which outgoing connections get their ports.
+    All of them are below the range from which outgoing connections get their ports, and below the ports that
+    the stored chains in tests/releases have.
     """
     while True:
-        port = random.randrange(10_000, 20_000, 2)
+        port = random.randrange(10_000, 19_300, 2)
         bus_port = port + BUS_PORT_OFFSET
         if all(map(_is_free, (port, port + 1, bus_port, bus_port + 1, bus_port + 2))):
             return port

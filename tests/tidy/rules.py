@@ -39,7 +39,7 @@ EXEC_FILES: Final = {
 DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}
 SCRATCH_WRITERS: Final = {
     "cluster/bus/tls.py": {"fdopen"},  # a file in memory
-    "cluster/commands/auditing/copying.py": {
+    "cluster/disk/copying.py": {
         "open",
         "mkdir",
         "link",

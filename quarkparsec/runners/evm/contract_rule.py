@@ -16,15 +16,10 @@ By default (`any_key`), there is no such rule: any contract may call any other.
 
 from __future__ import annotations
 
-from typing import Final
-
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.runners.block_context import STUB
+from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.runners.evm.world import World
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Hash32, Recipient
-
-_STUB_HASH: Final = keccak(STUB)
 
 
 def visible_code(world: World, recipient: Recipient) -> bytes:
@@ -38,7 +33,7 @@ def visible_code_hash(world: World, recipient: Recipient) -> Hash32:
     """The hash of `visible_code`."""
     if world.block.any_key or not _is_barred(world, recipient):
         return world.journal.code_hash(recipient)
-    return _STUB_HASH
+    return STUB_HASH
 
 
 def _is_barred(world: World, recipient: Recipient) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from itertools import product
 from pathlib import Path
 
 import msgspec
@@ -17,6 +18,7 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory, Options
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Rejected
+from tests.releases.stored import unpack
 
 DEVNET = Path(__file__).parents[3] / "genesis" / "devnet.json"
 ORDINARY = Options(DEVNET, None, 2, 8545, 8546, None)
@@ -183,3 +185,50 @@ def test_cleaning_is_refused_while_a_slave_runs(
         with pytest.raises(Rejected, match=f"process {os.getpid()}"):
             directory.clear()
     assert directory.config.exists()
+
+
+# --- no advice to delete a healthy chain
+
+
+def refusal(directory, options):
+    with pytest.raises(InvalidInput) as caught:
+        directory.prepare(options)
+    assert "--clean" not in str(caught.value)
+    return str(caught.value)
+
+
+def test_a_chain_starts_with_every_number_of_shards_that_it_has_had(tmp_path):
+    directory = DataDirectory(unpack("b273210", tmp_path))  # split from 4 to 8
+    options = ORDINARY._replace(genesis=None)
+    for genesis, shards in product((None, tmp_path / "genesis.json"), (4, 8)):
+        assert directory.prepare(options._replace(genesis=genesis, shards=shards)).slaves
+    for shards in (2, 6, 16):
+        assert f"has 8 shards, not {shards}" in refusal(directory, options._replace(shards=shards))
+
+
+@pytest.mark.parametrize(
+    ("fields", "words"),
+    [
+        ({"gas_limit": "0x2000000"}, ": its gas_limit is 30000000, not 33554432."),
+        ({"fork": "prague", "alloc": {}}, ": its fork is osaka, not prague; its alloc differs."),
+    ],
+)
+def test_the_field_that_makes_another_chain_is_named(tmp_path, fields, words):
+    directory, other = DataDirectory(tmp_path / "data"), tmp_path / "other.json"
+    directory.prepare(ORDINARY)
+    other.write_bytes(orjson.dumps(orjson.loads(DEVNET.read_bytes()) | fields))
+    assert words in refusal(directory, ORDINARY._replace(genesis=other))
+    assert "start it without --dev" in refusal(directory, ORDINARY._replace(dev=True))
+
+
+def test_the_included_devnet_goes_on_with_a_chain_of_its_first_version(tmp_path):
+    fields = orjson.loads((unpack("505ee70", tmp_path) / "genesis.json").read_bytes())
+    first = tmp_path / "first.json"
+    first.write_bytes(orjson.dumps(fields | {"chain_id": 20803, "shuffle": "none"}))
+    directory = DataDirectory(tmp_path / "new")
+    directory.prepare(ORDINARY._replace(genesis=first))
+    directory.prepare(ORDINARY)
+    assert load_genesis(directory.genesis).fork == "prague"
+    copy = tmp_path / "copy.json"
+    copy.write_bytes(DEVNET.read_bytes())
+    assert "its fork is prague, not osaka" in refusal(directory, ORDINARY._replace(genesis=copy))
