@@ -111,7 +111,8 @@ class Auditor:
         first_block = self._genesis.first_block
         if replay and first < first_block:
             self.unreplayable = range(first, min(last, first_block) + 1)
-            self._check_tables(oldest, Epoch(min(last, first_block) - 1))
+            before = Epoch(self.unreplayable[-1] - 1)
+            self._check_tables(max(oldest, before), before)
         self._check_tables(max(oldest, last if replay else first), last)
         if replay and last >= first_block:
             self._replay(first, last)
