@@ -175,9 +175,8 @@ class Etcd:
         try:
             connection = self._ready(timeout_ms / 1000)
             with self._post(connection, "watch", {"create_request": wanted}) as stream:
-                if not _result(stream.readline()).get(
-                    "canceled"
-                ):  # the first line only confirms it
+                confirmation = _result(stream.readline())
+                if not confirmation.get("canceled"):
                     has_changed = bool(_result(stream.readline()).get("events"))
         except TimeoutError:
             pass  # nothing has changed

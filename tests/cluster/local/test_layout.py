@@ -68,7 +68,7 @@ def test_another_chain_is_refused_and_nothing_changes(tmp_path: Path) -> None:
     other.write_bytes(orjson.dumps({**orjson.loads(DEVNET.read_bytes()), "timestamp": "0x1"}))
     eight = ORDINARY._replace(genesis=None, shards=8)
     for options in (ORDINARY._replace(genesis=other), ORDINARY._replace(shards=8), eight):
-        with pytest.raises(InvalidInput, match="its timestamp is|has 4 shards, not 8"):
+        with pytest.raises(InvalidInput, match=r"its timestamp is|has 4 shards, not 8"):
             directory.prepare(options)
     assert (directory.config.read_bytes(), directory.genesis.read_bytes()) == before
 
