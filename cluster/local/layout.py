@@ -39,7 +39,9 @@ from cluster.config import (
     save_config,
 )
 from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
+from cluster.disk.copying import is_database
 from cluster.disk.durable import make_folder, write_file
+from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.genesis_file import load_genesis, read_genesis, save_genesis
 from cluster.local.client_rules import ClientRules, with_rules
@@ -47,10 +49,13 @@ from cluster.local.etcd_member import member_names
 from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import free_bus_ports
 from cluster.local.shape import Doors, Replicas, new_config, with_doors, with_replicas
+from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
-from quarkparsec.chain.genesis import Genesis, for_new_chain, parse_genesis
-from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis, edited_since, for_new_chain, parse_genesis
+from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.migration.files import EARLIER_RULES
+from quarkparsec.root.store import RootStore
 from quarkparsec.types import is_shard_count
 
 DEVNET: Final = GENESIS_FILES / "devnet.json"
@@ -114,6 +119,7 @@ class DataDirectory:
     def check_is_ours(self) -> None:
         """Raise InvalidInput if the folder holds other files than a cluster's: --clean would delete them."""
         is_ours = self.config.exists() or (self.path / LOCK_FILE).exists()
+        is_ours = is_ours or is_database(self.path / OLD_MASTER)
         if not is_ours and self.path.is_dir() and any(self.path.iterdir()):
             raise InvalidInput(
                 f"{self.path} is not empty and not the data directory of a cluster; "
@@ -205,6 +211,9 @@ class DataDirectory:
     def _check_chain(self, options: Options) -> None:
         """Raise InvalidInput if the options ask for another chain than the one in the folder."""
         held = load_genesis(self.genesis)
+        block_0 = self._block_0()
+        if block_0 is not None and block_0.header.prevrandao != held.hash:
+            raise InvalidInput(f"{self.genesis}: {edited_since(block_0, held)}")
         if held.development != options.dev:
             kind, flag = ("a", "with") if held.development else ("no", "without")
             raise InvalidInput(
@@ -221,6 +230,16 @@ class DataDirectory:
             )
         if options.genesis is not None:
             self._check_genesis(held, options.genesis, options)
+
+    def _block_0(self) -> RootBlock | None:
+        """The beginning of the root chain. None if it can't be read; the master will say why."""
+        for path in filter(is_database, self.chains):
+            with (
+                contextlib.suppress(QuarkparsecError),
+                contextlib.closing(LevelDBStore(path)) as store,
+            ):
+                return RootStore(store).require(0)
+        return None
 
     def _shard_count(self, held: Genesis) -> int:
         """How many shards the chain has now, as its slaves last heard. Splits don't change the genesis file."""

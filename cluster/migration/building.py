@@ -120,7 +120,10 @@ def _blaming(database: Path) -> Iterator[None]:
     try:
         yield
     except Corrupt as error:
-        raise Corrupt(f"{database} can't be migrated, and nothing was changed: {error}") from error
+        raise Corrupt(
+            f"{database} is damaged, so it can't be migrated, and nothing was changed. "
+            f"Restore it from a copy of the data directory. Its working copy showed: {error}"
+        ) from error
 
 
 def _verify(databases: Databases, track: Track, *, is_whole: bool) -> None:

@@ -20,12 +20,15 @@ import msgspec
 
 from cluster.config import CONFIG_FILE, ClusterConfig, load_config, save_config
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
+from cluster.disk.topology_file import TOPOLOGY_FILE
 from cluster.genesis_file import read_genesis
 from cluster.migration.building import OLD_MASTER, build
 from cluster.migration.report import REPORT_FILE, details, summary
 from cluster.progress import progress_bars
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
+from quarkparsec.migration.databases import is_old_topology
 from quarkparsec.migration.files import is_old_config
+from quarkparsec.versions import MIGRATED_MARK, check_format
 
 GENESIS_FILE: Final = "genesis.json"
 ORIGINAL: Final = "format-2"
@@ -56,6 +59,7 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
     """
     folder = config_path.parent
     if not needs_migration(folder):
+        _check_has_no_old_slaves(config_path)
         return
     with _in_turn(folder):
         if not needs_migration(folder):
@@ -69,6 +73,16 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
         words = verified.read_text()
         _switch(folder)
         say(words)
+
+
+def _check_has_no_old_slaves(config_path: Path) -> None:
+    """Raise Incompatible if the slaves' old data is here without the master's, which would begin a new chain."""
+    folder = config_path.parent
+    if is_old_config(config_path.read_bytes()):
+        for slave in load_config(config_path).slaves:
+            path = folder / slave.name / TOPOLOGY_FILE
+            if path.exists() and is_old_topology(path.read_bytes()):
+                check_format(str(path.parent), MIGRATED_MARK)
 
 
 @contextmanager
@@ -102,6 +116,8 @@ def _prepare(config_path: Path, config: ClusterConfig) -> None:
         for name, path in (("secret", config.secret), ("jwt.hex", config.token)):
             write_file(original / name, (folder / path).read_bytes(), private=True)
         write_file(draft / _VERIFIED, summary(result, original, folder / REPORT_FILE).encode())
+    except InvalidInput as error:
+        raise InvalidInput(f"{folder} can't be migrated: {error}") from error
     finally:
         if not (draft / _VERIFIED).exists():  # it may have filled the disk
             shutil.rmtree(draft, ignore_errors=True)
@@ -120,7 +136,9 @@ def _check_nothing_in_the_way(folder: Path, config: ClusterConfig) -> None:
     """Raise a QuarkparsecError if the migration would put something where other data is."""
     for path in (folder / config.masters[0].name, folder / ORIGINAL / OLD_MASTER):
         if path.exists():
-            raise Rejected(f"{folder / OLD_MASTER} can't be migrated while {path} exists")
+            raise Rejected(
+                f"{folder / OLD_MASTER} can't be migrated while {path} exists; move the latter away"
+            )
     in_the_way = folder / GENESIS_FILE
     if in_the_way.exists() and not in_the_way.samefile(folder / config.genesis):
         raise InvalidInput(f"{in_the_way} isn't this chain's genesis file; move it away")

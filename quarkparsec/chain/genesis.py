@@ -427,10 +427,6 @@ def _check(genesis: Genesis) -> None:
         ),
         (_pays_at_home(genesis), "the coinbase is a contract that doesn't live at its home key"),
         (
-            genesis.migration is None or genesis.migration.digest == genesis.digest,
-            "the rules or the accounts have been changed since the chain was migrated",
-        ),
-        (
             genesis.migration is None or genesis.first_block > 0,
             "migrated.first_block must be positive",
         ),
@@ -438,6 +434,28 @@ def _check(genesis: Genesis) -> None:
     for holds, words in rules:
         if not holds:
             raise InvalidInput(f"genesis: {words}")
+    if genesis.migration is not None and genesis.migration.digest != genesis.digest:
+        raise edited_since(genesis.migration.block_0, genesis)
+
+
+def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
+    """The error for a genesis file that isn't a chain's own. It names the fields that block 0 shows to differ."""
+    first = block_0.summaries[0].shard_header()
+    fields = {
+        "shard_count": (block_0.shard_count, genesis.shard_count),
+        "timestamp": (hex(first.timestamp), hex(genesis.timestamp)),
+        "gas_limit": (hex(min(first.gas_limit, BLOCK_GAS_MAX)), hex(genesis.gas_limit)),
+        "base_fee": (hex(first.base_fee), hex(genesis.base_fee)),
+        "coinbase": (data(first.coinbase), data(genesis.coinbase)),
+        "extra_data": (data(first.extra_data), data(genesis.extra_data)),
+        "the sum of alloc": (block_0.supply, genesis.supply),
+    }
+    changes = [f"{name} was {was}" for name, (was, now) in fields.items() if was != now]
+    words = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
+    return InvalidInput(
+        f"the genesis file isn't the one with which this chain began: {words}. "
+        f"Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change"
+    )
 
 
 def _pays_at_home(genesis: Genesis) -> bool:

@@ -7,7 +7,8 @@ the *migration block*, which brings the state into today's form. It has no trans
     files        genesis files and cluster.json in their old form
     blocks       old blocks in today's encoding, and what their legs said
     edits        changes of a shard's state that no transaction makes
-    accounts     how format 2 stored contracts of other shards, and the well-known ones
+    stubs        what a shard kept of other shards' contracts
+    parts        where a well-known contract kept its state for each shard key
     last_block   completes a block that was committed, but not applied, when the old node stopped
     joining      one state for each well-known contract, from one for each shard key
     databases    converts the rows of the root chain and of a shard

@@ -8,10 +8,10 @@ from typing import Final
 import msgspec
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.genesis import Entries, Genesis
+from quarkparsec.chain.genesis import Entries, Genesis, edited_since
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
+from quarkparsec.errors import MALFORMED, Corrupt
 from quarkparsec.migration import blocks
 from quarkparsec.migration.last_block import complete
 from quarkparsec.root.directory import Directory
@@ -73,10 +73,19 @@ def convert_root_chain(store: Store, genesis: Genesis, gas_limit: int, track: Tr
         key = rows.epoch_key(_ROOT_BLOCK, number)
         block = blocks.current_root_block(store.get(key) or b"")
         if number == 0 and block.header.prevrandao != old_genesis_hash(genesis, gas_limit):
-            raise InvalidInput("the genesis file isn't the one with which this chain began")
+            raise edited_since(block, genesis)
         store.write({key: block.encode(), **directory.take(block)}, sync=False)
     store.write({**topology_batch(_topology(topology)), FORMAT_ROW: FORMAT_MARK}, sync=False)
     return RootStore(store)
+
+
+def is_old_topology(encoded: bytes) -> bool:
+    """Whether a slave's file with the topology has format 2."""
+    try:
+        _topology(encoded)
+    except Corrupt:
+        return False
+    return True
 
 
 def _topology(encoded: bytes) -> Topology:

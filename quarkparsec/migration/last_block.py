@@ -21,9 +21,10 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Authorization, Transaction, decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, Rejected
-from quarkparsec.migration.accounts import part_of, swept
 from quarkparsec.migration.blocks import Endowment, OldCall, OldClaim, OldPayment, old_legs
 from quarkparsec.migration.edits import StateEdits, blank_account
+from quarkparsec.migration.parts import part_of
+from quarkparsec.migration.stubs import swept
 from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.runners.dispatch import the_evm
 from quarkparsec.runners.outcome import Done, Outcome

@@ -22,10 +22,11 @@ from quarkparsec.chain.legs import NO_LEGS
 from quarkparsec.chain.log import EMPTY_BLOOM, Log
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.limits import BLOCK_HASH_WINDOW
-from quarkparsec.migration.accounts import part_of, swept
 from quarkparsec.migration.databases import Track
 from quarkparsec.migration.edits import StateEdits, blank_account
 from quarkparsec.migration.joining import JoinedSlot, join
+from quarkparsec.migration.parts import part_of
+from quarkparsec.migration.stubs import swept
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -198,7 +199,7 @@ class MigrationBlock:
             base_fee=plan.base_fee,
             parent_beacon_block_root=parent.hash,
         )
-        used = {each.recipient for each in self.joined} - self._genesis.everywhere
+        used = {each.recipient for each in self.joined}
         batch[JOINED_KEY] = encode_epoch(epoch) + b"".join(sorted(used))
         batch |= rows.body_batch(ShardBlock(header, (), NO_LEGS, Wei(0)), ())
         store.write(batch, sync=False)

@@ -60,7 +60,7 @@ class StateQuestion(KeyQuestion[Sent, Result], frozen=True):
 
     def seen(self, view: StateView) -> Account | None:
         """The account as it appears under the key."""
-        account = view.account(self.recipient)
+        account = view.account(self.recipient, self.key)
         return None if account is None else seen_under(self.key, account, view.code)
 
 
@@ -160,7 +160,8 @@ class ReadStorage(StateQuestion[list[bytes], Sequence[int]], frozen=True):
         account = self.seen(view)
         if account is None or account.storage_root == EMPTY_TRIE_ROOT:
             return [b""] * len(self.slots)
-        return [scalar_bytes(view.storage(self.recipient, slot)) for slot in self.slots]
+        holder = view.holder(self.recipient, self.key)
+        return [scalar_bytes(view.storage(holder, slot)) for slot in self.slots]
 
     def read(self, sent: list[bytes]) -> Sequence[int]:
         return [int.from_bytes(word, "big") for word in sent]

@@ -46,7 +46,7 @@ PLACE_KEY: Final = b"m:shard"
 SWEEP_KEY: Final = b"m:sweep"
 """The recipient from which the sweep after the last split continues; b"" if it is finished."""
 JOINED_KEY: Final = b"m:joined"
-"""epoch (8 bytes) ‖ recipients: contracts that had no single storage before the migration in that epoch."""
+"""epoch (8 bytes) ‖ recipients: contracts that had a state for each shard key before the migration in that epoch."""
 
 ACCOUNT: Final = b"a"
 STORAGE: Final = b"s"

@@ -10,6 +10,7 @@ from itertools import islice
 from typing import Final, Protocol
 
 from quarkparsec.errors import PrunedHistory, Rejected
+from quarkparsec.migration.parts import part_of
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.history import changed_keys, first_changes, last_changes, value_as_of
 from quarkparsec.state.place import Place
@@ -26,7 +27,7 @@ from quarkparsec.state.tables import ACCOUNT, account_key, storage_key
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.visible_accounts import StateSource
 from quarkparsec.store import Reader, prefix_stop
-from quarkparsec.types import Epoch, Hash32, Recipient, Slot
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 
 
 class ShardView(StateSource, Protocol):
@@ -59,15 +60,25 @@ class StateView:
             raise PrunedHistory(f"the state of block {epoch} is no longer kept")
         self._joined: Final = () if self._is_head else read_joined(snapshot, self.epoch)
 
-    def account(self, recipient: Recipient) -> Account | None:
-        """An account as this shard sees it (`visibility`)."""
+    def account(self, recipient: Recipient, key: ShardKey | None = None) -> Account | None:
+        """An account as this shard sees it (`visibility`). `key` only chooses its `holder`."""
         encoded = self._value(account_key(recipient))
         if encoded is None:
             return None
         account = seen_in(self.place, decode_account(encoded), self.code)
-        if account is not None and recipient in self._joined:
-            return account._replace(storage_root=UNSEALED_ROOT)  # or readers would assume zeros
-        return account
+        if account is None or recipient not in self._joined:
+            return account
+        part = self.account(self.holder(recipient, key)) or account
+        # With the empty root, a call would take the storage for zeros without asking.
+        return account._replace(
+            nonce=max(part.nonce, account.nonce), balance=part.balance, storage_root=UNSEALED_ROOT
+        )
+
+    def holder(self, recipient: Recipient, key: ShardKey | None) -> Recipient:
+        """The entry with an account's money and storage: its own, or before a migration its part under a key."""
+        if recipient not in self._joined:
+            return recipient
+        return part_of(recipient, home_key(recipient) if key is None else key)
 
     def recipients(self, after: bytes, count: int) -> list[Recipient]:
         """The next recipients that may have an account, in order. Those deleted since are only in the diffs."""
@@ -83,7 +94,7 @@ class StateView:
         if recipient in self._joined:
             raise Rejected(
                 f"before the chain was migrated, 0x{recipient.hex()} had a storage for each shard key; "
-                f"ask for a later block"
+                f"it can only be called at later blocks"
             )
         return decode_word(self._value(storage_key(recipient, slot)))
 

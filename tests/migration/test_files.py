@@ -52,7 +52,7 @@ def test_a_mistake_in_an_old_genesis_file_is_named(old, fields, words):
 def test_the_rules_of_a_migrated_chain_cannot_be_edited(tmp_path):
     path = unpack("505ee70-migrated", tmp_path) / "genesis.json"
     assert parse_genesis(changed(path, archive=True)).first_block > 0
-    with pytest.raises(InvalidInput, match="changed since the chain was migrated"):
+    with pytest.raises(InvalidInput, match="this chain began: its chain id, fork"):
         parse_genesis(changed(path, fork="cancun"))
     assert parse_genesis(for_new_chain(changed(path, fork="cancun"))).first_block == 0
 

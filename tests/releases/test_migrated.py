@@ -9,6 +9,7 @@ from cluster.local.banner import known_keys
 from quarkparsec.crypto.mnemonic import recipient_of
 from tests.processes.running_cluster import RunningCluster
 from tests.releases.stored import ENTRY_POINT, MULTICALL, PERMIT2, unpack
+from tests.releases.test_reopen import differing
 
 pytestmark = pytest.mark.processes
 
@@ -134,5 +135,19 @@ def test_what_the_old_rules_would_have_answered_is_refused_and_not_guessed(clust
         cluster.rpc("debug_traceTransaction", old["transactions"][0])
     with pytest.raises(RuntimeError, match="had a storage for each shard key"):
         words(cluster, ENTRY_POINT, data_of("balanceOf", ["address"], SPENDER), old["number"])
-    with pytest.raises(RuntimeError, match="had a storage for each shard key"):
-        cluster.rpc("eth_getStorageAt", REGISTRY, "0x1", old["number"])
+
+
+@pytest.mark.parametrize(
+    ("path", "word", "wei"),
+    [("/key/17dc79c8", 11, 1_300), ("/key/17dc79c9", 22, 1_400), ("/", 0, 0)],
+)
+def test_old_blocks_show_what_a_well_known_contract_had_under_each_key(cluster, path, word, wei):
+    block = hex(FIRST_BLOCK - 1)
+    calls = [
+        {"method": method, "params": [*params, block], "path": path, "answer": {"result": result}}
+        for method, params, result in (
+            ("eth_getStorageAt", [REGISTRY, "0x1"], f"{word:#066x}"),
+            ("eth_getBalance", [ENTRY_POINT], hex(wei)),
+        )
+    ]
+    assert differing(cluster, calls) == []

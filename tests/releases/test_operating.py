@@ -35,7 +35,8 @@ def test_it_is_split_repaired_restored_and_replicated(tmp_path):
         count_everywhere(cluster)
         script("backup", backup, "--data-dir", data_dir)
     for shard_id in (1, 3, 6):
-        script("repair", "--data-dir", data_dir, "--shard", shard_id)
+        said = script("repair", "--data-dir", data_dir, "--shard", shard_id)
+        assert f"Its states before block {FIRST_BLOCK}" in said
     with RunningCluster(data_dir, "--shards", "8") as cluster:
         # Without a backup, a repair can't make the states from before the migration again.
         found = differing(cluster, then["calls"])

@@ -54,7 +54,13 @@ def main(shard: int, backup: Path | None, data_dir: Path) -> None:
     """
     epoch, aside = repair(data_dir, ShardId(shard), backup)
     click.echo(f"Repaired shard {shard} up to root block {epoch}")
-    if aside is not None:
+    first_block = load_identity(data_dir / "cluster.json").genesis.first_block
+    if aside is not None and first_block and backup is None:
+        click.echo(
+            f"Its states before block {first_block}, the chain's migration, can't be made again; a repair "
+            f"with --backup keeps them. The damaged database, now in {aside}, may still have them"
+        )
+    elif aside is not None:
         click.echo(f"The damaged database is now in {aside}; you can delete it")
 
 

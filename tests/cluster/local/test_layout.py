@@ -232,3 +232,13 @@ def test_the_included_devnet_goes_on_with_a_chain_of_its_first_version(tmp_path)
     copy = tmp_path / "copy.json"
     copy.write_bytes(DEVNET.read_bytes())
     assert "its fork is prague, not osaka" in refusal(directory, ORDINARY._replace(genesis=copy))
+
+
+def test_an_edit_of_the_chains_own_genesis_file_is_named(tmp_path):
+    directory = DataDirectory(unpack("b273210", tmp_path))
+    fields = orjson.loads(directory.genesis.read_bytes())
+    directory.genesis.write_bytes(orjson.dumps(fields | {"gas_limit": "0x1c9c381"}))
+    options = ORDINARY._replace(genesis=None)
+    assert "gas_limit was 0x1c9c380. Undo the change" in refusal(directory, options)
+    directory.genesis.write_bytes(orjson.dumps(fields | {"heartbeat_ms": 1}))
+    assert directory.prepare(options).slaves

@@ -117,6 +117,12 @@ def test_a_missing_slave_is_named(old):
     assert files_of(old) == original
 
 
+def test_slaves_without_their_master_begin_no_new_chain(old):
+    shutil.rmtree(old / "master")
+    with pytest.raises(Incompatible, match="put the folders of the master and of all slaves"):
+        run(old)
+
+
 def test_a_running_old_cluster_is_left_alone(old):
     hold = "import plyvel, sys; db = plyvel.DB(sys.argv[1]); print(flush=True); input()"
     command = [sys.executable, "-c", hold, old / "slave-1" / "shard-0003"]
@@ -175,5 +181,6 @@ def test_other_commands_say_what_to_do(old):
     with pytest.raises(Incompatible, match="Start the cluster once, which migrates it"):
         DataDirectory(old).check_is_there()
     (old / "cluster.json").unlink()
+    DataDirectory(old).check_is_ours()
     with pytest.raises(InvalidInput, match=r"holds a chain, but cluster\.json is missing"):
         DataDirectory(old).prepare(Options(None, None, None, 8545, 8546, None))
