@@ -216,8 +216,6 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
     slots: tuple[Slot, ...]
     epoch: Epoch | None = None
     """None for the shard's last block."""
-    roots: tuple[Hash32, ...] = ()
-    """The state roots of all shards then, if they have been split since: a new half lacks the earlier headers."""
 
     @property
     def since(self) -> Epoch:
@@ -234,8 +232,12 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
             self.epoch, PROOF_LIGHT_CHANGES_BYTES_MAX
         )
 
+    def proof_of(self, shard: Shard) -> Proof:
+        """The proof, whatever key the account has."""
+        return shard.prove(self.recipient, self.slots, self.epoch)
+
     def answer(self, shard: Shard) -> SentProof:
-        proof = shard.prove(self.recipient, self.slots, self.epoch, self.roots)
+        proof = self.proof_of(shard)
         account = proof.account
         if account is not None and seen_under(self.key, account, shard.view().code) != account:
             raise Rejected(
@@ -249,3 +251,13 @@ class Prove(KeyQuestion[SentProof, Proof], frozen=True):
         account, nodes, slots = sent
         words = [(int.from_bytes(word, "big"), proof) for word, proof in slots]
         return Proof(Account.decode(account) if account else None, nodes, words)
+
+
+class ProveBeforeSplit(Prove, frozen=True, kw_only=True):
+    """The same after an epoch that a split has followed: the new half lacks the headers of that time."""
+
+    roots: tuple[Hash32, ...]
+    """The state roots of all shards then."""
+
+    def proof_of(self, shard: Shard) -> Proof:
+        return shard.prove(self.recipient, self.slots, self.epoch, self.roots)

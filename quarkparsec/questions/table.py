@@ -11,6 +11,7 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.questions.accounts import (
     Lend,
     Prove,
+    ProveBeforeSplit,
     ReadAccount,
     ReadAccounts,
     ReadCode,
@@ -43,6 +44,7 @@ QUESTIONS: Final = (
     ReadPendingNonce,
     Lend,
     Prove,
+    ProveBeforeSplit,
     ReadBlock,
     ReadEntries,
     ReadReceipts,

@@ -10,9 +10,8 @@ from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import ENTRY, HEADER
-from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT
-from quarkparsec.store import MemoryStore
+from quarkparsec.store import MemoryStore, Reader
 from quarkparsec.types import ShardId
 from tests.audit import test_auditor_splits
 from tests.audit.books import Books, alter, books, put, rows
@@ -25,8 +24,8 @@ def restore(made: Books, shard_id: ShardId, base: MemoryStore | None = None) -> 
     """Restore a shard from an earlier copy or from genesis. Any of the databases may provide blocks."""
     store = MemoryStore() if base is None else base
 
-    def sources(of: ShardId) -> Sequence[BlockStore]:
-        return (BlockStore(made.shards[of]),)
+    def sources(of: ShardId) -> Sequence[Reader]:
+        return (made.shards[of],)
 
     chain = RootStore(made.master)
     with small_pieces(made.piece):

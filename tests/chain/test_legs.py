@@ -47,6 +47,7 @@ LEGS = st.builds(
     st.integers(0, 2**32 - 1),
     st.lists(SOURCES, max_size=3).map(tuple),
     st.lists(ROW_CREDITS, max_size=2).map(tuple),
+    st.just(b""),
 )
 
 WHO = Recipient(b"\xaa" * 20)
@@ -70,6 +71,12 @@ def test_legs_are_read_back(legs: Legs) -> None:
 def test_different_legs_have_different_commitments(one: Legs, other: Legs) -> None:
     is_same = repr(one) == repr(other)  # a Call and a WriteSet may be equal as tuples
     assert (one.commitment(SWEPT) == other.commitment(SWEPT)) == is_same
+
+
+def test_legs_from_before_a_migration_keep_what_their_header_commits_to() -> None:
+    legs = WHOLE._replace(original=b"as it was")
+    assert read(legs.encode()) == legs
+    assert legs.commitment(SWEPT) == keccak(b"as it was")
 
 
 def test_no_legs_commit_to_nothing_and_others_to_their_hash() -> None:

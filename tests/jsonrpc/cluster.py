@@ -470,7 +470,10 @@ class _State:
     def __init__(self, cluster: MemoryCluster) -> None:
         self._cluster = cluster
 
-    def account(self, recipient: Recipient) -> Account | None:
+    def holder(self, recipient: Recipient, _: ShardKey | None) -> Recipient:
+        return recipient
+
+    def account(self, recipient: Recipient, _: ShardKey | None = None) -> Account | None:
         account, code = self._cluster.accounts.get(recipient), self._cluster.codes.get(recipient)
         if code is None:
             return account

@@ -18,6 +18,7 @@ from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, inval
 from quarkparsec.jsonrpc.views.proof import proof_view
 from quarkparsec.questions.accounts import (
     Prove,
+    ProveBeforeSplit,
     ReadAccount,
     ReadCode,
     ReadPendingNonce,
@@ -85,7 +86,10 @@ async def get_proof(
     client.pay(Cost.SEARCH * len(slots) + (0 if isinstance(block, Tag) else Cost.TRACE))
     try:
         epoch = await resolve_epoch(node, block)
-        proof = await node.ask(Prove(recipient, slots, epoch, await _roots_if_split(node, epoch)))
+        if roots := await _roots_if_split(node, epoch):
+            proof = await node.ask(ProveBeforeSplit(recipient, slots, epoch, roots=roots))
+        else:
+            proof = await node.ask(Prove(recipient, slots, epoch))
     except PrunedHistory:
         if not isinstance(block, Tag):
             raise
