@@ -12,6 +12,7 @@ from benchmarks.cpu_time import wait_for_compactions
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.manifest import CURRENT, Manifest, read_manifest
 from quarkparsec.errors import Corrupt
+from tests.patience import wait_for
 
 
 def fill(store: LevelDBStore, megabytes: int) -> None:
@@ -34,9 +35,15 @@ def database(tmp_path: Path) -> Iterator[Path]:
 
 def compact(database: Path) -> None:
     """Open and close a database, so that LevelDB writes its log to a table."""
-    store = LevelDBStore(database)
-    wait_for_compactions()  # an interrupted one would leave a table behind
-    store.close()
+
+    def is_settled() -> bool:
+        """A compaction that closing interrupts leaves a table behind. Opening deletes it."""
+        store = LevelDBStore(database)
+        wait_for_compactions()
+        store.close()
+        return len(list(database.glob("*.ldb"))) == len(read_manifest(database).tables)
+
+    wait_for(is_settled, "the compactions didn't end")
 
 
 def test_the_manifest_of_a_closed_database_lists_all_its_files(tmp_path: Path) -> None:

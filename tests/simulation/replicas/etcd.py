@@ -56,9 +56,9 @@ class Members:
                 return {"ID": lease}
             case "lease/keepalive" if body["ID"] in self._leases:
                 self._leases[body["ID"]] = self._now_ms() + 2000
-                return {"result": {"TTL": "2"}}
+                return {"TTL": "2"}
             case "lease/keepalive":
-                return {"result": {}}
+                return {}
             case "lease/revoke":
                 self._leases.pop(body["ID"], None)
                 self._end_leases()
