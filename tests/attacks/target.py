@@ -50,7 +50,7 @@ class Target:
 
         def attempt() -> Reply | None:
             reply = post(self.port, body, headers)
-            return None if reply.body.startswith(b"too many large requests") else reply
+            return None if reply.body.startswith(b"too many large ") else reply
 
         return wait_for(attempt, "the budget didn't recover", 0.2)
 
