@@ -46,7 +46,13 @@ class DiskImage:
     def restore_power(self) -> None:
         """Mount the file system again, as soon as no process uses it any more."""
         wait_for(lambda: try_unmount(self.path), f"{self.path} stays in use")
+        # Another mount, perhaps in another namespace, keeps the dead file system, and mounting would reuse it.
+        wait_for(self._is_detached, f"{self.image} stays attached")
         self.mount()
+
+    def _is_detached(self) -> bool:
+        command = ["losetup", "--associated", str(self.image)]
+        return not subprocess.run(command, check=True, capture_output=True).stdout
 
     def commit_journal(self) -> None:
         """Make all names durable, but no contents, as ext4 does every five seconds."""

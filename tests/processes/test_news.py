@@ -50,6 +50,8 @@ def test_no_news_is_missed_or_doubled(tmp_path: Path) -> None:
                 receipt = send(w3, caller, to=counter, data=word(2 * number), **CALL)
                 sent.append(receipt["transactionHash"].to_0x_hex())
                 polled.extend(poll(doors[number % 2], filter_id))
+            # A slave has its arrivals only in memory, so it mustn't be killed before they were fetched.
+            wait_for(lambda: set(sent) <= set(arrivals), "some transactions were not told")
 
         call_and_poll()
         for name in ("slave-0", "slave-1"):
@@ -68,7 +70,6 @@ def test_no_news_is_missed_or_doubled(tmp_path: Path) -> None:
         assert logs == expected
         numbers = [int(head["number"], 16) for head in heads]
         assert numbers == list(range(numbers[0], numbers[0] + len(numbers)))
-        assert set(sent) <= set(arrivals)
         assert [shards[0]["shardCount"], shards[-1]["shardCount"]] == ["0x2", "0x4"]
 
 
