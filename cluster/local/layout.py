@@ -220,14 +220,8 @@ class DataDirectory:
                 f"{self.path} holds {kind} development chain; start it {flag} --dev, "
                 f"or choose another --data-dir"
             )
-        count = self._shard_count(held)
-        if options.shards is not None and not (
-            is_shard_count(options.shards) and held.shard_count <= options.shards <= count
-        ):
-            raise InvalidInput(
-                f"the chain in {self.path} has {count} shards, not {options.shards}; start it without "
-                f"--shards (scripts/reshard.py then doubles them), or choose another --data-dir"
-            )
+        if options.shards is not None:
+            self._check_shards(held, options.shards)
         if options.genesis is not None:
             self._check_genesis(held, options.genesis, options)
 
@@ -240,6 +234,15 @@ class DataDirectory:
             ):
                 return RootStore(store).require(0)
         return None
+
+    def _check_shards(self, held: Genesis, shards: int) -> None:
+        """Raise InvalidInput unless the chain has had so many shards at some time."""
+        count = self._shard_count(held)
+        if not (is_shard_count(shards) and held.shard_count <= shards <= count):
+            raise InvalidInput(
+                f"the chain in {self.path} has {count} shards, not {shards}; start it without "
+                f"--shards (scripts/reshard.py then doubles them), or choose another --data-dir"
+            )
 
     def _shard_count(self, held: Genesis) -> int:
         """How many shards the chain has now, as its slaves last heard. Splits don't change the genesis file."""
