@@ -38,9 +38,18 @@ _VERIFIED: Final = "verified"
 """A file in the draft that says that it is complete. It has the summary for the operator."""
 
 
-def needs_migration(folder: Path) -> bool:
+def needs_migration(folder: Path, config_name: str = CONFIG_FILE) -> bool:
     """Whether a data directory has a chain of format 2, or an unfinished migration."""
-    return (folder / OLD_MASTER).is_dir() or (folder / _DRAFT / _VERIFIED).exists()
+    has_old_master = (folder / OLD_MASTER).is_dir() and not _names_old_master(folder / config_name)
+    return has_old_master or (folder / _DRAFT / _VERIFIED).exists()
+
+
+def _names_old_master(config_path: Path) -> bool:
+    """Whether that folder belongs to a process of today, which may have any name."""
+    if not config_path.exists():
+        return False
+    config = load_config(config_path)
+    return any(each.name == OLD_MASTER for each in (*config.masters, *config.slaves))
 
 
 def check_is_current(folder: Path) -> None:
@@ -58,11 +67,11 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
     The processes of a cluster may all call this at once. One migrates, and the others wait for it.
     """
     folder = config_path.parent
-    if not needs_migration(folder):
+    if not needs_migration(folder, config_path.name):
         _check_has_no_old_slaves(config_path)
         return
     with _in_turn(folder):
-        if not needs_migration(folder):
+        if not needs_migration(folder, config_path.name):
             return
         verified = folder / _DRAFT / _VERIFIED
         config = load_config(config_path)

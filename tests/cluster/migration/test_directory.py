@@ -123,6 +123,15 @@ def test_slaves_without_their_master_begin_no_new_chain(old):
         run(old)
 
 
+def test_a_master_of_today_may_have_the_name_of_the_old_folder(tmp_path):
+    data_dir = unpack("b273210", tmp_path)
+    path = data_dir / "cluster.json"
+    path.write_text(path.read_text().replace('"master-0"', '"master"'))
+    (data_dir / "master-0").rename(data_dir / "master")
+    assert run(data_dir) == []
+    assert not needs_migration(data_dir)
+
+
 def test_a_running_old_cluster_is_left_alone(old):
     hold = "import plyvel, sys; db = plyvel.DB(sys.argv[1]); print(flush=True); input()"
     command = [sys.executable, "-c", hold, old / "slave-1" / "shard-0003"]
