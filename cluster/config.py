@@ -19,7 +19,7 @@
         "metrics": true,                    whether it answers GET /metrics
         "own_process": false,               true: a single master serves only this gateway's admin port, and
                                             `python -m cluster gateway` the other one; may be left out
-        "budget": null                      what a client may spend each second (quarkparsec/jsonrpc/README.md); 0 is
+        "budget": null                      what a client may spend each second (docs/json-rpc.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
       }, …],
       "etcd": null,                         or where the masters keep their log, see below

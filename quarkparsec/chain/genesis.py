@@ -1,4 +1,4 @@
-"""The beginning of a chain, as its genesis file describes it. genesis/README.md explains the fields.
+"""The beginning of a chain, as its genesis file describes it. docs/genesis.md explains the fields.
 
 The file is read strictly: unknown, missing and malformed fields are InvalidInput, with the path of the field.
 

@@ -1,4 +1,4 @@
-"""Draws the top README's table of throughputs, which is the only source of the picture's numbers."""
+"""Draws the table of throughputs in docs/performance.md, which is the only source of the picture's numbers."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from benchmarks.scale.plot import INK
 from cluster import ROOT
 from cluster.options import UserPath
 
-PICTURE: Final = Path(__file__).with_suffix(".svg")
+PAGE: Final = ROOT / "docs" / "performance.md"
+PICTURE: Final = ROOT / "docs" / "pictures" / "standings.svg"
 
 _MARKS: Final = {
     "measured": ("o", "#0969da", "#0969da"),
@@ -43,8 +44,8 @@ class _Throughput(NamedTuple):
 @click.command()
 @click.option("--plot", type=UserPath(), default=PICTURE, help="Where the picture goes.")
 def standings(plot: Path) -> None:
-    """Draw the README's comparison with other nodes. This measures nothing."""
-    rows = [_Throughput(*cells) for cells in _ROW.findall((ROOT / "README.md").read_text())]
+    """Draw the manual's comparison with other nodes. This measures nothing."""
+    rows = [_Throughput(*cells) for cells in _ROW.findall(PAGE.read_text())]
     figure = Figure(figsize=(8, 1 + 0.4 * len(rows)), dpi=130, layout="constrained")
     axes = figure.subplots()
     marks = {}

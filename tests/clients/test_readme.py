@@ -1,4 +1,4 @@
-"""The snippets in the top README work as they are printed. Only the port differs, and the compiler is npm's."""
+"""The snippets of the README and docs/clients.md work as printed, except for the port and npm's compiler."""
 
 from __future__ import annotations
 
@@ -17,18 +17,19 @@ from tests.processes.running_cluster import ROOT, RunningCluster
 pytestmark = [pytest.mark.processes, node_needed]
 
 README: Final = (ROOT / "README.md").read_text()
+CLIENTS: Final = (ROOT / "docs" / "clients.md").read_text()
 BOB: Final = Account.from_key(KEYS[1]).address
 
 
-def snippets(title: str, cluster: RunningCluster) -> list[str]:
+def snippets(title: str, cluster: RunningCluster, page: str = CLIENTS) -> list[str]:
     """The blocks of code under a heading."""
-    part = README.split(f"# {title}\n")[1].split("\n##")[0]
+    part = page.split(f"# {title}\n")[1].split("\n##")[0]
     part = part.replace("http://127.0.0.1:8545", cluster.url)
     return re.findall(r"```\w+\n(.+?)```", part, re.DOTALL)
 
 
 def shell(commands: str, folder: Path, cluster: RunningCluster, toolbox: Toolbox) -> str:
-    """Run commands in a project that has the tools, after the README's exports."""
+    """Run commands in a project that has the tools, after the exports in docs/clients.md."""
     packages = toolbox.folder / "node_modules"
     (folder / "node_modules").symlink_to(packages)
     tools = [(toolbox.folder / NODE).parent, *packages.glob("@foundry-rs/*-*/bin")]
@@ -36,8 +37,15 @@ def shell(commands: str, folder: Path, cluster: RunningCluster, toolbox: Toolbox
         "PATH": os.pathsep.join([*map(str, tools), os.environ["PATH"]]),
         "FOUNDRY_SOLC": str(toolbox.folder / "solc.cjs"),
     }
-    (exports,) = snippets("Build on it", cluster)
+    (exports,) = snippets("Wallets, libraries and explorers", cluster)
     return run(("bash", "-euc", exports + commands), folder, environment)
+
+
+def test_the_readme_pays_bob(cluster: RunningCluster, toolbox: Toolbox, tmp_path: Path) -> None:
+    _, command = snippets("QuarkParsec", cluster, README)
+    before = cluster.web3().eth.get_balance(BOB)
+    shell(command, tmp_path, cluster, toolbox)
+    assert cluster.web3().eth.get_balance(BOB) - before == 10**18
 
 
 @pytest.mark.parametrize("library", ["ethers", "viem"])

@@ -1,7 +1,7 @@
-"""Follows the guide in cluster/README.md: runs its commands on the hosts that they name.
+"""Follows the guide in docs/deploying.md: runs its commands on the hosts that they name.
 
-Each host has a folder of its own, as if it were another machine. `scp` copies between them. Everything else is what
-an operator would run.
+Each host has a folder of its own, as if it were another machine. `scp` copies between them, and `quarkparsec` runs
+this checkout. Everything else is what an operator would run.
 """
 
 from __future__ import annotations
@@ -16,11 +16,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from tests.command import install_command
 from tests.hosts.network import Network, address
 from tests.patience import PATIENCE_S
 from tests.processes.running_cluster import ROOT
 
-README: Final = ROOT / "cluster" / "README.md"
+PAGE: Final = ROOT / "docs" / "deploying.md"
 MAIN_PART: Final = "Three hosts, step by step"
 FOLDER: Final = "quarkparsec"
 HOSTS: Final = range(1, 4)
@@ -43,8 +44,8 @@ class Step(NamedTuple):
 
 def steps(title: str) -> Iterator[Step]:
     """The steps of one part of the guide, without the installation of packages."""
-    text = README.read_text()
-    assert f" {title}\n" in text, f"{README} has no part {title}"
+    text = PAGE.read_text()
+    assert f" {title}\n" in text, f"{PAGE} has no part {title}"
     part = re.split(r"^##+ ", text.split(f" {title}\n", 1)[1], maxsplit=1, flags=re.MULTILINE)[0]
     for where, commands in _COMMANDS.findall(part):
         named = tuple(int(number) for number in re.findall(r"10\.0\.0\.(\d+)", where))
@@ -74,6 +75,7 @@ class Guide:
         tools.mkdir()
         (tools / "scp").write_text(_SCP.format(hosts=folder))
         (tools / "scp").chmod(0o755)
+        install_command(tools)
         for host in network.hosts:
             self._prepare(host)
         path = f"{tools}:{Path(sys.executable).parent}:{os.environ['PATH']}"
@@ -114,8 +116,7 @@ class Guide:
     def _prepare(self, host: int) -> None:
         """Copy the repository to a host, so to speak."""
         self.home(host).mkdir(parents=True)
-        for part in ("scripts", "genesis"):
-            (self.home(host) / part).symlink_to(ROOT / part)
+        (self.home(host) / "genesis").symlink_to(ROOT / "genesis")
 
     def _do(self, host: int, step: Step) -> None:
         commands = self._edit(step.commands)

@@ -1,4 +1,4 @@
-"""A cluster on three hosts, set up as cluster/README.md says, with the accounts of the development chain."""
+"""A cluster on three hosts, set up as docs/deploying.md says, with the accounts of the development chain."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.processes.json_rpc import JsonRpc, Refused
 
 RPC_PORT: Final = 8545
 
-_NEW_GENESIS: Final = re.compile(r"^scripts/new_genesis\.py .*$", re.MULTILINE)
+_NEW_GENESIS: Final = re.compile(r"^quarkparsec new-genesis .*$", re.MULTILINE)
 
 
 class RunningHosts:

@@ -1,4 +1,4 @@
-"""The guide in cluster/README.md works: its own commands make a cluster, add a host to it, and replace a lost one."""
+"""The guide in docs/deploying.md works: its own commands make a cluster, add a host to it, and replace a lost one."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from web3 import HTTPProvider, Web3
 
 from cluster.config import ClusterConfig, load_config
-from tests.hosts.guide import HOSTS, MAIN_PART, README, Guide
+from tests.hosts.guide import HOSTS, MAIN_PART, PAGE, Guide
 from tests.hosts.network import Network
 from tests.hosts.running_hosts import url, wait_until_whole
 from tests.processes.test_wallets import ALICE, CAROL, FEES, send
@@ -44,9 +44,9 @@ def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
         guide.follow(MAIN_PART)
         wait_until_whole()
         receipt = pay(host=2)
-        guide.enter(1, "scripts/backup.py chain.qpbackup")
+        guide.enter(1, "quarkparsec backup chain.qpbackup")
         guide.interrupt()
-        guide.enter(1, "scripts/backup.py stale --retries 0 2>&1 | grep 'no master answers'")
+        guide.enter(1, "quarkparsec backup stale --retries 0 2>&1 | grep 'no master answers'")
         for host in HOSTS:
             guide.enter(host, "rm -rf data cluster.tgz genesis.json")
         guide.follow("New hosts from a backup")
@@ -59,7 +59,7 @@ def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
 
 def shown_config() -> ClusterConfig:
     """The cluster.json in the guide."""
-    (text,) = re.findall(r"^```json\n(.+?)^```$", README.read_text(), re.MULTILINE | re.DOTALL)
+    (text,) = re.findall(r"^```json\n(.+?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL)
     return msgspec.json.decode(text, type=ClusterConfig)
 
 

@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from functools import cache
+from pathlib import Path
 from typing import Any, Final
 
 import pytest
@@ -18,6 +19,7 @@ from web3.exceptions import ContractCustomError, ContractLogicError
 from web3.middleware import SignAndSendRawMiddlewareBuilder
 
 from quarkparsec.crypto.keccak import keccak
+from tests.command import install_command
 from tests.patience import PATIENCE_S
 from tests.processes.contracts import SMART_ACCOUNT
 from tests.processes.operator import Operator
@@ -166,9 +168,13 @@ def test_the_escrow_pays_whom_its_people_choose(w3: Any) -> None:
             decide.call({"from": decider.address})
 
 
-def test_the_readmes_program_signs_a_payment(cluster: RunningCluster) -> None:
-    readme = (EXAMPLES / "README.md").read_text()
-    (program,) = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
+def test_the_manuals_program_signs_a_payment(
+    cluster: RunningCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install_command(tmp_path)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    page = (ROOT / "docs" / "lua.md").read_text()
+    (program,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     command = [sys.executable, "-c", program.replace("http://127.0.0.1:8545", cluster.url)]
     assert subprocess.check_output(command, cwd=ROOT, text=True) == "[5, 0]\n"
 

@@ -1,4 +1,4 @@
-"""The chains that earlier releases have written (README.md), unpacked for a test."""
+"""The chains that earlier releases have written (docs/testing.md), unpacked for a test."""
 
 import json
 import tarfile

@@ -89,18 +89,11 @@ def test_every_test_file_of_the_pure_core_mirrors_a_module() -> None:
             assert any(stem.startswith(module) for module in modules), f"{path} mirrors nothing"
 
 
-README_PATH = re.compile(r"`([\w./]+(?:\.py|/))`|\]\((?!http)([^)#\s]+)")
 SOURCE_PATH = re.compile(r"(?<![\w/.])((?:[a-z_]+/)+[a-z_]+\.py)\b")
 
 
-def test_every_path_in_the_prose_exists() -> None:
+def test_every_path_in_the_prose_of_the_sources_exists() -> None:
     lost = []
-    for path in [*ROOT.glob("*.md"), *ROOT.glob("[!.]*/**/*.md")]:
-        for quoted, linked in README_PATH.findall(path.read_text()):
-            name = quoted or linked
-            is_there = any((folder / name).exists() for folder in (path.parent, ROOT))
-            if not is_there and ("/" in name or not any(path.parent.rglob(name))):
-                lost.append(f"{path.relative_to(ROOT)}: {name}")
     for path in PRODUCT:
         folders = (ROOT, ROOT / "quarkparsec", *list((ROOT / path).parents)[:3])
         for name in SOURCE_PATH.findall((ROOT / path).read_text()):

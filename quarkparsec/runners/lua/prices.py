@@ -1,4 +1,4 @@
-"""What a program pays, in gas. The README has the same table for readers.
+"""What a program pays, in gas. docs/lua.md has the same table for readers.
 
 Gas buys time: 30 M gas may take four seconds at most, so one gas buys 130 ns. Each price covers the worst case,
 such as numbers that don't fit in 64 bits. What the host does, such as storage, logs and calls, has the EVM's prices

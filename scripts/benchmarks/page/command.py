@@ -35,7 +35,7 @@ PRETENDED_PER_S: Final = 5_000
 SETTLING_S: Final = 10
 """A browser has things of its own to do after its start."""
 
-PICTURE: Final = Path(__file__).parents[3] / "cluster" / "gateway" / "page" / "picture.webp"
+PICTURE: Final = Path(__file__).parents[3] / "docs" / "pictures" / "live-page.webp"
 
 
 @click.command()

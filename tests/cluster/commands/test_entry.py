@@ -26,7 +26,7 @@ from tests.patience import PATIENCE_S, wait_for
 from tests.processes.running_cluster import RunningCluster
 
 PACKAGES: Final = ("cluster", "quarkparsec")
-FOR_READERS: Final = re.compile(r"__pycache__|^cluster/deploy/|\.(md|png|gif|webp)$")
+FOR_READERS: Final = re.compile(r"__pycache__|^cluster/deploy/")
 """The files that a package may leave out."""
 
 

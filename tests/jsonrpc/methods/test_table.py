@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from quarkparsec.jsonrpc import methods
+from cluster import ROOT
+from cluster.gateway.page.methods import page_methods
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED
 from quarkparsec.jsonrpc.method import Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
@@ -17,11 +18,10 @@ from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
 
 HERE = Path(__file__).parent
-FOLDER = Path(methods.__file__).parent
-READMES = (FOLDER.parent / "README.md", FOLDER / "development" / "README.md")
-README = "\n".join(path.read_text() for path in READMES)
+MANUAL = "\n".join((ROOT / "docs" / name).read_text() for name in ("json-rpc.md", "dev-chain.md"))
 
 ALL = {**METHODS, **ADMIN_METHODS, **DEVELOPMENT_METHODS}
+DOCUMENTED = {**ALL, **page_methods(None, None)}
 
 each_method = pytest.mark.parametrize("method", ALL.values(), ids=ALL)
 
@@ -74,9 +74,9 @@ def test_two(): assert ask(USED) == "compared"
     assert checked_strings(source) == {"used", "compared"}
 
 
-@each_method
-def test_a_method_has_a_row_in_the_readme_with_its_arguments_and_cost(method: Method) -> None:
-    rows = re.findall(r"^\| `([\w.]+)` \| (.*?) \| (\w+) \|", README, re.MULTILINE)
+@pytest.mark.parametrize("method", DOCUMENTED.values(), ids=DOCUMENTED)
+def test_a_method_has_a_row_in_the_manual_with_its_arguments_and_cost(method: Method) -> None:
+    rows = re.findall(r"^\| `([\w.]+)` \| (.*?) \| (\w+) \|", MANUAL, re.MULTILINE)
     documented = {name: (arguments, cost) for name, arguments, cost in rows}
     names = [
         argument.name if argument.default is REQUIRED else f"[{argument.name}]"
@@ -85,8 +85,10 @@ def test_a_method_has_a_row_in_the_readme_with_its_arguments_and_cost(method: Me
     assert documented[method.name] == (", ".join(names), method.cost.name.lower())
 
 
-def test_the_readme_names_no_other_method() -> None:
-    assert set(re.findall(r"^\| `(\w+[_.]\w+)` \|.*\|.*\|", README, re.MULTILINE)) == set(ALL)
+def test_the_manual_names_no_other_method() -> None:
+    assert set(re.findall(r"^\| `(\w+[_.]\w+)` \|.*\|.*\|", MANUAL, re.MULTILINE)) == set(
+        DOCUMENTED
+    )
 
 
 @each_method

@@ -1,4 +1,4 @@
-"""The picture in the top README shows the table beside it."""
+"""The picture in docs/performance.md shows the table beside it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the README of Lua contracts shows works, and costs what it says."""
+"""What docs/lua.md shows works, and costs what it says."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-import quarkparsec.runners.lua
+from cluster import ROOT
 from quarkparsec.limits import CODE_BYTES_MAX, PROGRAM_DEPTH_MAX
 from quarkparsec.runners.lua import PREFIX, deployable, prices
 from quarkparsec.runners.lua.abi import encode
@@ -19,8 +19,8 @@ from quarkparsec.runners.lua.runtime import Runtime
 from quarkparsec.runners.lua.translator import Translator
 from tests.runners.lua.small_world import ALICE, BOB, CAROL, SmallWorld, number
 
-README = (Path(quarkparsec.runners.lua.__file__).parent / "README.md").read_text()
-BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", README, re.DOTALL))
+PAGE = (ROOT / "docs" / "lua.md").read_text().split("## Examples")[0]
+BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL))
 ETHER = 10**18
 
 
@@ -66,22 +66,25 @@ def test_the_shell_makes_init_code(tmp_path: Path) -> None:
 def test_the_prices_are_right() -> None:
     for row in (
         f"a line of the interface counts as 30 | {prices.TOKEN} |",
-        f"arguments or results | {prices.FRAME}, {prices.DATA_WORD} |",
+        f"a call of the contract | {prices.FRAME} |",
+        f"arguments or results | {prices.DATA_WORD} |",
         f"name or literal | {PRICES['step']} |",
         f"`<`, … | {PRICES['operator']} |",
         f"or `<` on strings | {PRICES['big_number']} more |",
         f"`{{1, 2}}` | {PRICES['field']} |",
         f"a `for` loop | {PRICES['call']} |",
-        f"in the library | {PRICES['library']} |",
-        f"`try` | {LIBRARY_PRICES['get']} / {LIBRARY_PRICES['pay']} / {LIBRARY_PRICES['call']} more |",
-        f"{LIBRARY_PRICES['keccak256']} and {prices.HASH_WORD} for 32 bytes / {LIBRARY_PRICES['ecrecover']} more |",
-        " / ".join(
-            str(LIBRARY_PRICES[name]) for name in ("abi.encode", "abi.decode", "muldiv", "int256")
+        f"use of the library costs {PRICES['library']}.",
+        f"`get`, `put`, `read`, `write`, `credit`, `emit` | {LIBRARY_PRICES['get']} |",
+        f"`call`, `try` | {LIBRARY_PRICES['call']} |",
+        *(
+            f"`{name}` | {LIBRARY_PRICES[name]} |"
+            for name in ("pay", "ecrecover", "abi.encode", "abi.decode", "muldiv", "int256")
         ),
+        f"`keccak256` | {LIBRARY_PRICES['keccak256']}, and {prices.HASH_WORD} for 32 bytes |",
         f"up to {CODE_BYTES_MAX - len(PREFIX):,} bytes",
         f"up to {PROGRAM_DEPTH_MAX} deep",
     ):
-        assert row in README, row
+        assert row in PAGE, row
 
 
 def test_a_line_of_the_interface_counts_as_30_words() -> None:
@@ -95,7 +98,7 @@ def test_a_line_of_the_interface_counts_as_30_words() -> None:
 
 
 def test_it_names_everything_in_the_library_and_nothing_else() -> None:
-    section = README.split("## Storage")[1].split("## The language")[0]
+    section = PAGE.split("## Storage")[1].split("## The language")[0]
     for name in {*SERVICES, *FACTS}:
         assert re.search(rf"\b{re.escape(name.removeprefix('block.'))}\b", section), name
     from_lua = re.findall(r"`([\w.]+)`", section.split("From Lua there are")[1].split("These")[0])

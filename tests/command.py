@@ -1,0 +1,23 @@
+"""The `quarkparsec` command of this checkout, for tests that run what the manual prints."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+from cluster import ROOT
+
+_COMMAND = f"""#!{sys.executable}
+import sys
+
+sys.path.insert(0, {str(ROOT)!r})
+from cluster.commands.entry import main
+
+main()
+"""
+
+
+def install_command(folder: Path) -> None:
+    """Put the command into a folder, as pip would. The caller puts that folder on the PATH."""
+    (folder / "quarkparsec").write_text(_COMMAND)
+    (folder / "quarkparsec").chmod(0o755)
