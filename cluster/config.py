@@ -56,7 +56,7 @@ import msgspec
 from cluster.disk.durable import write_file
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
-from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
+from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.migration.files import current_config
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.versions import DATA_FORMAT, check_format
@@ -116,9 +116,11 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
         return self.page and (self.apis is None or "qp" in self.apis)
 
     @property
-    def door(self) -> Door:
+    def policy(self) -> AccessPolicy:
         """Who may use the JSON-RPC server."""
-        return Door(frozenset(map(str.lower, self.hosts)), frozenset(map(str.lower, self.origins)))
+        return AccessPolicy(
+            frozenset(map(str.lower, self.hosts)), frozenset(map(str.lower, self.origins))
+        )
 
     @property
     def client_budget(self) -> int:

@@ -36,7 +36,7 @@ process that is alive may get no processor for a second."""
 
 HANDSHAKES_MAX: Final = 128
 """Unauthenticated connections per port: a cluster of 64 slaves connects at once. One more closes another one
-(wire/seats.py), so a real peer gets in as long as it is faster than 128 others."""
+(wire/connection_limiter.py), so a real peer gets in as long as it is faster than 128 others."""
 
 STRANGE_SLAVES_MAX: Final = 16
 """Slaves that are connected to the master and wait to be added. Operators add one at a time."""
@@ -63,7 +63,7 @@ STANDBY_POLL_MS: Final = 100
 """How often a master that doesn't lead looks for new entries while there are some."""
 
 STANDBY_WAIT_MS: Final = 1_000
-"""How long it waits for news otherwise. Then it looks again, in case they were lost."""
+"""How long a standby waits for changes of the log. Then it looks again, in case they were lost."""
 
 GIVE_WAY_MS: Final = 3_000
 """How long a master whose disk is nearly full lets others take over, once nobody leads. They need a second."""
@@ -137,8 +137,8 @@ LARGE_PIECE_BYTES: Final = 2**17
 LARGE_PIECES_MAX: Final = 16
 """Answers that may wait for that thread, with a few megabytes each."""
 
-HEAVY_QUESTIONS_MAX: Final = 16
-"""Questions that may wait for a thread in one shard: as many as a batch asks at once. Each takes up to 0.5 s."""
+HEAVY_QUERIES_MAX: Final = 16
+"""Queries that may wait for a thread in one shard: as many as a batch asks at once. Each takes up to 0.5 s."""
 
 LARGE_VIEW_ITEMS: Final = 500
 """A gateway formats answers with more transactions and logs than this in a thread. Smaller ones take 15 ms at
@@ -154,14 +154,14 @@ UNCOLLECTED_CONNECTIONS_MAX: Final = 5_000
 """aiohttp leaves broken connections behind as reference cycles, and our processes hardly ever search for old ones. So
 a port does after this many connections. Otherwise, a million malformed requests take 300 MB."""
 
-KNOWN_ANSWERS_MAX: Final = 8_192
+KNOWN_RESPONSES_MAX: Final = 8_192
 """Accounts, and as many results of calls, that a gateway remembers of the latest block: 45 MB at most, usually 8."""
 
-BUNDLE_MAX: Final = 128
+BATCH_MAX: Final = 128
 """Quick reads in one message. A slave reads so many accounts in a millisecond."""
 
-BUNDLE_WAIT_MS: Final = 5
-"""How long quick reads wait for the bundle before them at most. It is usually back sooner."""
+BATCH_WAIT_MS: Final = 5
+"""How long quick reads wait for the batch before them at most. It is usually back sooner."""
 
 HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
 """From the connection to the first complete request head."""
@@ -169,7 +169,7 @@ HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
 HTTP_BODY_TIMEOUT_MS: Final = 10_000
 """From a request's head to the end of its body."""
 
-HTTP_ANSWER_TIMEOUT_MS: Final = 30_000
+HTTP_RESPONSE_TIMEOUT_MS: Final = 30_000
 """The time for one answer, including a whole batch of calls."""
 
 HTTP_PIECE_BYTES: Final = 2**18
@@ -185,7 +185,7 @@ HTTP_DRAIN_MS: Final = 5_000
 """A gateway that stops waits this long for running requests: half of the time until it is killed."""
 
 SOCKET_DRAIN_MS: Final = HTTP_DRAIN_MS - 1_000
-"""The same for the requests of a WebSocket, which needs time to say goodbye afterwards."""
+"""How long a WebSocket's requests may finish at a stop. It needs time to say goodbye afterwards."""
 
 HTTP_LINGER_MS: Final = 1_000
 """If a request is refused before its body has ended, the client may keep sending for this long. Otherwise it would
@@ -219,14 +219,14 @@ WATCH_MS_MAX: Final = 500
 ACTIVITY_PAUSE_MS: Final = 50
 """The least time between two reports of activity. No eye follows more."""
 
-QUESTION_PAUSE_MS: Final = 10
-"""The pause for each question that a shard is asked for those who watch: 30 times as long as a small one takes."""
+QUERY_PAUSE_MS: Final = 10
+"""The pause for each query that a shard is asked for those who watch: 30 times as long as a small one takes."""
 
 ACTIVITY_GLANCED_BLOCKS: Final = 4
 """The latest blocks of a report, about which the shards are asked. Only a busy chain has more."""
 
 HISTORY_GLANCED_BLOCKS: Final = 12
-"""The same for a page that has just been opened: as many as it has rows."""
+"""Blocks that are summarised for a page that has just been opened: as many as it has rows."""
 
 GLANCE_TIMEOUT_MS: Final = 1_000
 """After this time, blocks are reported without what a shard has to say about them."""
@@ -249,14 +249,15 @@ SOURCES_BYTES_MAX: Final = 64 * 2**20
 SOURCE_TEXTS_MAX: Final = 2_000
 """Files among which a contract's sources are looked for: a large project with its libraries."""
 
-NEWS_RETRY_MS: Final = 100
-"""If a shard is away, its news wait. This is how often a gateway tries again."""
+NOTIFICATION_RETRY_MS: Final = 100
+"""If a shard is away, its notifications wait. This is how often a gateway tries again."""
 
-NEWS_BYTES_AT_ONCE: Final = 2**20
-"""After writing this much news, which takes about a millisecond, a gateway does something else for as long."""
+NOTIFICATION_BYTES_AT_ONCE: Final = 2**20
+"""After writing so many bytes of notifications, which takes about a millisecond, a gateway does something else for as
+long."""
 
-UNREAD_NEWS_BYTES_MAX: Final = 16 * 2**20
-"""News that waits for one WebSocket: 20,000 logs. geth's limit is 20,000 notifications."""
+UNREAD_NOTIFICATION_BYTES_MAX: Final = 16 * 2**20
+"""Notifications that wait for one WebSocket: 20,000 logs. geth's limit is 20,000 notifications."""
 
 UNREAD_LOGS_MS_MAX: Final = 30_000
 """How long the next page of logs waits for a client that doesn't read: as long as between two pings."""
@@ -272,7 +273,7 @@ UNREAD_POLL_MS: Final = 10
 """How often the gateway looks whether a client has read a long answer."""
 
 UNREAD_REVIEW_MS: Final = 1_000
-"""Soon after a client has read its news, their room is free for others."""
+"""Soon after a client has read its notifications, their memory is free for others."""
 
 CLIENTS_MAX: Final = 4_096
 """Clients whose budgets are tracked. A forgotten client starts with a full budget."""
@@ -335,10 +336,10 @@ LOG_READ_BYTES_MAX: Final = 2**18
 
 # --- replicas
 
-APPOINTMENT_POLL_MS: Final = 100
+FAILOVER_POLL_MS: Final = 100
 """How often the master looks for shards without a leader."""
 
-REPLICA_ANSWER_MS: Final = 1_000
+REPLICA_RESPONSE_MS: Final = 1_000
 """Replicas that take longer aren't considered as leaders. One answers within milliseconds, unless it is opening."""
 
 POOL_PART_TRANSACTIONS: Final = 200
@@ -360,7 +361,7 @@ SCRUB_ROWS: Final = 500
 """Rows that are read at once, in about a millisecond."""
 
 SCRUB_REST_FACTOR: Final = 100
-"""It rests for this many times as long, so it takes a hundredth of a core: a minute for a million rows."""
+"""The scrubber rests for this many times as long, so it takes a hundredth of a core: a minute for a million rows."""
 
 REPLICA_RETRY_MS: Final = 1_000
 """A replica that can't catch up, because its leader or the master is away, tries again after this time."""
@@ -405,18 +406,18 @@ FOLLOW_INTERVAL_MS: Final = 50
 
 # --- JSON-RPC
 
-QUICK_CALL_MS: Final = 100
+FAST_PATH_CALL_MS: Final = 100
 """Twenty times an ordinary call. A call that takes longer is a long one, and gets only idle time of the cores."""
 
 CALL_GRACE_MS: Final = 500
 """Extra time for code that doesn't check the clock, such as a slow precompiled contract. After that, its process is
 killed."""
 
-REHEARSAL_PAUSE_MS: Final = 250
-"""The delay before a rehearsal is repeated that found the sandboxes or another shard too busy."""
+DRY_RUN_PAUSE_MS: Final = 250
+"""The delay before a dry run is repeated that found the sandboxes or another shard too busy."""
 
-REHEARSAL_TIMEOUT_MS: Final = 60_000
-"""How long a rehearsal may take with all its repetitions. Its sender's transactions wait meanwhile, which is better
+DRY_RUN_TIMEOUT_MS: Final = 60_000
+"""How long a dry run may take with all its repetitions. Its sender's transactions wait meanwhile, which is better
 than to be given up."""
 
 SANDBOXES_MAX: Final = 4
@@ -429,7 +430,7 @@ SANDBOX_MEMORY_BYTES_MAX: Final = 384 * 2**20
 """The memory that CALL_GAS_MAX can pay for, in addition to the EVM and full caches."""
 
 SCANNED_BYTES_MAX: Final = 2**20
-"""The same limit for large rows."""
+"""Bytes in one answer to a scan, which limits large rows."""
 
 ASKING_TIMEOUT_MS: Final = 1_000
 """Time for the answer. A call waits no longer for a shard that is away."""

@@ -61,7 +61,7 @@ class DiskFull(Unavailable):
 
 
 class Elsewhere(Unavailable):
-    """The shard has been split or moved since the question was sent."""
+    """The shard has been split or moved since the query was sent."""
 
 
 class Corrupt(QuarkparsecError):

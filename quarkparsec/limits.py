@@ -40,8 +40,8 @@ BLOCK_GAS_MAX: Final = 100_000_000
 still fits in a frame."""
 
 OSAKA_BLOCK_GAS_MAX: Final = 2**26
-"""The same under Osaka, where a block has at most 8 MiB (EIP-7934). A transaction pays more than 8 gas for each of
-its bytes, even after refunds (EIP-7623), so the gas of a shard block can't pay for more."""
+"""The highest gas limit of a block under Osaka, where a block has at most 8 MiB (EIP-7934). A transaction pays more
+than 8 gas for each of its bytes, even after refunds (EIP-7623), so the gas of a shard block can't pay for more."""
 
 OSAKA_TRANSACTION_GAS_MAX: Final = 2**24
 """The highest gas limit of a transaction that a genesis file can set under Osaka (EIP-7825)."""
@@ -54,7 +54,7 @@ SUCCESSOR_POLL_MS: Final = 200
 second, and many clients may wait at once."""
 
 CATCH_UP_TIMEOUT_MS: Final = 5_000
-"""How long a question waits for a shard to catch up: half of a request's time."""
+"""How long a query waits for a shard to catch up: half of a request's time."""
 
 REARRANGED_POLL_MS: Final = 20
 """A search starts over after this delay if the slaves disagreed about which slave holds which shard. They all hear of
@@ -107,19 +107,19 @@ LOCATION_CACHE_MAX: Final = 200_000
 SUBMITTED_CACHE_MAX: Final = 200_000
 """Transactions whose shards a gateway remembers: a minute at full load."""
 
-INTAKE_TURN_MS: Final = 120
+BACKPRESSURE_TURN_MS: Final = 120
 """After a block, a gateway lets batches in for this long. Token transfers then make an epoch of about 0.2 seconds."""
 
-INTAKE_PAUSE_MS: Final = 250
+BACKPRESSURE_PAUSE_MS: Final = 250
 """Then they wait at most this long for the next block: as long as a shard may spend on them."""
 
-INTAKE_FREE_TRANSACTIONS: Final = 256
+BACKPRESSURE_FREE_TRANSACTIONS: Final = 256
 """So many are let in for each block without any pause. They can't make it much longer."""
 
-OFFERS_MAX: Final = 20_000
+RESUBMISSIONS_MAX: Final = 20_000
 """Accepted transactions that a gateway remembers, to offer them again to a new leader: usually 4 MB."""
 
-OFFERS_MS: Final = 600_000
+RESUBMISSION_MS: Final = 600_000
 """How long it remembers them. Nearly all are in a block after a second."""
 
 # --- state
@@ -265,17 +265,18 @@ POOL_LIFETIME_MS: Final = 3 * 3_600_000
 REFUSED_TRANSACTIONS_MAX: Final = 4_096
 """Dropped transactions whose reasons a shard remembers: about 2 MB."""
 
-NOTES_BYTES_MAX: Final = 16 * 2**20
-"""Notes of gateways that a slave keeps: 25,000 filters with a few contracts and topics."""
+FILTER_STORE_BYTES_MAX: Final = 16 * 2**20
+"""The filter store of a slave: 25,000 filters with a few contracts and topics."""
 
-NOTES_MS: Final = 300_000
+FILTER_IDLE_MS: Final = 300_000
 """A filter that isn't polled for this long is forgotten, as in geth."""
 
 ARRIVALS_BYTES_MAX: Final = 16 * 2**20
 """Accepted transactions that a slave remembers for gateways: 50,000 transfers, seconds of full load."""
 
 ARRIVALS_MS: Final = 300_000
-"""It remembers new ones for as long after a gateway has asked. Filters are polled that often, as in geth."""
+"""A slave remembers new transactions for this long after a gateway has asked. Filters are polled that often, as in
+geth."""
 
 REPLACEMENT_BUMP_PERCENT: Final = 10
 """A replacement must raise both fee cap and tip by this much (geth's PriceBump). Otherwise replacing would be
@@ -307,10 +308,10 @@ third of this at the development chain's transaction gas limit."""
 
 ABANDONED_RUNS_MAX: Final = 8
 """Abandoned runs of a transaction, if each uses all its gas. There may be more of shorter ones. Six can happen to an
-innocent one: it misses its label twice, needs another shard, and lacks something twice before its rehearsal and once
+innocent one: it misses its label twice, needs another shard, and lacks something twice before its dry run and once
 afterwards."""
 
-ANSWER_TIMEOUT_MS: Final = 5_000
+RESPONSE_TIMEOUT_MS: Final = 5_000
 """A shard that is silent for longer is excluded. A busy shard reports every second that it is working."""
 
 WORKING_TIMEOUT_MS: Final = 60_000
@@ -371,7 +372,7 @@ KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
 """A leader keeps its last writes for followers that were away for a moment: some seconds at full speed."""
 
 KEPT_WRITES_MAX: Final = 4_096
-"""The same in writes, of which an epoch has two."""
+"""Writes that a leader keeps for its followers. An epoch has two."""
 
 UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
 """A follower that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
@@ -389,7 +390,7 @@ LEADER_STUCK_MS: Final = 5_000
 """A leader that is connected, and hasn't joined after this time, is replaced if another replica is as good."""
 
 FIRST_LEADER_GRACE_MS: Final = 1_500
-"""The same after the start of the master, when all slaves connect."""
+"""How long a leader may be away after the start of the master, when all slaves connect."""
 
 CALM_MS: Final = 3_000
 """Once all shards have taken part in the epochs for this long, leaders hand over to the first replicas."""
@@ -436,14 +437,14 @@ TICKET_ATTEMPTS_MAX: Final = 64
 """Attempts of one ticket in an epoch. After that, the transaction waits for the next epoch."""
 
 MISSED_RUNS_MAX: Final = 1
-"""Runs under one ticket that may end because something is missing. After the next one, the transaction is rehearsed
+"""Runs under one ticket that may end because something is missing. After the next one, the transaction is dry-run
 instead."""
 
-FORECASTS_MAX: Final = 10_000
+PREDICTIONS_MAX: Final = 10_000
 """Functions for which a shard remembers what their calls need of other shards."""
 
-FORECAST_NEEDS_MAX: Final = 64
-"""Calls that need more are not forecast: they hardly follow a pattern."""
+PREDICTION_NEEDS_MAX: Final = 64
+"""Calls that need more are not prediction: they hardly follow a pattern."""
 
 MISSING_MAX: Final = 256
 """Entries of other shards that one run of a transaction finds missing. Then it stops."""
@@ -489,23 +490,23 @@ SIMULATED_BYTES_MAX: Final = 4 * 2**20
 CALL_TIME_MS_MAX: Final = 2_000
 """CPU time of one eth_call or eth_estimateGas, because gas doesn't measure time."""
 
-QUICK_CALLS_MS: Final = 20
-"""CPU time for all calls of one bundle. Those that are left run on their own."""
+FAST_PATH_CALLS_MS: Final = 20
+"""CPU time for all calls of one batch. Those that are left run on their own."""
 
-QUICK_INPUT_BYTES_MAX: Final = 1_024
-"""Calls with more data are hardly quick, and aren't tried in a bundle."""
+FAST_PATH_INPUT_BYTES_MAX: Final = 1_024
+"""Calls with more data are hardly quick, and aren't tried in a batch."""
 
-QUICK_OUTPUT_BYTES_MAX: Final = 4_096
-"""What a call in a bundle may return. Larger answers need room in the gateway, one by one."""
+FAST_PATH_OUTPUT_BYTES_MAX: Final = 4_096
+"""What a call in a batch may return. Larger answers need room in the gateway, one by one."""
 
 READ_AHEAD_CALLS_MIN: Final = 3
-"""Further calls of a function in a bundle for which a forecast of their storage words pays off."""
+"""Further calls of a function in a batch for which a prediction of their storage words pays off."""
 
 READ_AHEAD_WORDS_MAX: Final = 8
-"""Words that are forecast for one call. For a full bundle, that takes a quarter of its time."""
+"""Words that are predicted for one call. For a full batch, that takes a quarter of its time."""
 
 READ_AHEAD_MS: Final = 0.5
-"""How long a slave goes on reading words for one question of a sandbox. That blocks its event loop."""
+"""How long a slave goes on reading words for one query of a sandbox. That blocks its event loop."""
 
 CALL_WAIT_MS_MAX: Final = 5_000
 """How long one may take in all, with waiting for a core and for the state of other shards."""
@@ -535,7 +536,7 @@ KNOWN_ROWS_MAX: Final = 20_000
 """Accounts and storage words that a sandbox caches: 5 MB."""
 
 SCANNED_ROWS_MIN: Final = 4
-"""Rows that a slave reads for a sandbox at first, without a thread. So a small block takes one question."""
+"""Rows that a slave reads for a sandbox at first, without a thread. So a small block takes one query."""
 
 SCANNED_ROWS_MAX: Final = 256
 """Rows that a slave reads for a sandbox at once: about a millisecond."""
@@ -551,7 +552,7 @@ READING_REST_MS_MIN: Final = 5
 """Shorter pauses would cost as much as they save."""
 
 ASKING_MS: Final = 0.1
-"""What a call's question to another shard costs the slaves. It counts like reading, so a call can ask a thousand a
+"""What a call's query to another shard costs the slaves. It counts like reading, so a call can ask a thousand a
 second."""
 
 # --- development chains

@@ -1,4 +1,4 @@
-"""How long to wait before a process is restarted.
+"""Exponential back-off: how long to wait before a process is restarted.
 
 A process that was killed from outside restarts at once, however often that happens. A process that exited by itself
 may be unable to run, because its port is taken or the disk is full. So that it doesn't waste the machine's time, the

@@ -12,7 +12,7 @@ from cluster.config import load_config
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Incompatible
 from quarkparsec.root.genesis import open_root_chain
-from quarkparsec.shard.setback import judge
+from quarkparsec.shard.failure import judge
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
@@ -37,9 +37,9 @@ def test_a_newer_configuration_is_refused_for_its_format_and_not_for_its_fields(
 
 
 def test_a_shard_of_another_format_is_not_reopened() -> None:
-    setback = judge(ShardId(0), Incompatible("too new"), 0, None, has_others=True)
-    assert setback.words == "too new"
-    assert not setback.is_over(10**9, has_room=True, is_replaced=False)
+    failure = judge(ShardId(0), Incompatible("too new"), 0, None, has_others=True)
+    assert failure.words == "too new"
+    assert not failure.is_over(10**9, has_room=True, is_replaced=False)
 
 
 def test_a_shard_of_another_format_is_not_repaired(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Warnings about peers that haven't said who they are, at most one a second.
+"""Log throttle: warnings about peers that haven't said who they are, at most one a second.
 
 Anybody who reaches a port can cause such a warning, again and again. Without a limit, that would fill the disk.
 """

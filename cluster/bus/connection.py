@@ -18,7 +18,7 @@ dropped, and the connection stays.
 
 Handshakes and requests have deadlines. The numbers of unauthenticated peers, of requests in flight and of unsent
 bytes are limited. A peer that exceeds a limit is disconnected. If there are too many unauthenticated peers, a new one
-displaces another (wire/seats.py), but never an authenticated one.
+displaces another (wire/connection_limiter.py), but never an authenticated one.
 """
 
 from __future__ import annotations
@@ -50,6 +50,7 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavail
 from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.types import Hash32
 from quarkparsec.versions import RELEASE
+from quarkparsec.wire.connection_limiter import ConnectionLimiter, network_of
 from quarkparsec.wire.envelope import (
     NOTICE,
     Beat,
@@ -62,7 +63,6 @@ from quarkparsec.wire.envelope import (
     raise_failure,
     to_failure,
 )
-from quarkparsec.wire.seats import Seats, network_of
 from quarkparsec.wire.session import NONCE_BYTES, Peer, Phase, Session
 
 log = logging.getLogger("bus")
@@ -79,7 +79,7 @@ class PeerHandler(Protocol):
     async def opened(self, connection: Connection) -> None:
         """A peer was authenticated. An InvalidInput or Rejected disconnects it."""
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         """Answer a request. A QuarkparsecError is sent to the peer."""
 
     def notice(self, connection: Connection, message: Message) -> None:
@@ -315,16 +315,16 @@ class Connection(asyncio.Protocol):
                 raise InvalidInput("the peer has too many requests in flight")
             if envelope.id in self._answers:
                 raise InvalidInput("the peer used a request id twice")
-            self._spawn(envelope.id, self._answer(envelope))
+            self._spawn(envelope.id, self._handle(envelope))
         else:
             waiting = self._requests.get(envelope.id - 1)
             if waiting is not None and not waiting.done():
                 waiting.set_result(envelope.message)
 
-    async def _answer(self, envelope: Envelope) -> None:
+    async def _handle(self, envelope: Envelope) -> None:
         answer: Message = _BUG
         try:
-            answer = await self._handler.answer(self, envelope.message)
+            answer = await self._handler.handle(self, envelope.message)
         except QuarkparsecError as error:
             answer = to_failure(error)
         finally:
@@ -377,7 +377,9 @@ class Listener:
     def __init__(self, credentials: Credentials, handler: PeerHandler) -> None:
         self._credentials: Final = credentials
         self._handler: Final = handler
-        self._unauthenticated: Final[Seats[Connection]] = Seats(HANDSHAKES_MAX)
+        self._unauthenticated: Final[ConnectionLimiter[Connection]] = ConnectionLimiter(
+            HANDSHAKES_MAX
+        )
         self._accepted: Final[set[Connection]] = set()
         self._server: asyncio.Server | None = None
         self._is_closed = False
@@ -425,7 +427,7 @@ class _Accepted(Connection):
         session: Session,
         tunnel: Tunnel | None,
         handler: PeerHandler,
-        unauthenticated: Seats[Connection],
+        unauthenticated: ConnectionLimiter[Connection],
         listener: Listener,
     ) -> None:
         self._paced: Final = _PacedHandler(handler)
@@ -437,7 +439,7 @@ class _Accepted(Connection):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         cast("asyncio.Transport", transport).set_write_buffer_limits(UNREAD_BYTES_MAX)
         super().connection_made(transport)
-        leaving = self._unauthenticated.sit(self, network_of(self._address), now_ms())
+        leaving = self._unauthenticated.admit(self, network_of(self._address), now_ms())
         if leaving is not None:
             leaving.close()
         self._listener.made(self)
@@ -474,9 +476,9 @@ class _PacedHandler:
     async def opened(self, connection: Connection) -> None:
         await self._handler.opened(connection)
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         await self._until_read()
-        answer = await self._handler.answer(connection, message)
+        answer = await self._handler.handle(connection, message)
         await self._until_read()
         return answer
 

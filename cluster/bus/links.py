@@ -46,7 +46,7 @@ class PeerLink:
             raise InvalidInput(f"expected {self.name}, but {connection.peer.name} answered")
         self._connection = connection
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         raise InvalidInput(
             f"{self.name} may not send requests here, but sent {type(message).__name__}"
         )

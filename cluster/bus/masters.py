@@ -28,7 +28,7 @@ class MasterHandler(Protocol):
     def met(self, master: Connection) -> None:
         """This master leads from now on. The one before it was lost."""
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         """Answer a request. A QuarkparsecError is sent to the master."""
 
     def notice(self, connection: Connection, message: Message) -> None:
@@ -58,10 +58,10 @@ class LeadingMaster:
         if connection.peer.role is not Role.MASTER:
             raise InvalidInput(f"expected a master, but {connection.peer.name} answered")
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         if connection is not self._connection:
             raise Rejected(f"{connection.peer.name} doesn't lead")
-        return await self._handler.answer(connection, message)
+        return await self._handler.handle(connection, message)
 
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, Leading):

@@ -4,11 +4,11 @@ Transactions that arrive at the same time are handled together: one call to the 
 for each slave. libsecp256k1 runs outside the interpreter lock, so two threads can recover senders while the event
 loop serves other requests. A few senders are recovered on the loop itself. Transactions that come alone have a queue
 of their own, so a wallet doesn't wait behind thousands that others have sent in batches. Batches pause while
-a block is late (quarkparsec/gateway/intake.py).
+a block is late (quarkparsec/gateway/backpressure.py).
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
-because its pool may be gone (quarkparsec/gateway/offers.py).
+because its pool may be gone (quarkparsec/gateway/resubmission.py).
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ from cluster.limits import (
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.gateway.intake import Intake
-from quarkparsec.gateway.offers import Offers
+from quarkparsec.gateway.backpressure import Backpressure
+from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.types import Hash32, ShardId, ShardKey
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
@@ -84,12 +84,12 @@ class Admission:
         self._in_batches: Final = _Entrance(
             self._admit_batch if development else self._admit_in_turn
         )
-        self._intake: Final = Intake()
-        self._offers: Final = Offers()
+        self._backpressure: Final = Backpressure()
+        self._local: Final = LocalTransactions()
         self._repeated: Final[set[asyncio.Task[None]]] = set()
         """Tasks that offer transactions again."""
-        router.on_new_pools = self._offer_again
-        router.on_way_back = self._offers.clear
+        router.on_new_pools = self._resubmit
+        router.on_way_back = self._local.clear
 
     async def submit(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
         """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
@@ -108,19 +108,19 @@ class Admission:
 
     def admitted_ms(self, transaction_hash: Hash32) -> int | None:
         """When a transaction was admitted, if that was here and not long ago."""
-        return self._offers.admitted_ms(transaction_hash)
+        return self._local.admitted_ms(transaction_hash)
 
     def withdraw(self, transaction_hash: Hash32) -> None:
         """Don't offer a transaction to its shard again."""
-        self._offers.forget(transaction_hash)
+        self._local.forget(transaction_hash)
 
     def close(self) -> None:
         """Stop the threads."""
         self._threads.shutdown(wait=False, cancel_futures=True)
 
-    def _offer_again(self, shards: Sequence[ShardId]) -> None:
+    def _resubmit(self, shards: Sequence[ShardId]) -> None:
         """The pools of these shards may lack the transactions that were waiting."""
-        task = asyncio.get_running_loop().create_task(self._repeat(self._offers.of(shards)))
+        task = asyncio.get_running_loop().create_task(self._repeat(self._local.of(shards)))
         self._repeated.add(task)
         task.add_done_callback(self._repeated.discard)
 
@@ -132,11 +132,11 @@ class Admission:
     async def _admit_in_turn(self, batch: list[_Raw]) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
-            while pause_ms := self._intake.pause_ms(now_ms(), router.root.head().number):
-                await asyncio.wait_for(router.news.wait(), pause_ms / 1000)
+            while pause_ms := self._backpressure.pause_ms(now_ms(), router.root.head().number):
+                await asyncio.wait_for(router.head_changed.wait(), pause_ms / 1000)
         await self._admit_batch(batch)
         verdicts = [verdict.result() for _, verdict in batch if not verdict.cancelled()]
-        self._intake.accepted(sum(isinstance(each, Acknowledged) for each in verdicts))
+        self._backpressure.accepted(sum(isinstance(each, Acknowledged) for each in verdicts))
 
     async def _admit_batch(self, batch: list[_Raw]) -> None:
         verdicts = [verdict for _, verdict in batch]
@@ -199,7 +199,7 @@ class Admission:
         self, slave: str, waiting: Sequence[_Waiting], message: Admit
     ) -> list[_Waiting]:
         try:
-            answer = await self._router.slaves.ask(slave, message, Admitted)
+            answer = await self._router.slaves.request(slave, message, Admitted)
         except QuarkparsecError as error:
             slaves = self._router.slaves
             shards = {ShardId(each.shard_id) for each in message.submissions}
@@ -236,7 +236,7 @@ class Admission:
         else:
             self._router.placement.remember(transaction, ShardKey(submission.frame_key))
             shard_id = ShardId(submission.shard_id)
-            self._offers.note(now_ms(), transaction.hash, transaction.raw, shard_id, shard_count)
+            self._local.note(now_ms(), transaction.hash, transaction.raw, shard_id, shard_count)
             verdict.set_result(_acknowledged(transaction.hash, ack))
 
 

@@ -14,8 +14,8 @@ from cluster.gateway.transaction_search import TransactionSearch
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.quotas import Shares
 from quarkparsec.types import Hash32
+from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.queries import FoundTransaction
-from quarkparsec.wire.seats import network_of
 
 
 class BlockWaits:
@@ -43,8 +43,8 @@ class BlockWaits:
 
     async def _look_after_every_block(self, transaction_hash: Hash32) -> FoundTransaction | None:
         while True:
-            news, head = self._router.news, self._router.root.head().number
+            head_changed, head = self._router.head_changed, self._router.root.head().number
             found = await self._search.find(transaction_hash, head)
             if found is None or 0 < found.epoch <= self._router.root.head().number:
                 return found
-            await news.wait()
+            await head_changed.wait()

@@ -1,6 +1,6 @@
 """The cluster behind JSON-RPC: implements `jsonrpc.node.Node` by asking the slaves and the master.
 
-Every question about state names an epoch, which is never later than the head that this gateway has seen. If a slave
+Every query about state names an epoch, which is never later than the head that this gateway has seen. If a slave
 hasn't applied that epoch yet, it waits for it. So an answer is never older than a block number that a client has
 seen.
 """
@@ -18,11 +18,11 @@ from typing import Any, Final
 from cluster.driver import now_ms
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
-from cluster.gateway.quick_reads import QuickReads
+from cluster.gateway.read_cache import ReadCache
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.remote_traces import RemoteTraces
 from cluster.gateway.router import Router
-from cluster.gateway.shared_notes import SharedNotes
+from cluster.gateway.shared_filters import SharedFilters
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.gateway.workbench import Workbench
 from cluster.identity import Identity
@@ -37,7 +37,6 @@ from quarkparsec.errors import (
     Unavailable,
 )
 from quarkparsec.jsonrpc.arguments.block import is_committed
-from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -52,11 +51,12 @@ from quarkparsec.jsonrpc.node import (
     SlaveStatus,
     TransactionStatus,
 )
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.limits import LOAD_BLOCKS
-from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadSize
-from quarkparsec.questions.question import Question, Result
-from quarkparsec.questions.table import read_answer
+from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadSize
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.queries.table import read_response
 from quarkparsec.root.blocks import swept_percent
 from quarkparsec.types import (
     Address,
@@ -75,7 +75,7 @@ from quarkparsec.wire.traces import Trace, TraceOptions
 
 
 class ClusterNode:
-    """An `Operator` and an `Owner` that uses a router and an admission."""
+    """An `Operator` and an `DevApi` that uses a router and an admission."""
 
     def __init__(
         self, identity: Identity, router: Router, admission: Admission, version: str
@@ -87,8 +87,8 @@ class ClusterNode:
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search)
         self._calls: Final = RemoteCalls(router)
-        self.quick_reads: Final = QuickReads(router)
-        self._notes: Final = SharedNotes(router.slaves)
+        self.read_cache: Final = ReadCache(router)
+        self._filters: Final = SharedFilters(router.slaves)
         self._traces: Final = RemoteTraces(router, self._calls)
         self._workbench: Final = Workbench()
         self._version: Final = version
@@ -112,8 +112,8 @@ class ClusterNode:
         return self._genesis.fork
 
     @property
-    def bookmarks(self) -> Bookmarks:
-        return self._router.bookmarks
+    def filter_positions(self) -> FilterPositions:
+        return self._router.filter_positions
 
     def entropy(self) -> bytes:
         return os.urandom(32)
@@ -124,14 +124,14 @@ class ClusterNode:
 
     def head(self) -> RootBlock:
         self._router.root.check_led()
-        return self.heard()
+        return self.last_seen_head()
 
-    def heard(self) -> RootBlock:
+    def last_seen_head(self) -> RootBlock:
         return self._router.root.head()
 
-    async def until_news(self) -> None:
+    async def until_head_changed(self) -> None:
         """Wait until the head, or anything else, has changed."""
-        await self._router.news.wait()
+        await self._router.head_changed.wait()
 
     async def until_upheaval(self, limit_s: float) -> None:
         upheaval = self._router.root.upheaval
@@ -173,23 +173,23 @@ class ClusterNode:
             tuple(shards),
             tuple(statuses),
             root.master,
-            root.attendance,
+            root.member_status,
             self._replica_count,
             trouble.chain,
         )
 
-    async def make(self, items: int, view: Callable[[], Made]) -> Made:
+    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
         return await self._workbench.do(view, is_large=items > LARGE_VIEW_ITEMS)
 
-    # --- questions to shards
+    # --- queries to shards
 
-    async def ask(self, question: Question[Any, Result]) -> Result:
-        (result,) = await self._read([question], [await self._router.ask(question)])
+    async def request(self, query: Query[Any, Result]) -> Result:
+        (result,) = await self._read([query], [await self._router.request(query)])
         return result
 
-    async def ask_all(self, questions: Sequence[Question[Any, Result]]) -> Sequence[Result]:
-        answers = await asyncio.gather(*(self._router.ask(question) for question in questions))
-        return await self._read(questions, answers)
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        answers = await asyncio.gather(*(self._router.request(query) for query in queries))
+        return await self._read(queries, answers)
 
     async def address(self, recipient: Recipient) -> Address:
         return Address(recipient, await self._router.key_of(recipient))
@@ -264,13 +264,13 @@ class ClusterNode:
             key=lambda log: (log.block.epoch, log.block.shard_id, log.log_index),
         )
 
-    # --- notes
+    # --- filters
 
-    async def read_note(self, name: bytes) -> queries.Note | None:
-        return await self._notes.read(name)
+    async def read_filter(self, name: bytes) -> queries.StoredFilter | None:
+        return await self._filters.read(name)
 
-    async def write_note(self, order: queries.WriteNote) -> bool:
-        return await self._notes.write(order)
+    async def write_filter(self, order: queries.WriteFilter) -> bool:
+        return await self._filters.write(order)
 
     # --- execution
 
@@ -356,14 +356,14 @@ class ClusterNode:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(MINED_TIMEOUT_MS / 1000):
                 while True:
-                    news = self._router.news
+                    head_changed = self._router.head_changed
                     status = await self.transaction_status(transaction_hash)
                     is_waiting = (
                         status is not None and Stage.REFUSED < status.stage < Stage.COMMITTED
                     )
                     if status is None or not is_waiting or status.is_queued:
                         return
-                    await news.wait()
+                    await head_changed.wait()
 
     async def drop(self, transaction_hash: Hash32) -> bool:
         found = await self.transaction_status(transaction_hash)
@@ -371,7 +371,7 @@ class ClusterNode:
             return False
         self._admission.withdraw(transaction_hash)
         slave = self._router.slaves.holder(found.shard_id)
-        await self._router.slaves.ask(
+        await self._router.slaves.request(
             slave, Drop(found.shard_id, transaction_hash), queries.Nothing
         )
         return True
@@ -380,24 +380,24 @@ class ClusterNode:
 
     async def _size(self, shard_id: ShardId) -> int:
         try:
-            return await self.ask(ReadSize(shard_id))
+            return await self.request(ReadSize(shard_id))
         except Unavailable:
             return 0
 
-    async def _arrivals_at(self, slave: str, after: int | None) -> queries.ArrivalsAnswer | None:
+    async def _arrivals_at(self, slave: str, after: int | None) -> queries.ArrivalsResponse | None:
         try:
-            return await self._router.slaves.ask(
-                slave, queries.ReadArrivals(after), queries.ArrivalsAnswer
+            return await self._router.slaves.request(
+                slave, queries.ReadArrivals(after), queries.ArrivalsResponse
             )
         except Unavailable:
             return None
 
     async def _read(
-        self, questions: Sequence[Question[Any, Result]], answers: Sequence[bytes]
+        self, queries: Sequence[Query[Any, Result]], answers: Sequence[bytes]
     ) -> Sequence[Result]:
         """Decode answers; large ones in a thread."""
         return await self._workbench.do(
-            lambda: [read_answer(*each) for each in zip(questions, answers, strict=True)],
+            lambda: [read_response(*each) for each in zip(queries, answers, strict=True)],
             is_large=sum(map(len, answers)) > LARGE_PIECE_BYTES,
         )
 

@@ -23,8 +23,8 @@ from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
 from cluster.gateway.page.playground import split_token
 from cluster.gateway.port.admin import SPLIT_PATH, TokenGuard
-from cluster.gateway.port.http_server import Answer, HttpServer
-from cluster.gateway.port.news import News
+from cluster.gateway.port.http_server import HttpServer, Response
+from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.router import Router
 from cluster.gateway.scrapes import Scrapes
 from cluster.identity import Identity
@@ -33,6 +33,7 @@ from cluster.logs import REPORT_BUG
 from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.open_files import allow_open_files
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.fast_path import fast_paths_of
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
@@ -40,9 +41,8 @@ from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS, methods_of
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
-from quarkparsec.jsonrpc.policy import LOCALHOST, Door, is_loopback
+from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.service import Service
-from quarkparsec.jsonrpc.shortcuts import shortcuts_of
 from quarkparsec.types import ShardKey
 from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
@@ -77,8 +77,8 @@ async def serve(
     meter = GatewayMeter(config.name, is_in_master=config == identity.config.gateway_in_master)
     router.root.measure = meter.measure
     async with open_node(identity, router) as node:
-        news = News(node)
-        public = _public_server(identity, config, node, news, meter, Scrapes(router, meter))
+        publisher = Publisher(node)
+        public = _public_server(identity, config, node, publisher, meter, Scrapes(router, meter))
         admin = _admin_server(identity, config, node)
         try:
             if has_public:
@@ -91,7 +91,7 @@ async def serve(
             await stop.wait()
         finally:
             await asyncio.gather(public.stop(), admin.stop())
-            news.close()
+            publisher.close()
 
 
 async def run_gateway(
@@ -123,7 +123,7 @@ def _public_server(
     identity: Identity,
     config: GatewayConfig,
     node: ClusterNode,
-    news: News,
+    publisher: Publisher,
     meter: GatewayMeter,
     scrapes: Scrapes,
 ) -> HttpServer:
@@ -136,19 +136,19 @@ def _public_server(
         shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
         methods = {**methods, **page_methods(node, shelf)}
 
-    def at_key(key: ShardKey) -> Answer:
+    def at_key(key: ShardKey) -> Response:
         return _answer(KeyNode(node, key), methods, node, meter)
 
     return HttpServer(
         _answer(node, methods, node, meter),
-        config.door,
+        config.policy,
         at_key=at_key,
         connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
         show_page=partial(page, node),
         budget=config.client_budget,
-        news=news,
+        publisher=publisher,
         find_file=PageFiles(identity, config) if config.has_page else lambda _: None,
-        scrape=scrapes.answer if config.metrics else None,
+        scrape=scrapes.handle if config.metrics else None,
     )
 
 
@@ -166,13 +166,17 @@ def _admin_server(identity: Identity, config: GatewayConfig, node: ClusterNode) 
     token = split_token(identity, config)
     guard = TokenGuard(identity.folder / identity.config.token, token)
     answer = _answer(node, ADMIN_METHODS, node)
-    door, at_path = Door(), {}
+    policy, at_path = AccessPolicy(), {}
     if token is not None:
-        door = Door(origins=frozenset({LOCALHOST}), headers="Content-Type, Authorization")
+        policy = AccessPolicy(
+            origins=frozenset({LOCALHOST}), headers="Content-Type, Authorization"
+        )
         at_path[SPLIT_PATH] = _answer(
             node, {"admin_reshard": ADMIN_METHODS["admin_reshard"]}, node
         )
-    return HttpServer(answer, door, guard, connections_max=ADMIN_CONNECTIONS_MAX, at_path=at_path)
+    return HttpServer(
+        answer, policy, guard, connections_max=ADMIN_CONNECTIONS_MAX, at_path=at_path
+    )
 
 
 def _answer(
@@ -180,14 +184,14 @@ def _answer(
     methods: Mapping[str, Method],
     cluster: ClusterNode,
     meter: GatewayMeter | None = None,
-) -> Answer:
-    shortcuts = shortcuts_of(cluster.quick_reads) if node is cluster else {}  # not under a key
+) -> Response:
+    fast_paths = fast_paths_of(cluster.read_cache) if node is cluster else {}  # not under a key
     service = Service(
         node,
         methods,
         together=_together,
         report_fault=_report_fault,
-        shortcuts=shortcuts,
+        fast_paths=fast_paths,
         counts=meter.requests if meter else None,
     )
 
@@ -195,7 +199,7 @@ def _answer(
         began_s = time.monotonic()
         try:
             await cluster.until_led()
-            return await service.answer(body, client)
+            return await service.handle(body, client)
         finally:
             if meter is not None:
                 meter.answers.add(time.monotonic() - began_s)

@@ -29,12 +29,12 @@ from quarkparsec.jsonrpc.node import (
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, shard_of
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.queries import (
-    AccessesAnswer,
-    CallAnswer,
+    AccessesResponse,
+    BlockEnvironment,
+    CallResponse,
     EstimateGas,
     ListAccesses,
     ReadOnlyCall,
-    Surroundings,
     UnsignedCall,
 )
 from quarkparsec.wire.simulation import (
@@ -46,7 +46,7 @@ from quarkparsec.wire.simulation import (
 )
 from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 REVERTED: Final = "execution reverted"
 
@@ -59,30 +59,30 @@ class RemoteCalls:
 
     async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
-        upon = await self._surroundings(epoch)
-        return (await self._run(ReadOnlyCall, request, upon)).output
+        environment = await self._environment(epoch)
+        return (await self._run(ReadOnlyCall, request, environment)).output
 
     async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
         """The lowest gas limit with which a call succeeds. Raises the same errors as `Node.call`."""
-        upon = _in_next_second(await self._surroundings(epoch))
-        return Gas((await self._run(EstimateGas, request, upon)).gas_used)
+        environment = _in_next_second(await self._environment(epoch))
+        return Gas((await self._run(EstimateGas, request, environment)).gas_used)
 
     async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
         """What a call accesses. Raises the same errors as `Node.list_accesses`."""
-        upon = await self._surroundings(epoch)
-        answer, _ = await self._ask(ListAccesses, AccessesAnswer, request, upon)
+        environment = await self._environment(epoch)
+        answer, _ = await self._ask(ListAccesses, AccessesResponse, request, environment)
         return Accesses(answer.access_list, answer.gas_used, answer.error)
 
     async def trace(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
         """Run a call under the eyes of a tracer. Raises Rejected, Unavailable."""
-        upon = await self._surroundings(epoch)
+        environment = await self._environment(epoch)
         kind = partial(TraceCall, options=options)
-        answer, _ = await self._ask(kind, Traces, request, upon)
+        answer, _ = await self._ask(kind, Traces, request, environment)
         return answer.traces[0]
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         """Run a simulation in the shard of its first call. Raises the same errors as `Node.simulate`."""
-        upon, parent = await self._surroundings(epoch), await self._root_block(epoch)
+        environment, parent = await self._environment(epoch), await self._root_block(epoch)
         base_fee = to_amount(base_fee_after(parent))
         requests = [call.request for block in wanted.blocks for call in block.calls]
 
@@ -94,14 +94,14 @@ class RemoteCalls:
                 shard_id,
                 shard_count,
                 _planned(wanted.blocks, iter(keys)),
-                upon,
+                environment,
                 wanted.client,
                 parent.header.encode(),
                 base_fee,
                 wanted.validates,
                 wanted.traces_transfers,
             )
-            return await self._router.slaves.ask_replica(shard_id, query, Simulated)
+            return await self._router.slaves.request_replica(shard_id, query, Simulated)
 
         simulated = await self._router.settled(attempt)
         if simulated.broken_rule is not None:
@@ -109,9 +109,12 @@ class RemoteCalls:
         return simulated.blocks
 
     async def _run(
-        self, kind: type[ReadOnlyCall | EstimateGas], request: CallRequest, upon: Surroundings
-    ) -> CallAnswer:
-        answer, key = await self._ask(kind, CallAnswer, request, upon)
+        self,
+        kind: type[ReadOnlyCall | EstimateGas],
+        request: CallRequest,
+        environment: BlockEnvironment,
+    ) -> CallResponse:
+        answer, key = await self._ask(kind, CallResponse, request, environment)
         if answer.error == REVERTED:
             raise ExecutionReverted(answer.output, _elsewhere(answer, key))
         if answer.error:
@@ -121,24 +124,24 @@ class RemoteCalls:
     async def _ask(
         self,
         kind: Callable[..., ReadOnlyCall | EstimateGas | ListAccesses | TraceCall],
-        answer_kind: type[Answer],
+        answer_kind: type[Response],
         request: CallRequest,
-        upon: Surroundings,
-    ) -> tuple[Answer, ShardKey]:
+        environment: BlockEnvironment,
+    ) -> tuple[Response, ShardKey]:
         """The answer, and the key of the call's frames. If shards are split or moved meanwhile, start over."""
 
-        async def attempt() -> tuple[Answer, ShardKey]:
+        async def attempt() -> tuple[Response, ShardKey]:
             (key,) = await self._router.keys_of_calls([request])
             shard_count = self._router.root.head().shard_count
             shard_id = shard_of(key, shard_count)
             call, client = _unsigned(request, key), request.client
-            query = kind(shard_id, shard_count, call, upon, client, request.overrides)
-            return await self._router.slaves.ask_replica(shard_id, query, answer_kind), key
+            query = kind(shard_id, shard_count, call, environment, client, request.overrides)
+            return await self._router.slaves.request_replica(shard_id, query, answer_kind), key
 
         return await self._router.settled(attempt)
 
-    async def _surroundings(self, epoch: Epoch) -> Surroundings:
-        return surroundings_of(await self._root_block(epoch))
+    async def _environment(self, epoch: Epoch) -> BlockEnvironment:
+        return environment_of(await self._root_block(epoch))
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)
@@ -147,11 +150,11 @@ class RemoteCalls:
         return block
 
 
-def surroundings_of(block: RootBlock) -> Surroundings:
+def environment_of(block: RootBlock) -> BlockEnvironment:
     """What a call can read of a block."""
     header = block.header
     base_fee = to_amount(header.base_fee)
-    return Surroundings(
+    return BlockEnvironment(
         block.number, header.timestamp, base_fee, header.prevrandao, block.hash, block.shard_count
     )
 
@@ -176,14 +179,16 @@ def _planned(
     )
 
 
-def _in_next_second(upon: Surroundings) -> Surroundings:
+def _in_next_second(environment: BlockEnvironment) -> BlockEnvironment:
     """The same state, but with the timestamp of a later block, as the transaction will see it.
 
     Many blocks have the same timestamp. Some contracts do something once per second, such as storing a price. If the
     latest block has already done that, an estimate with its timestamp would be too low, and the transaction would run
     out of gas in the next second.
     """
-    return msgspec.structs.replace(upon, timestamp=max(upon.timestamp + 1, int(time.time())))
+    return msgspec.structs.replace(
+        environment, timestamp=max(environment.timestamp + 1, int(time.time()))
+    )
 
 
 def _unsigned(request: CallRequest, key: ShardKey) -> UnsignedCall:
@@ -205,7 +210,7 @@ def _unsigned(request: CallRequest, key: ShardKey) -> UnsignedCall:
     )
 
 
-def _elsewhere(answer: CallAnswer, key: ShardKey) -> ContractElsewhere | None:
+def _elsewhere(answer: CallResponse, key: ShardKey) -> ContractElsewhere | None:
     """The first contract that the call couldn't use because of the contract rule."""
     if answer.stub is None:
         return None

@@ -17,7 +17,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.offsets import offsets, transaction_count
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.traces import PastBlock, Trace, TraceOptions, Traces, TraceTransactions
 
@@ -46,8 +46,10 @@ class RemoteTraces:
         parts = []
         for shard_id, start in offsets(block):
             if wanted is None or wanted.block.shard_id == shard_id:
-                upon = PastBlock(block.number, block.hash, parent.shard_count, start.transactions)
-                asking = self._ask(shard_id, upon, position, options, results)
+                environment = PastBlock(
+                    block.number, block.hash, parent.shard_count, start.transactions
+                )
+                asking = self._ask(shard_id, environment, position, options, results)
                 parts.append(asyncio.create_task(asking))
         try:
             return [trace for traces in await asyncio.gather(*parts) for trace in traces]
@@ -64,7 +66,7 @@ class RemoteTraces:
     async def _ask(
         self,
         shard_id: ShardId,
-        upon: PastBlock,
+        environment: PastBlock,
         position: int | None,
         options: TraceOptions,
         results: TraceResults,
@@ -74,9 +76,9 @@ class RemoteTraces:
         async def attempt() -> Sequence[Trace]:
             shard_count = self._router.root.head().shard_count
             query = TraceTransactions(
-                shard_id, shard_count, upon, position, options, results.client
+                shard_id, shard_count, environment, position, options, results.client
             )
-            return (await self._router.slaves.ask_replica(shard_id, query, Traces)).traces
+            return (await self._router.slaves.request_replica(shard_id, query, Traces)).traces
 
         traces = await self._router.settled(attempt)
         results.add(sum(len(trace.json) for trace in traces))

@@ -24,13 +24,18 @@ from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, ROOT_BLOCK_CACHE
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.gateway.offers import that_returned
+from quarkparsec.gateway.resubmission import that_returned
 from quarkparsec.limits import SUCCESSOR_POLL_MS
-from quarkparsec.root.attendance import NOBODY
+from quarkparsec.root.health import NOBODY
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, Hash32, ShardId
-from quarkparsec.wire.attendance import Attendance, Measurement, Measurements, ReadMeasurements
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import (
+    Measurement,
+    Measurements,
+    MemberStatus,
+    ReadMeasurements,
+)
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
@@ -75,11 +80,11 @@ class RootFollower:
         self.master = ""
         """The name of the last master that led."""
         self._following: asyncio.Task[None] | None = None
-        """The last request for news. asyncio itself doesn't keep its tasks."""
+        """The last request for notices. asyncio itself doesn't keep its tasks."""
         self._trouble = TroubleChanged("", {})
         self._away: Collection[ShardId] | None = None
         """The shards that are away, if the master has said so since it was connected."""
-        self.attendance = NOBODY
+        self.member_status = NOBODY
         """Who is there, according to the master's last report."""
         self.measure: Callable[[], Iterable[Measurement]] = tuple
         """The metrics of this gateway, which the master passes on to the others."""
@@ -145,7 +150,7 @@ class RootFollower:
         found = self._by_hash.get(block_hash)
         return found or await self._fetch(ReadRootBlock(None, block_hash))
 
-    async def ask(self, question: Message) -> Message:
+    async def request(self, query: Message) -> Message:
         """Ask the master something that changes nothing. If it ceases to lead meanwhile, ask the next one.
 
         Raises the master's error, or Unavailable if there is none for too long.
@@ -154,7 +159,7 @@ class RootFollower:
         while True:
             master = await self._leading()
             try:
-                return await master.request(question)
+                return await master.request(query)
             except Unavailable:
                 still_leads = self._knows_latest() and not master.lost.is_set()
                 if still_leads or awake_or_asleep_ms() > patience_ends_ms:
@@ -172,7 +177,7 @@ class RootFollower:
         self._is_connected.set()
         self._following = asyncio.get_running_loop().create_task(self._follow(master))
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         if isinstance(message, ReadMeasurements):
             return Measurements(list(self.measure()))
         raise InvalidInput(f"a gateway doesn't answer {type(message).__name__}")
@@ -188,8 +193,8 @@ class RootFollower:
         elif isinstance(message, TroubleChanged):
             self._take_trouble(message)
             self.upheaval.set()
-        elif isinstance(message, Attendance):
-            self.attendance = message
+        elif isinstance(message, MemberStatus):
+            self.member_status = message
 
     def lost(self, master: Connection) -> None:
         self._connection = self._away = None
@@ -212,7 +217,7 @@ class RootFollower:
         return len(self._masters) == 1 or awake_or_asleep_ms() < self._led_until_ms
 
     async def _follow(self, master: Connection) -> None:
-        """Ask for all news. The lease comes after the head, so that the head is the latest one."""
+        """Ask for all notices. The lease comes after the head, so that the head is the latest one."""
         with contextlib.suppress(Unavailable):
             await master.request(Follow())
             await self._ask_lease(master)
@@ -260,7 +265,7 @@ class RootFollower:
 
     async def _fetch(self, query: ReadRootBlock) -> RootBlock | None:
         by_number, by_hash = self._by_number, self._by_hash
-        answer = await self.ask(query)
+        answer = await self.request(query)
         if isinstance(answer, Nothing):
             return None
         if not isinstance(answer, Encoded):

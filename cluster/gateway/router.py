@@ -1,9 +1,9 @@
-"""Sends a gateway's questions to the right shard, and so to the right slave.
+"""Sends a gateway's queries to the right shard, and so to the right slave.
 
 Each gateway has one router. It keeps a connection to the master, which sends every root block and the topology, and
 one to each slave. It asks the master's directory for the locations that `quarkparsec/gateway/placement.py` needs.
 
-Shards may be split or moved while a question is on its way. Then the slave answers Elsewhere. The master will soon
+Shards may be split or moved while a query is on its way. Then the slave answers Elsewhere. The master will soon
 tell the gateway about the change, and the router asks again.
 """
 
@@ -22,25 +22,25 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
 from quarkparsec.gateway.placement import Placement
-from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import CallRequest
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
 )
-from quarkparsec.questions.accounts import ReadAccount, ReadCode
-from quarkparsec.questions.question import Question
-from quarkparsec.questions.table import encode_question, read_answer
+from quarkparsec.queries.accounts import ReadAccount, ReadCode
+from quarkparsec.queries.query import Query
+from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
-from quarkparsec.wire.queries import Answer, Ask, LogsAnswer, ReadLogs, Submission
+from quarkparsec.wire.queries import LogsResponse, QueryRequest, ReadLogs, Response, Submission
 from quarkparsec.wire.root_queries import Locate, Located, Location
 
 Outcome = TypeVar("Outcome")
 
 
 class Arrangement(NamedTuple):
-    """What the routing of a question depends on."""
+    """What the routing of a query depends on."""
 
     shard_count: int
     """The number of shards in the last root block."""
@@ -61,13 +61,13 @@ class Router:
         self.slaves: Final = Slaves(credentials)
         self._genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
-        self.bookmarks: Final = Bookmarks()
+        self.filter_positions: Final = FilterPositions()
         self.on_new_pools: Callable[[Sequence[ShardId]], None] = lambda _: None
         """Called with shards whose pool may be empty: they were away, or another replica leads them now."""
         self.on_way_back: Callable[[], None] = lambda: None
         """Called when a development chain has gone back."""
         self._returns = 0
-        self.news = asyncio.Event()
+        self.head_changed = asyncio.Event()
         """Set and replaced when there is a new block, or the arrangement changes."""
 
     async def run(self) -> None:
@@ -111,23 +111,23 @@ class Router:
         """The shard key under which a recipient lives."""
         return (await self.locate([recipient]))[recipient].shard_key
 
-    # --- questions
+    # --- queries
 
-    async def ask(self, question: Question[Any, Any]) -> bytes:
-        """Ask the shard that a question is about. Returns the encoded answer. Raises Unavailable."""
-        place, epoch = question.place, question.as_of
+    async def request(self, query: Query[Any, Any]) -> bytes:
+        """Ask the shard that a query is about. Returns the encoded answer. Raises Unavailable."""
+        place, epoch = query.place, query.as_of
 
         async def attempt() -> bytes:
             key = place if isinstance(place, int) else await self._key_of_place(place, epoch)
-            return await self._ask_at(key, question)
+            return await self._ask_at(key, query)
 
         return await self.settled(attempt)
 
-    async def find_logs(self, query: ReadLogs) -> LogsAnswer:
+    async def find_logs(self, query: ReadLogs) -> LogsResponse:
         """Search one shard for logs. Raises Unavailable."""
 
-        async def attempt() -> LogsAnswer:
-            return await self.slaves.ask_replica(ShardId(query.shard_id), query, LogsAnswer)
+        async def attempt() -> LogsResponse:
+            return await self.slaves.request_replica(ShardId(query.shard_id), query, LogsResponse)
 
         return await self.settled(attempt)
 
@@ -150,18 +150,18 @@ class Router:
         try:
             async with asyncio.timeout(CATCH_UP_TIMEOUT_MS / 1000):
                 while self.arrangement == known:
-                    await self.news.wait()
+                    await self.head_changed.wait()
         except TimeoutError as error:
             raise Unavailable("shards are being moved, try again in a moment") from error
 
     # --- within
 
-    async def _ask_at(self, key: ShardKey, question: Question[Any, Any]) -> bytes:
+    async def _ask_at(self, key: ShardKey, query: Query[Any, Any]) -> bytes:
         """Ask the shard with a key, once. Raises Elsewhere, Unavailable."""
         shard_count = self.root.head().shard_count
         shard_id = shard_of(key, shard_count)
-        asked = Ask(shard_id, shard_count, encode_question(question))
-        return (await self.slaves.ask_replica(shard_id, asked, Answer)).value
+        asked = QueryRequest(shard_id, shard_count, encode_query(query))
+        return (await self.slaves.request_replica(shard_id, asked, Response)).value
 
     async def _key_of_place(self, place: Recipient | Address, epoch: Epoch | None) -> ShardKey:
         """Where an account is found after an epoch, or now.
@@ -187,42 +187,42 @@ class Router:
         epoch = head if epoch is None else epoch
         if key == home_key(recipient):
             wanted = ReadCode(recipient, epoch)
-            code = read_answer(wanted, await self._ask_at(key, wanted))
+            code = read_response(wanted, await self._ask_at(key, wanted))
             return bool(code) and delegate_of(code) is None
         if epoch >= head:
             return True
-        question = ReadAccount(recipient, epoch)
-        account = read_answer(question, await self._ask_at(key, question))
+        query = ReadAccount(recipient, epoch)
+        account = read_response(query, await self._ask_at(key, query))
         return account is not None and account.is_taken and account.shard_key == key
 
     async def _ask_directory(self, recipients: list[Recipient]) -> dict[Recipient, Location]:
-        answer = await self.root.ask(Locate(list(recipients)))
+        answer = await self.root.request(Locate(list(recipients)))
         if not isinstance(answer, Located):
             raise InvalidInput(f"the master answered with {type(answer).__name__}")
         return dict(zip(recipients, answer.locations, strict=True))
 
     def _take_block(self, block: RootBlock) -> None:
         self.placement.take(block)
-        self._tell_news()
+        self._signal_change()
 
     def _go_back(self, block: RootBlock) -> None:
         self.placement.go_back(block)
-        self.bookmarks.go_back(block.number)
+        self.filter_positions.go_back(block.number)
         self.on_way_back()
-        self._tell_news()
+        self._signal_change()
 
     def _rearrange(self, topology: Topology) -> None:
         changed = self.slaves.follow(topology)
-        self._tell_news()
+        self._signal_change()
         if changed:
             self.on_new_pools(changed)
 
     def _return(self, shards: Sequence[ShardId]) -> None:
         self._returns += 1
-        self._tell_news()
+        self._signal_change()
         self.on_new_pools(shards)
 
-    def _tell_news(self) -> None:
-        """Wake the questions that wait for a new arrangement."""
-        self.news.set()
-        self.news = asyncio.Event()
+    def _signal_change(self) -> None:
+        """Wake the queries that wait for a new arrangement."""
+        self.head_changed.set()
+        self.head_changed = asyncio.Event()

@@ -24,8 +24,8 @@ from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.metrics.measuring import measure_peer
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
-from quarkparsec.jsonrpc.service import check_room
-from quarkparsec.wire.attendance import Attendance, Measurement, Measurements
+from quarkparsec.jsonrpc.service import check_budget
+from quarkparsec.wire.member_status import Measurement, Measurements, MemberStatus
 
 
 class Scrapes:
@@ -38,7 +38,7 @@ class Scrapes:
         self._survey: asyncio.Task[bytes] | None = None
         self._kept_until_ms = 0
 
-    async def answer(self, body: bytes, client: Client) -> bytes:
+    async def handle(self, body: bytes, client: Client) -> bytes:
         """All metrics, in Prometheus's text format. They cost a client as much as any answer of that size.
 
         Raises Unavailable if there is no room for them.
@@ -47,7 +47,7 @@ class Scrapes:
             self._survey = asyncio.create_task(self._make_survey())
         text = await asyncio.shield(self._survey)  # a client that leaves doesn't end it
         client.add_bytes(len(text))
-        check_room(client)
+        check_budget(client)
         return text
 
     async def _make_survey(self) -> bytes:
@@ -60,9 +60,9 @@ class Scrapes:
         slaves: list[str] = []
         with contextlib.suppress(Unavailable):  # no master has named them yet
             slaves = self._slaves.names
-        requests = [partial(self._slaves.ask, name, kind=Measurements) for name in slaves]
+        requests = [partial(self._slaves.request, name, kind=Measurements) for name in slaves]
         of_master, *of_slaves = await asyncio.gather(
-            measure_peer(self._root.ask, SCRAPE_WAIT_MS),
+            measure_peer(self._root.request, SCRAPE_WAIT_MS),
             *(measure_peer(request, SCRAPE_WAIT_MS) for request in requests),
         )
         is_up = {
@@ -79,7 +79,7 @@ class Scrapes:
     def _of_processes(self, is_up: Mapping[str, bool], *, is_led: bool) -> Iterator[Measurement]:
         yield Metric.CHAIN_UP.at(is_led and not self._root.trouble.chain)
         if is_led:
-            yield from _of_attendance(self._root.attendance, is_up)
+            yield from _of_member_status(self._root.member_status, is_up)
         if self._root.master:
             yield Metric.PROCESS_UP.at(is_led, self._root.master, "master")
         yield Metric.PROCESS_UP.at(1, self._meter.name, "gateway")
@@ -97,16 +97,18 @@ class Scrapes:
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
 
 
-def _of_attendance(attendance: Attendance, is_up: Mapping[str, bool]) -> Iterator[Measurement]:
+def _of_member_status(
+    member_status: MemberStatus, is_up: Mapping[str, bool]
+) -> Iterator[Measurement]:
     """What the leading master has said about the others."""
-    for each in attendance.processes:
+    for each in member_status.processes:
         is_there = each.away_since_s is None
         yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)
         if each.kind in ("master", "etcd"):
             yield Metric.PROCESS_LEADS.at(each.leads, each.name, each.kind)
         if each.kind == "master" and is_there:
             yield Metric.STANDBY_LAG_BLOCKS.at(each.lag, each.name)
-    for shard_id, replicas in enumerate(attendance.replicas):
+    for shard_id, replicas in enumerate(member_status.replicas):
         for replica in replicas:
             is_working = replica.stage.is_working and is_up.get(replica.slave, False)
             yield Metric.REPLICA_UP.at(is_working, shard_id, replica.slave)

@@ -8,12 +8,12 @@ from typing import Final, TypeVar
 from cluster.bus.connection import Credentials
 from cluster.bus.links import SlaveLinks
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.gateway.offers import with_new_leaders
+from quarkparsec.gateway.resubmission import with_new_leaders
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 
 class Slaves:
@@ -62,17 +62,19 @@ class Slaves:
         """Whether another slave can replace the one that leads a shard."""
         return len(self.group(shard_id).replicas) > 1
 
-    async def ask_replica(self, shard_id: ShardId, message: Message, kind: type[Answer]) -> Answer:
+    async def request_replica(
+        self, shard_id: ShardId, message: Message, kind: type[Response]
+    ) -> Response:
         """Ask the leader of a shard, or another replica if the leader can't answer. Raises Unavailable."""
         group = self.group(shard_id)
         others = [name for name in group.replicas if name != group.leader]
         *first, last = group.leader, *others
         for name in first:
             with contextlib.suppress(Unavailable):
-                return await self.ask(name, message, kind)
-        return await self.ask(last, message, kind)
+                return await self.request(name, message, kind)
+        return await self.request(last, message, kind)
 
-    async def ask(self, name: str, message: Message, kind: type[Answer]) -> Answer:
+    async def request(self, name: str, message: Message, kind: type[Response]) -> Response:
         """Ask a slave for an answer of this type. Raises Unavailable if the slave can't be reached."""
         link = self._links.link(name)
         if link is None:

@@ -18,7 +18,7 @@ from quarkparsec.gateway.search import (
     Search,
     SearchFailed,
     SearchKind,
-    SlaveAnswer,
+    SlaveResponse,
     Sought,
 )
 from quarkparsec.types import Hash32
@@ -44,14 +44,14 @@ class TransactionSearch:
         return await self._look(HOW_FAR, transaction_hash, head)
 
     async def _look(
-        self, question: SearchKind[Sought], transaction_hash: Hash32, epoch: int
+        self, kind: SearchKind[Sought], transaction_hash: Hash32, epoch: int
     ) -> Sought | None:
         slaves = self._router.slaves
-        search = Search(question, epoch, self._router.placement.keys_of(transaction_hash))
+        search = Search(kind, epoch, self._router.placement.keys_of(transaction_hash))
         effect = search.step(Begin(slaves.topology))
         while isinstance(effect, AskSlaves | Pause):
             if isinstance(effect, AskSlaves):
-                outcomes = await self._ask(question, transaction_hash, effect)
+                outcomes = await self._ask(kind, transaction_hash, effect)
                 effect = search.step(Answered(outcomes))
             else:
                 await asyncio.sleep(effect.duration_ms / 1000)
@@ -61,15 +61,15 @@ class TransactionSearch:
         return None if isinstance(effect, Nowhere) else effect.found
 
     async def _ask(
-        self, question: SearchKind[Sought], transaction_hash: Hash32, ask: AskSlaves
-    ) -> list[SlaveAnswer[Sought] | QuarkparsecError]:
+        self, kind: SearchKind[Sought], transaction_hash: Hash32, ask: AskSlaves
+    ) -> list[SlaveResponse[Sought] | QuarkparsecError]:
         """The answer of each slave. A single slave is asked without a new task, because most receipts are found that
         way."""
-        message = question.ask(transaction_hash, ask.epoch)
+        message = kind.request(transaction_hash, ask.epoch)
 
-        async def outcome(slave: str) -> SlaveAnswer[Sought] | QuarkparsecError:
+        async def outcome(slave: str) -> SlaveResponse[Sought] | QuarkparsecError:
             try:
-                return await self._router.slaves.ask(slave, message, question.answer)
+                return await self._router.slaves.request(slave, message, kind.response)
             except QuarkparsecError as error:
                 return error
 

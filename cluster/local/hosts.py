@@ -20,19 +20,21 @@ from cluster.config import (
     ProcessConfig,
     SlaveConfig,
 )
-from cluster.local.shape import BUS_PORT_OFFSET, Doors, Replicas
+from cluster.local.shape import BUS_PORT_OFFSET, Replicas, RpcPorts
 from quarkparsec.errors import InvalidInput
 
 ETCD_PORT: Final = 2379
 
 
-def config_of_hosts(hosts: Sequence[str], replicas: Replicas, doors: Doors) -> ClusterConfig:
+def config_of_hosts(
+    hosts: Sequence[str], replicas: Replicas, rpc_ports: RpcPorts
+) -> ClusterConfig:
     """The configuration of a new cluster on these hosts. Raises InvalidInput."""
     if len(set(hosts)) != len(hosts):
         raise InvalidInput("each host may be named only once")
     if len(hosts) < replicas:
         raise InvalidInput(f"{replicas} replicas need at least {replicas} hosts")
-    bus_port = doors.rpc_port + BUS_PORT_OFFSET
+    bus_port = rpc_ports.rpc_port + BUS_PORT_OFFSET
     numbered = list(enumerate(hosts))
     return ClusterConfig(
         genesis="genesis.json",
@@ -41,7 +43,9 @@ def config_of_hosts(hosts: Sequence[str], replicas: Replicas, doors: Doors) -> C
         masters=[MasterConfig(f"master-{i}", host, bus_port) for i, host in numbered[:replicas]],
         slaves=[SlaveConfig(f"slave-{i}", host, bus_port + 1) for i, host in numbered],
         gateways=[
-            GatewayConfig(f"gateway-{i}", host, doors.rpc_port, Endpoint(host, doors.admin_port))
+            GatewayConfig(
+                f"gateway-{i}", host, rpc_ports.rpc_port, Endpoint(host, rpc_ports.admin_port)
+            )
             for i, host in numbered
         ],
         etcd=_etcd(hosts[:replicas]) if replicas > 1 else None,

@@ -22,7 +22,7 @@ from rich.console import Console
 from cluster.command import Command
 from cluster.config import ClusterConfig
 from cluster.data_lock import running_slaves
-from cluster.disk.room import shortage
+from cluster.disk.free_space import shortage
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner, known_keys

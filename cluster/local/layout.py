@@ -48,7 +48,7 @@ from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
 from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import free_bus_ports
-from cluster.local.shape import Doors, Replicas, new_config, with_doors, with_replicas
+from cluster.local.shape import Replicas, RpcPorts, new_config, with_replicas, with_rpc_ports
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from quarkparsec.chain.block import RootBlock
@@ -79,9 +79,9 @@ class Options(NamedTuple):
     """Whether it is a development chain."""
 
     @property
-    def doors(self) -> Doors:
+    def rpc_ports(self) -> RpcPorts:
         """The ports for clients."""
-        return Doors(self.rpc_port, self.admin_port)
+        return RpcPorts(self.rpc_port, self.admin_port)
 
 
 class DataDirectory:
@@ -158,7 +158,7 @@ class DataDirectory:
             text = _read_genesis(options.genesis or DEVNET, options.shards)
             text = for_development(text, int(time.time())) if options.dev else text
             genesis = parse_genesis(text)
-            config = new_config(genesis, options.replicas or 1, options.slaves, options.doors)
+            config = new_config(genesis, options.replicas or 1, options.slaves, options.rpc_ports)
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
             self.create(text, genesis)
         config = with_rules(config, options.rules)
@@ -285,9 +285,9 @@ class DataDirectory:
                 raise InvalidInput(
                     f"this cluster has {held.replicas} replicas; start it with --replicas 1 first"
                 )
-            held = with_replicas(held, replicas, options.doors)
+            held = with_replicas(held, replicas, options.rpc_ports)
         held = replace(held, min_epoch_ms=options.min_epoch_ms)
-        return with_doors(held, options.doors)
+        return with_rpc_ports(held, options.rpc_ports)
 
 
 def check_options(options: Options) -> None:

@@ -53,11 +53,11 @@ class LogFile:
             self._read_bytes = 0
         with self._path.open("rb") as file:
             file.seek(self._read_bytes)
-            news = file.read(LOG_READ_BYTES_MAX)
-        if b"\n" in news or len(news) < LOG_READ_BYTES_MAX:
-            news = news[: news.rfind(b"\n") + 1]
-        self._read_bytes += len(news)
-        return news.decode(errors="replace").splitlines()
+            added = file.read(LOG_READ_BYTES_MAX)
+        if b"\n" in added or len(added) < LOG_READ_BYTES_MAX:
+            added = added[: added.rfind(b"\n") + 1]
+        self._read_bytes += len(added)
+        return added.decode(errors="replace").splitlines()
 
     def _important(self, lines: list[str]) -> Iterator[str]:
         _, log_format, least = self._options

@@ -63,8 +63,8 @@ def check_ports(config: ClusterConfig) -> None:
     gateway, *others = config.gateways
     if gateway.port == gateway.admin.port:
         raise InvalidInput("--rpc-port and --admin-port must differ")
-    _check_door(gateway.host, gateway.port, "--rpc-port")
-    _check_door(gateway.admin.host, gateway.admin.port, "--admin-port")
+    _check_policy(gateway.host, gateway.port, "--rpc-port")
+    _check_policy(gateway.admin.host, gateway.admin.port, "--admin-port")
     for other in others:
         _check_own(other.name, other.host, other.port)
         _check_own(other.name, other.admin.host, other.admin.port)
@@ -76,7 +76,7 @@ def check_ports(config: ClusterConfig) -> None:
             _check_own(f"etcd-{index}", member.host, port)
 
 
-def _check_door(host: str, port: int, option: str) -> None:
+def _check_policy(host: str, port: int, option: str) -> None:
     """Check a port for clients."""
     try:
         if is_free(host, port):

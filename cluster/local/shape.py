@@ -37,7 +37,7 @@ SLAVES: Final = 2
 Replicas = Literal[1, 3, 5]
 
 
-class Doors(NamedTuple):
+class RpcPorts(NamedTuple):
     """The ports for clients that the user asked for."""
 
     rpc_port: int
@@ -45,7 +45,7 @@ class Doors(NamedTuple):
 
 
 def new_config(
-    genesis: Genesis, replicas: Replicas, slaves: int | None, doors: Doors
+    genesis: Genesis, replicas: Replicas, slaves: int | None, rpc_ports: RpcPorts
 ) -> ClusterConfig:
     """The configuration of a new cluster. Raises InvalidInput."""
     count = max(SLAVES, replicas) if slaves is None else slaves
@@ -55,8 +55,8 @@ def new_config(
         )
     if count < replicas:
         raise InvalidInput(f"{replicas} replicas need at least {replicas} slaves")
-    first = doors.rpc_port + BUS_PORT_OFFSET
-    master_port, *slave_ports = free_bus_ports(LOOPBACK, first, 1 + count, doors)
+    first = rpc_ports.rpc_port + BUS_PORT_OFFSET
+    master_port, *slave_ports = free_bus_ports(LOOPBACK, first, 1 + count, rpc_ports)
     alone = ClusterConfig(
         genesis="genesis.json",
         secret="secret",  # noqa: S106 - a file's name
@@ -67,10 +67,10 @@ def new_config(
         ],
         gateways=[],
     )
-    return with_doors(with_replicas(alone, replicas, doors), doors)
+    return with_rpc_ports(with_replicas(alone, replicas, rpc_ports), rpc_ports)
 
 
-def with_replicas(config: ClusterConfig, replicas: Replicas, doors: Doors) -> ClusterConfig:
+def with_replicas(config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts) -> ClusterConfig:
     """The same cluster with another number of masters, and with enough slaves. It keeps those that it has."""
     first, gateways = config.masters[0], config.gateways[:replicas]
     if replicas == 1:
@@ -79,7 +79,9 @@ def with_replicas(config: ClusterConfig, replicas: Replicas, doors: Doors) -> Cl
         )
     taken = [first.port, *(slave.port for slave in config.slaves)]
     names = [f"slave-{index}" for index in range(len(config.slaves), replicas)]
-    (*row,) = free_row(LOOPBACK, max(taken) + 1, 3 * replicas - 1 + len(names), (*taken, *doors))
+    (*row,) = free_row(
+        LOOPBACK, max(taken) + 1, 3 * replicas - 1 + len(names), (*taken, *rpc_ports)
+    )
     slaves = [SlaveConfig(name, LOOPBACK, row.pop()) for name in names]
     masters = [
         MasterConfig(f"master-{index}", LOOPBACK, port)
@@ -96,13 +98,13 @@ def with_replicas(config: ClusterConfig, replicas: Replicas, doors: Doors) -> Cl
     )
 
 
-def with_doors(config: ClusterConfig, doors: Doors) -> ClusterConfig:
+def with_rpc_ports(config: ClusterConfig, rpc_ports: RpcPorts) -> ClusterConfig:
     """The same cluster with these ports for clients. Gateways that a user has added stay as they are."""
     added = config.gateways[config.replicas :]
-    taken = [*doors, *(port for one in added for port in (one.port, one.admin.port))]
-    others = free_bus_ports(LOOPBACK, doors.rpc_port + 1, 2 * config.replicas - 2, taken)
-    public = [doors.rpc_port, *others[: config.replicas - 1]]
-    admin = [doors.admin_port, *others[config.replicas - 1 :]]
+    taken = [*rpc_ports, *(port for one in added for port in (one.port, one.admin.port))]
+    others = free_bus_ports(LOOPBACK, rpc_ports.rpc_port + 1, 2 * config.replicas - 2, taken)
+    public = [rpc_ports.rpc_port, *others[: config.replicas - 1]]
+    admin = [rpc_ports.admin_port, *others[config.replicas - 1 :]]
     gateways = []
     for index, ports in enumerate(zip(public, admin, strict=True)):
         at = Endpoint(LOOPBACK, ports[1])

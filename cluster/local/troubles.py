@@ -18,7 +18,7 @@ from rich.console import Console
 from cluster import ROOT
 from cluster.advice import IS_INSTALLED, as_typed
 from cluster.limits import TROUBLE_POLL_MS
-from quarkparsec.shard.setback import REPAIR_SCRIPT
+from quarkparsec.shard.failure import REPAIR_SCRIPT
 
 View = dict[str, Any]
 
@@ -36,7 +36,7 @@ class Troubles:
         self._said: dict[str, str] = {}
 
     async def follow(self, read_view: Callable[[], Awaitable[View | None]]) -> None:
-        """Read the cluster's view again and again, until the task is cancelled. None means no news.
+        """Read the cluster's view again and again, until the task is cancelled. None means no answer.
 
         A problem that is over within a second or two, such as a restart, is not printed.
         """

@@ -1,4 +1,4 @@
-"""Runs child processes and restarts those that exit.
+"""Process supervisor: runs child processes and restarts those that exit.
 
 quarkparsec/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are still there
 after a while. If this process dies before it can stop them, they are killed.

@@ -114,7 +114,7 @@ class Etcd:
             self._connection.close()
             self._connection = None
 
-    def ask(self, path: str, body: Mapping[str, Any], timeout_ms: float) -> dict[str, Any]:
+    def request(self, path: str, body: Mapping[str, Any], timeout_ms: float) -> dict[str, Any]:
         """The answer of some member. Raises Unavailable if none came in time: the request may still be carried out.
 
         Raises Rejected if etcd refuses the request, and LeaseEnded.
@@ -145,7 +145,7 @@ class Etcd:
     ) -> tuple[bool, list[list[Pair]]]:
         """Make changes if all conditions hold; otherwise carry out `otherwise`. Returns which, and what was read."""
         body = {"compare": conditions, "success": changes, "failure": otherwise}
-        answer = self.ask("kv/txn", body, timeout_ms)
+        answer = self.request("kv/txn", body, timeout_ms)
         found = [
             [_found(pair) for pair in one.get("response_range", {}).get("kvs", [])]
             for one in answer.get("responses", [])
@@ -158,7 +158,7 @@ class Etcd:
 
     def is_leader(self) -> bool:
         """Whether the member that answers leads the others. Raises Unavailable."""
-        status = self.ask("maintenance/status", {}, ETCD_TIMEOUT_MS)
+        status = self.request("maintenance/status", {}, ETCD_TIMEOUT_MS)
         return bool(status.get("leader") == status["header"]["member_id"])
 
     def wait_for_change(self, first: str, stop: str, timeout_ms: int) -> bool:

@@ -22,6 +22,7 @@ from cluster.master.etcd import (
     was_created,
 )
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.root.failover.master_failover import LogState
 from quarkparsec.root.root_log import (
     FIRST,
     FORMAT,
@@ -38,7 +39,6 @@ from quarkparsec.root.root_log import (
     read_entry,
     read_position,
 )
-from quarkparsec.root.succession import LogState
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Hash32
 from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, check_format
@@ -82,7 +82,7 @@ class EtcdLog:
             left_by.decode(),
         )
 
-    def wait_for_news(self) -> bool:
+    def wait_for_change(self) -> bool:
         """Wait until the leader or the last position has changed since `state` was called, but not for long."""
         first, stop = self._prefix + LAST, self._prefix + LEADER + "~"
         return self._etcd.wait_for_change(first, stop, STANDBY_WAIT_MS)
@@ -173,8 +173,8 @@ class EtcdLog:
         """Let etcd drop old values, which it keeps otherwise. It doesn't matter if that fails now and then."""
         with contextlib.suppress(Unavailable, Rejected):
             wanted = get(self.leader_key)["request_range"]
-            header = self._etcd.ask("kv/range", wanted, ETCD_ATTEMPT_MS)["header"]
-            self._etcd.ask("kv/compaction", {"revision": header["revision"]}, ETCD_ATTEMPT_MS)
+            header = self._etcd.request("kv/range", wanted, ETCD_ATTEMPT_MS)["header"]
+            self._etcd.request("kv/compaction", {"revision": header["revision"]}, ETCD_ATTEMPT_MS)
 
     def _put(self, key: str, value: bytes) -> dict[str, Any]:
         return put(self._prefix + key, value)

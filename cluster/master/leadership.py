@@ -1,4 +1,4 @@
-"""Leadership: one master leads, and the others know when it doesn't any more.
+"""Leader election: one master leads, and the others know when it doesn't any more.
 
 The leading master has a key in etcd that is bound to a lease of two seconds (cluster/master/lease.py). It renews the
 lease all the time, in a thread of its own, so that nothing delays that.

@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 from cluster.bus.connection import Connection
-from cluster.disk.room import shortage
+from cluster.disk.free_space import shortage
 from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.identity import Identity
 from cluster.limits import (
@@ -29,19 +29,19 @@ from cluster.limits import (
     MAKE_READY_MS,
     STRANGE_SLAVES_MAX,
 )
-from cluster.master.appointments import Appointments
+from cluster.master.dev_orders import DevOrders
 from cluster.master.etcd_log import Deposed
+from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
-from cluster.master.owner import OwnersOrders
-from cluster.master.register import Register
 from cluster.master.root_reads import read_root
+from cluster.master.shard_failover import ShardFailover
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
-from quarkparsec.root.abilities import Abilities
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
+from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import (
     ClockRead,
@@ -61,16 +61,16 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch
-from quarkparsec.wire.attendance import (
+from quarkparsec.wire.copies import ReadRootHashes
+from quarkparsec.wire.development import Order, ReadSettings
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.epoch import FromMaster, FromShard, Work
+from quarkparsec.wire.member_status import (
     Measurements,
     ReadMeasurements,
     SlaveReport,
     StandbyReport,
 )
-from quarkparsec.wire.copies import ReadRootHashes
-from quarkparsec.wire.development import Order, ReadSettings
-from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.epoch import FromMaster, FromShard, Work
 from quarkparsec.wire.moves import MoveReport
 from quarkparsec.wire.operations import MakeReady, Operation, Reshard, Resharded
 from quarkparsec.wire.queries import Nothing
@@ -104,18 +104,18 @@ class Master:
         store: Store,
         meter: MasterMeter,
         left_ms: Callable[[], int] = lambda: _FOREVER_MS,
-        register: Register | None = None,
+        health: HealthMonitor | None = None,
     ) -> None:
         """`store` has a root chain. `left_ms` says for how long this master surely leads.
 
-        `register`: who is there. A single master begins a new one.
+        `health`: who is there. A single master begins a new one.
         """
         self._folder: Final = identity.folder / name
         self._store: Final = store
         self._meter: Final = meter
         self._left_ms: Final = left_ms
         self._has_standbys: Final = len(identity.config.masters) > 1
-        self._register: Final = register or Register(identity.config, name)
+        self._health: Final = health or HealthMonitor(identity.config, name)
         self._has_term: Final = asyncio.Event()
         """Set once the term is durable, so that no other master can have the same one."""
         self._chain: Final = RootStore(store)
@@ -145,14 +145,14 @@ class Master:
             Role.GATEWAY, name
         )  # it asks slaves, and gives no orders
         self.moves: Final = MasterMoves(self.machine, self.driver, credentials, self._tell)
-        self._owner: Final = OwnersOrders(self.machine, self.driver)
-        self._abilities: Final = Abilities()
-        self._appointments: Final = Appointments(
+        self._dev_orders: Final = DevOrders(self.machine, self.driver)
+        self._eligibility: Final = Eligibility()
+        self._failover: Final = ShardFailover(
             self.machine,
             self.driver,
             self.moves,
             self._slaves,
-            self._abilities,
+            self._eligibility,
             identity.config.replicas,
         )
 
@@ -181,8 +181,8 @@ class Master:
         for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._followers):
             peer.close()
         self.moves.close()
-        self._appointments.close()
-        self._register.close()
+        self._failover.close()
+        self._health.close()
         self.driver.stop()
         self._thread.shutdown(wait=True, cancel_futures=True)
 
@@ -198,7 +198,7 @@ class Master:
     def notice(self, connection: Connection, message: Message) -> None:
         peer = connection.peer
         if peer.role is Role.MASTER and isinstance(message, StandbyReport):
-            self._register.hear(connection, message, self.machine.head.number)
+            self._health.hear(connection, message, self.machine.head.number)
             return
         if (
             not isinstance(message, FromShard | MoveReport | SlaveReport)
@@ -208,14 +208,14 @@ class Master:
         if self._topology.slave(peer.name) is None or not self._left_ms():
             return  # not added yet, or just removed; or another master may lead
         if isinstance(message, SlaveReport):
-            self._register.hear(connection, message, self.machine.head.number)
-            self._abilities.hear(peer.name, message.condition)
+            self._health.hear(connection, message, self.machine.head.number)
+            self._eligibility.hear(peer.name, message.condition)
         elif isinstance(message, MoveReport):
             self.moves.hear(peer.name, message)
         elif message.shard_id in self._topology.shards_of(peer.name):
             self.driver.step(message)  # otherwise the shard has just moved away
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         self._check_may_ask(connection.peer, message)
         if not self._left_ms():
             raise Unavailable("this master doesn't lead any more")
@@ -227,7 +227,7 @@ class Master:
             case ReadMeasurements():
                 return await self._measure(connection)
             case Follow():
-                self._register.hear(connection, message, self.machine.head.number)
+                self._health.hear(connection, message, self.machine.head.number)
                 self._follow(connection)
                 return Nothing()
         return read_root(self._store, self._chain, self._directory, message)
@@ -237,18 +237,18 @@ class Master:
         if isinstance(message, Reshard):
             return await self._reshard(message.shard_count)
         if isinstance(message, Operation):
-            return await self.moves.answer(message)
-        return await self._owner.answer(message)
+            return await self.moves.handle(message)
+        return await self._dev_orders.handle(message)
 
     def closed(self, connection: Connection) -> None:
         self._followers.discard(connection)
-        self._register.lose(connection)
+        self._health.lose(connection)
         name = connection.peer.name
         if self._waiting_slaves.get(name) is connection:
             del self._waiting_slaves[name]
         if self._slaves.get(name) is connection:
             del self._slaves[name]
-            self._abilities.lose(name)
+            self._eligibility.lose(name)
             self._report_loss(name)
             self.moves.slave_down(name)
             for shard_id in self._topology.shards_of(name):
@@ -271,8 +271,8 @@ class Master:
             self.driver.fail(Deposed(words))
             return
         self._take_shortage(words)
-        if self._register.look(self._topology):
-            self._tell_followers(self._register.latest)
+        if self._health.look(self._topology):
+            self._tell_followers(self._health.latest)
         loop = asyncio.get_running_loop()
         self._next_look = loop.call_later(CLOCK_READ_MS / 1000, self._look_around)
 
@@ -351,9 +351,9 @@ class Master:
 
     def _report_exclusion(self, effect: Excluded) -> None:
         slave = self._topology.holder(effect.shard_id)
-        is_news = slave in self._slaves and not self.machine.members[effect.shard_id].is_held
+        is_unexpected = slave in self._slaves and not self.machine.members[effect.shard_id].is_held
         log.log(
-            logging.WARNING if is_news else logging.INFO,
+            logging.WARNING if is_unexpected else logging.INFO,
             "shard %d is excluded from new epochs: %s; unless it returns, read the log of %s",
             effect.shard_id,
             effect.reason,
@@ -382,7 +382,7 @@ class Master:
         elif isinstance(effect, Rewound):
             self._tell_followers(WentBack(effect.block.encode()))
         elif isinstance(effect, Ordered):
-            self._owner.finish(effect)
+            self._dev_orders.finish(effect)
         elif isinstance(effect, Rearranged | Held):
             if isinstance(effect, Rearranged):
                 self._tell_topology(effect.topology)
@@ -398,7 +398,7 @@ class Master:
             peer.notify(_topology_message(topology))
         for name in [name for name in self._slaves if topology.slave(name) is None]:
             self._waiting_slaves[name] = self._slaves.pop(name)
-            self._abilities.lose(name)
+            self._eligibility.lose(name)
             self.moves.slave_down(name)
         for name in [name for name in self._waiting_slaves if topology.slave(name) is not None]:
             self._meet(name, self._waiting_slaves.pop(name))
@@ -425,13 +425,13 @@ class Master:
         connection.notify(_topology_message(self._topology))
         connection.notify(RootCommitted(self.machine.head.encode()))
         connection.notify(self._trouble_message())
-        connection.notify(self._register.latest)
+        connection.notify(self._health.latest)
         self._followers.add(connection)
 
     async def _measure(self, asker: Connection) -> Measurements:
         busy = sum(one.joined and one.work is Work.READY for one in self.machine.members)
         own = [Metric.SHARDS_WITH_WORK.at(busy), *self._meter.measure()]
-        return Measurements(own + await self._register.measure_others(asker))
+        return Measurements(own + await self._health.measure_others(asker))
 
     def _is_applied(self) -> bool:
         head = self.machine.head.number

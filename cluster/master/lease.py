@@ -49,7 +49,7 @@ class LeaderLease:
     def win(self) -> bool:
         """Create the leader key. Returns False if another master has one. Raises Unavailable."""
         began_ms = self._now_ms()
-        self._id = self._etcd.ask("lease/grant", {"TTL": LEASE_S}, ETCD_TIMEOUT_MS)["ID"]
+        self._id = self._etcd.request("lease/grant", {"TTL": LEASE_S}, ETCD_TIMEOUT_MS)["ID"]
         mine = put(self._leader_key, self._name.encode(), self._id)
         _, read = self._etcd.commit(
             [was_created(self._leader_key, 0)],
@@ -66,7 +66,7 @@ class LeaderLease:
         """Make the lease last longer. Raises Deposed if it has ended, or if nobody knows."""
         began_ms = self._now_ms()
         try:
-            answer = self._etcd.ask("lease/keepalive", {"ID": self._id}, self.left_ms())
+            answer = self._etcd.request("lease/keepalive", {"ID": self._id}, self.left_ms())
         except Unavailable as error:
             raise Deposed(f"the lease of this master couldn't be renewed: {error}") from error
         left_s = int(answer.get("TTL", 0))
@@ -79,7 +79,7 @@ class LeaderLease:
         self.end()
         if self._id:
             with contextlib.suppress(Unavailable, Rejected):
-                self._etcd.ask("lease/revoke", {"ID": self._id}, ETCD_ATTEMPT_MS)
+                self._etcd.request("lease/revoke", {"ID": self._id}, ETCD_ATTEMPT_MS)
 
     def _set_end(self, began_ms: int, left_s: int) -> None:
         self._until_ms = began_ms + left_s * 1000 - _MARGIN_MS

@@ -17,7 +17,7 @@ from cluster.master.process import check_succession
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.limits import ANSWER_TIMEOUT_MS
+from quarkparsec.limits import RESPONSE_TIMEOUT_MS
 from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
 from quarkparsec.root.store import RootStore, term_batch
 
@@ -27,7 +27,7 @@ TERMS_SKIPPED: Final = 2**20
 """Slaves and gateways ignore masters whose term is lower than the last one that they have heard of. This master may
 not know the last terms of a log that is lost."""
 
-_LEAD_TIMEOUT_S: Final = ANSWER_TIMEOUT_MS / 1000
+_LEAD_TIMEOUT_S: Final = RESPONSE_TIMEOUT_MS / 1000
 """The lease of a master that was just stopped ends within this time."""
 
 

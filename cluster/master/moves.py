@@ -68,7 +68,7 @@ class MasterMoves:
 
     # --- operators
 
-    async def answer(self, operation: Operation) -> Moves:
+    async def handle(self, operation: Operation) -> Moves:
         """Carry out an operator's request. Raises Rejected, Unavailable."""
         match operation:
             case MoveShard():

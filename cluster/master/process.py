@@ -12,20 +12,20 @@ from contextlib import closing
 
 from cluster.bus.connection import Listener, listen
 from cluster.disk.durable import put_aside
+from cluster.disk.free_space import wait_for_room
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.room import wait_for_room
 from cluster.gateway.process import serve
 from cluster.identity import Identity
 from cluster.master.etcd import Access, Etcd, load_access
 from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
+from cluster.master.health import HealthMonitor
 from cluster.master.leadership import Leadership
 from cluster.master.leading import Master
-from cluster.master.register import Register
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import Damaged, DiskFull, InvalidInput
+from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
-from quarkparsec.root.succession import check_alone
 from quarkparsec.store import Store
 from quarkparsec.wire.session import Role
 
@@ -111,11 +111,11 @@ async def _take_turns(
     while True:
         with closing(Standby(identity, name, database, access, meter)) as standby:
             leadership = await standby.until_leading()
-        register = Register(identity.config, name, access, standby.link.heard)
+        health = HealthMonitor(identity.config, name, access, standby.link.heard)
         etcd = Etcd(access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:
-            await _lead(identity, name, store, meter, begun, leadership, register)
+            await _lead(identity, name, store, meter, begun, leadership, health)
         except Deposed as deposed:
             log.warning(
                 "%s doesn't lead any more: %s; if no other master takes over, check etcd",
@@ -134,7 +134,7 @@ async def _lead(
     meter: MasterMeter,
     begun: asyncio.Event,
     leadership: Leadership | None = None,
-    register: Register | None = None,
+    health: HealthMonitor | None = None,
 ) -> None:
     """Run a master until it fails or loses its leadership. Raises the error that stopped it."""
     config, credentials = identity.config.master(name), identity.credentials(Role.MASTER, name)
@@ -142,7 +142,7 @@ async def _lead(
         master = Master(identity, name, store, meter)
         ends = [master.driver.failed]
     else:
-        master = Master(identity, name, store, meter, leadership.left_ms, register)
+        master = Master(identity, name, store, meter, leadership.left_ms, health)
         ends = [master.driver.failed, asyncio.create_task(leadership.keep())]
     bus: Listener | None = None
     try:

@@ -1,4 +1,4 @@
-"""The master's answers to questions about the root chain and the directory. They change nothing."""
+"""The master's answers to queries about the root chain and the directory. They change nothing."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from quarkparsec.wire.root_queries import Locate, Located, ReadRootBlock, ReadRo
 
 
 def read_root(store: Store, chain: RootStore, directory: Directory, query: Message) -> Message:
-    """Answer a question. Raises InvalidInput for any other message."""
+    """Answer a query. Raises InvalidInput for any other message."""
     match query:
         case ReadRootChain():
             return chain_after(store.snapshot(), query.epoch, COPIED_BLOCKS_BYTES_MAX)

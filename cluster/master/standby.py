@@ -1,8 +1,9 @@
-"""A master that doesn't lead: it keeps its database complete, and takes over when no master leads.
+"""Master failover: a standby keeps its database complete, and takes over when no master leads.
 
 It applies the entries of the root log as they come, and keeps the directory up to date, so that it can lead within a
 fraction of a second. If it lacks more than etcd keeps, it copies the root chain from the leading master. What it may
-do at each moment is decided by `quarkparsec/root/succession.py`, and done by `quarkparsec/root/log_follower.py`.
+do at each moment is decided by `quarkparsec/root/failover/master_failover.py`, and done by
+`quarkparsec/root/log_follower.py`.
 
 A master whose disk is nearly full would have to refuse new work. So it waits for a while before it takes over, and
 another one may be faster.
@@ -17,8 +18,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
+from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.room import shortage
 from cluster.driver import now_ms
 from cluster.identity import Identity
 from cluster.limits import GIVE_WAY_MS, STANDBY_POLL_MS
@@ -28,9 +29,9 @@ from cluster.master.leadership import Leadership
 from cluster.master.standby_link import StandbyLink
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import DiskFull, Unavailable
+from quarkparsec.root.failover.master_failover import CopyChain, Wait
 from quarkparsec.root.log_follower import LogFollower
 from quarkparsec.root.root_log import Position
-from quarkparsec.root.succession import CopyChain, Wait
 
 log = logging.getLogger("standby")
 
@@ -38,7 +39,7 @@ Result = TypeVar("Result")
 
 
 class Standby:
-    """One master's part in the succession. Its database must have a root chain, if only genesis."""
+    """One master's part in failover. Its database must have a root chain, if only genesis."""
 
     def __init__(
         self,
@@ -109,7 +110,7 @@ class Standby:
         elif (leadership := await self._take_over()) is not None:
             return leadership
         is_quiet, self._last = state.last == self._last, state.last
-        if not (is_quiet and await self._do(self._log.wait_for_news)):
+        if not (is_quiet and await self._do(self._log.wait_for_change)):
             await asyncio.sleep(STANDBY_POLL_MS / 1000)
         return None
 

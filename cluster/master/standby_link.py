@@ -16,14 +16,14 @@ from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from quarkparsec.root.attendance import NOBODY
-from quarkparsec.wire.attendance import (
-    Attendance,
+from quarkparsec.root.health import NOBODY
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import (
     Measurements,
+    MemberStatus,
     ReadMeasurements,
     StandbyReport,
 )
-from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.root_queries import ReadRootChain, RootChain
 from quarkparsec.wire.session import Role
 
@@ -69,13 +69,13 @@ class StandbyLink:
         self._master = master
         self._report()
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         if isinstance(message, ReadMeasurements):
             return Measurements(list(self._meter.measure()))
         raise InvalidInput(f"a standby doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
-        if isinstance(message, Attendance):
+        if isinstance(message, MemberStatus):
             self.heard = message
 
     def lost(self, master: Connection) -> None:

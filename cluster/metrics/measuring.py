@@ -18,8 +18,8 @@ from typing import Final
 
 from cluster.metrics.catalogue import BUCKETS_S, Metric
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.wire.attendance import Measurement, Measurements, ReadMeasurements
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import Measurement, Measurements, ReadMeasurements
 
 _STARTED_S: Final = time.time()
 """Read once. What Linux reports changes when the clock is set, which would look like a restart."""
@@ -66,7 +66,7 @@ async def measure_peer(
 ) -> list[Measurement] | None:
     """What another process has measured; None if it doesn't answer in time.
 
-    After an error, that is nothing. The process may still work, because an older version doesn't know the question.
+    After an error, that is nothing. The process may still work, because an older version doesn't know the query.
     """
     try:
         async with asyncio.timeout(timeout_ms / 1000):

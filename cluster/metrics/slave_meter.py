@@ -19,9 +19,9 @@ from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import measure_disk, measure_process
 from quarkparsec.broker.agent import TicketEnding
 from quarkparsec.shard.events import BlockCommitted
-from quarkparsec.shard.pool.pool import Pool
+from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Lane, ShardId
-from quarkparsec.wire.attendance import Measurement
+from quarkparsec.wire.member_status import Measurement
 
 
 @dataclass(slots=True)

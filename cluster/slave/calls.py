@@ -18,7 +18,7 @@ from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SA
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.sandbox import AskCluster, Sandbox, fork_server
 from quarkparsec.calls.fair_queue import FairQueue
-from quarkparsec.calls.messages import SandboxAnswer, SandboxQuery, TraceQuery, parameters_of
+from quarkparsec.calls.messages import SandboxQuery, SandboxResponse, TraceQuery, parameters_of
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import CALL_WAIT_MS_MAX, TRACE_WAIT_MS_MAX
@@ -45,22 +45,22 @@ class Calls:
         """Load the EVM before the first call arrives."""
         fork_server().start()
 
-    async def answer(self, host: OpenShard, query: SandboxQuery) -> Message:
+    async def handle(self, host: OpenShard, query: SandboxQuery) -> Message:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
         if isinstance(query, ReadLogs):
             last, client, time_ms = query.last, SEARCHES, REQUEST_TIMEOUT_MS
         else:
-            last, client = query.upon.epoch, query.client
+            last, client = query.environment.epoch, query.client
             is_trace = isinstance(query, TraceQuery)
             time_ms = (TRACE_WAIT_MS_MAX if is_trace else CALL_WAIT_MS_MAX) + CALL_GRACE_MS
         await host.reached(last)
-        answer: SandboxAnswer | None = None
+        answer: SandboxResponse | None = None
         is_long = False
         while answer is None:
             async with self._turn(client, is_long=is_long) as turn:
                 with self._sandbox(is_long=self._queue.is_long(turn)) as sandbox:
                     may_go_on = partial(self._may_go_on, turn)
-                    answer = await sandbox.answer(query, host.store.snapshot(), time_ms, may_go_on)
+                    answer = await sandbox.handle(query, host.store.snapshot(), time_ms, may_go_on)
             is_long = True
         return raise_failure(answer)
 

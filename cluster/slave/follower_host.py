@@ -1,4 +1,4 @@
-"""A shard's replica that follows its leader, with its database and its thread. It also answers questions."""
+"""A shard's replica that follows its leader, with its database and its thread. It also answers queries."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.driver import Driver
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.questions.shard import Shard
+from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.follower import FellBehind, Follower
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.events import Divide
+from quarkparsec.shard.events import SplitDatabase
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import FollowerReport
 
@@ -61,5 +61,5 @@ class FollowerHost(OpenShard):
     def _announced(self, effect: Any) -> None:
         if isinstance(effect, FellBehind):
             self.fell_behind.set()
-        elif isinstance(effect, Divide):
+        elif isinstance(effect, SplitDatabase):
             self._make_half(effect, self._half_created)

@@ -67,7 +67,7 @@ class LaneLinks:
             raise Unavailable(f"shard {shard_id} is being created, try again in a moment")
         return self._holders[shard_id]
 
-    async def ask(self, name: str, question: Message) -> Message:
+    async def request(self, name: str, query: Message) -> Message:
         """Ask another slave. Waits for a connection that is being made. Raises Unavailable."""
         link = self._links.link(name)
         if link is None:
@@ -76,7 +76,7 @@ class LaneLinks:
         while not link.connected and attempts:
             attempts -= 1
             await asyncio.sleep(RECONNECT_DELAY_MS / 1000)
-        return await link.request(question)
+        return await link.request(query)
 
     def tell(self, name: str, message: Message) -> None:
         """Send another slave a notice. It is dropped while the slave is away."""

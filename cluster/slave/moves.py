@@ -11,10 +11,10 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Final
 
-from cluster.slave.holdings import Holdings
 from cluster.slave.lane_links import LaneLinks
-from cluster.slave.shard_copy import Ask, ShardCopy
+from cluster.slave.shard_copy import QueryRequest, ShardCopy
 from cluster.slave.shard_host import ShardHost
+from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import QuarkparsecError
@@ -34,7 +34,7 @@ from quarkparsec.moving.arrival import (
 from quarkparsec.moving.departure import Departure, IsClosed
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import ShardId
-from quarkparsec.wire.copies import CopyQuestion
+from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.moves import ClosePool, EndMove, MoveId, MoveOrder
 
@@ -47,18 +47,18 @@ class SlaveMoves:
     def __init__(
         self,
         genesis: Genesis,
-        holdings: Holdings,
+        registry: ShardRegistry,
         lanes: LaneLinks,
         given: Iterable[ShardId],
-        ask_master: Ask,
+        request_master: QueryRequest,
         tell_master: Callable[[Message], None],
     ) -> None:
         """`given` are the shards that this slave holds according to the saved topology."""
         self._genesis: Final = genesis
-        self._holdings: Final = holdings
-        self._folders: Final = holdings.folders
+        self._registry: Final = registry
+        self._folders: Final = registry.folders
         self._lanes: Final = lanes
-        self._ask_master: Final = ask_master
+        self._ask_master: Final = request_master
         self._tell_master: Final = tell_master
         self._snapshots: Final = Snapshots()
         self._copies: Final[dict[MoveId, ShardCopy]] = {}
@@ -102,14 +102,14 @@ class SlaveMoves:
     def fill_pools(self) -> None:
         """Put the waiting transactions of newly arrived shards into their pools, now that these are open."""
         for shard_id, pool in self._pools.items():
-            host = self._holdings.hosts.get(shard_id)
+            host = self._registry.hosts.get(shard_id)
             if host is not None:
                 host.take_over(pool)
         self._pools.clear()
 
-    async def answer(self, host: ShardHost, question: CopyQuestion) -> Message:
+    async def handle(self, host: ShardHost, query: CopyQuery) -> Message:
         """Answer a slave that copies one of the shards here. Raises Unavailable."""
-        return await self._snapshots.answer(host, question)
+        return await self._snapshots.handle(host, query)
 
     def close(self) -> None:
         """Stop all copies."""
@@ -150,13 +150,13 @@ class SlaveMoves:
     async def _copy(self, effect: coming.Copy) -> None:
         shard_id, move, source = effect
         log.info("copying shard %d from %s", shard_id, source)
-        await self._holdings.retired(shard_id)
+        await self._registry.retired(shard_id)
         copy = ShardCopy(
             self._genesis,
             shard_id,
             move,
             self._folders.copy(shard_id, move),
-            lambda question: self._lanes.ask(source, question),
+            lambda query: self._lanes.request(source, query),
             self._ask_master,
         )
         self._copies[move] = copy
@@ -209,14 +209,14 @@ class SlaveMoves:
     # --- a shard leaves
 
     def _shut(self, effect: going.Shut) -> None:
-        host = self._holdings.hosts.get(effect.shard_id)
+        host = self._registry.hosts.get(effect.shard_id)
         if host is None or not host.shut(effect.block_hash):
             self._depart(HasFailed(effect.move, "the shard isn't idle at the expected block"))
         else:
             self._depart(IsClosed(effect.move))
 
     def _reopen(self, shard_id: ShardId) -> None:
-        host = self._holdings.hosts.get(shard_id)
+        host = self._registry.hosts.get(shard_id)
         if host is not None:
             host.reopen()
 

@@ -1,6 +1,6 @@
 """A shard's database while it is open, and the requests that use it or wait for it.
 
-A replica answers questions as soon as it has applied the epoch that they ask about. So every replica gives the same
+A replica answers queries as soon as it has applied the epoch that they ask about. So every replica gives the same
 answer.
 """
 
@@ -15,21 +15,21 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
-from cluster.disk.division import divide_database
+from cluster.disk.checkpoint import divide_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.driver import Driver
-from cluster.limits import HEAVY_QUESTIONS_MAX
+from cluster.limits import HEAVY_QUERIES_MAX
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Elsewhere, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.questions.shard import Shard
-from quarkparsec.questions.table import decode_question, encode_answer
-from quarkparsec.replication.standing import read_replica
+from quarkparsec.queries.shard import Shard
+from quarkparsec.queries.table import decode_query, encode_response
+from quarkparsec.replication.applied_position import read_replica
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.types import ShardId
-from quarkparsec.wire.queries import Answer, Ask
+from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.replication import ReplicaState
 
 Result = TypeVar("Result")
@@ -53,7 +53,7 @@ class OpenShard(ABC):
         self._waiting: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
         self._heavy_turn: Final = asyncio.Lock()
         self._heavy_count = 0
-        """The heavy questions that have the turn, or wait for it."""
+        """The heavy queries that have the turn, or wait for it."""
         self._rested_s = 0.0
         """When the next one may begin."""
 
@@ -71,14 +71,14 @@ class OpenShard(ABC):
     def shard(self, shard_count: int) -> Shard:
         """The data for an answer."""
 
-    async def answer(self, asked: Ask) -> Answer:
-        """Answer a question. Raises the question's errors, and Unavailable."""
-        question = decode_question(asked.question)
-        await self.reached(question.since)
+    async def handle(self, asked: QueryRequest) -> Response:
+        """Answer a query. Raises the query's errors, and Unavailable."""
+        query = decode_query(asked.query)
+        await self.reached(query.since)
         shard = self.shard(asked.shard_count)
-        if question.is_heavy(shard):
-            return Answer(await self._in_heavy_turn(partial(encode_answer, question, shard)))
-        return Answer(encode_answer(question, shard))
+        if query.is_heavy(shard):
+            return Response(await self._in_heavy_turn(partial(encode_response, query, shard)))
+        return Response(encode_response(query, shard))
 
     async def reached(self, epoch: int) -> None:
         """Wait until the shard has applied root block `epoch`. Raises Unavailable."""
@@ -143,7 +143,7 @@ class OpenShard(ABC):
 
     async def _in_heavy_turn(self, work: Callable[[], Result]) -> Result:
         """Work in a thread, for at most half of the time: blocks need the same interpreter. Raises Unavailable."""
-        if self._heavy_count >= HEAVY_QUESTIONS_MAX:
+        if self._heavy_count >= HEAVY_QUERIES_MAX:
             raise Unavailable(f"shard {self.shard_id} is busy, try again in a moment")
         self._heavy_count += 1
         try:
@@ -157,13 +157,13 @@ class OpenShard(ABC):
         finally:
             self._heavy_count -= 1
 
-    def _make_half(self, effect: Divide, created: Callable[[ShardId], None]) -> None:
+    def _make_half(self, effect: SplitDatabase, created: Callable[[ShardId], None]) -> None:
         """Make the database of a new half in the machine's thread. Then call `created`, and tell the machine."""
         half = self.store.path.with_name(shard_folder(effect.shard_id))
 
         def then(_: None) -> None:
             created(effect.shard_id)
-            self.driver.step(Divided(effect.shard_id))
+            self.driver.step(DatabaseSplit(effect.shard_id))
 
         self.driver.do(lambda: divide_database(self.store.path, half, effect.born), then)
 

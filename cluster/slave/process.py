@@ -1,9 +1,9 @@
-"""A slave: it holds shards, executes their transactions, and answers questions about them.
+"""A slave: it holds shards, executes their transactions, and answers queries about them.
 
 A slave connects to the leading master and to the other slaves, and reconnects whenever a connection is lost. It also
-listens for slaves and gateways. The master tells it which shards it holds (cluster/slave/holdings.py). Until then,
-and while the master is away, it uses the topology that it saved last. Messages of the epoch protocol go directly
-between the master and the shards' state machines, and those of the lanes between the state machines
+listens for slaves and gateways. The master tells it which shards it holds (cluster/slave/shard_registry.py). Until
+then, and while the master is away, it uses the topology that it saved last. Messages of the epoch protocol go
+directly between the master and the shards' state machines, and those of the lanes between the state machines
 (cluster/slave/lane_links.py). Everything else is a request.
 
 A slave that isn't in the topology is disconnected. If this slave itself isn't in the topology, it only talks to the
@@ -20,40 +20,40 @@ from typing import Final
 
 from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
-from cluster.disk.room import check_room, shortage
+from cluster.disk.free_space import check_room, shortage
 from cluster.driver import clock_ahead_ms, now_ms
 from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.slave.calls import Calls
-from cluster.slave.holdings import Holdings
+from cluster.slave.dry_runs import DryRuns
 from cluster.slave.lane_links import LaneLinks
 from cluster.slave.moves import SlaveMoves
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.rehearsals import Rehearsals
 from cluster.slave.scrubber import Scrubber
 from cluster.slave.shard_host import ShardHost
+from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
-from quarkparsec.gateway.notes import Notes
+from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.pool.arrivals import Arrivals
 from quarkparsec.shard.transaction_status import acknowledge, find_transaction, furthest, status_of
+from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, Stage
 from quarkparsec.wire import queries
-from quarkparsec.wire.attendance import (
-    Condition,
-    ReadMeasurements,
-    SlaveReport,
-)
-from quarkparsec.wire.copies import CopyQuestion
+from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.development import Drop
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard
 from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.member_status import (
+    Condition,
+    ReadMeasurements,
+    SlaveReport,
+)
 from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import MakeReady
 from quarkparsec.wire.replication import FollowerReport, FromLeader, PoolPassedOn, ReadReplica
@@ -72,20 +72,25 @@ class Slave:
         self._name: Final = name
         self._master: Connection | None = None
         self._calls: Final = Calls(identity.genesis, self._ask_for_call)
-        self._rehearsals: Final = Rehearsals(self._calls)
+        self._dry_runs: Final = DryRuns(self._calls)
         self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._step)
-        self.holdings: Final = Holdings(
-            identity, name, self._send, self._rehearsals.begin, self.lanes, self.ask_master
+        self.registry: Final = ShardRegistry(
+            identity, name, self._send, self._dry_runs.begin, self.lanes, self.request_master
         )
-        self._remembered: Final = self.holdings.remembered()
+        self._remembered: Final = self.registry.remembered()
         given = self._remembered.held_by(name) if self._remembered else ()
         self.moves: Final = SlaveMoves(
-            identity.genesis, self.holdings, self.lanes, given, self.ask_master, self.tell_master
+            identity.genesis,
+            self.registry,
+            self.lanes,
+            given,
+            self.request_master,
+            self.tell_master,
         )
 
-        self._scrubber: Final = Scrubber(self.holdings.replicated)
+        self._scrubber: Final = Scrubber(self.registry.replicated)
         self._arrivals: Final = Arrivals()
-        self._notes: Final = Notes()
+        self._filters: Final = FilterStore()
         self._shortage = ""
         """What the last report said about the disk."""
 
@@ -98,13 +103,13 @@ class Slave:
 
     def follow(self, topology: Topology) -> None:
         """Adopt a topology: hold the shards that it gives to this slave, and connect to the other slaves."""
-        if self.holdings.belongs and topology.slave(self._name) is None:
+        if self.registry.belongs and topology.slave(self._name) is None:
             self.has_left.set()
-        self.holdings.learn(topology)
-        if self.holdings.belongs:  # otherwise the other slaves would refuse the connection
+        self.registry.learn(topology)
+        if self.registry.belongs:  # otherwise the other slaves would refuse the connection
             self.lanes.follow(topology)
         self.moves.follow(topology.held_by(self._name))
-        self.holdings.reconcile()
+        self.registry.reconcile()
         self.moves.fill_pools()
 
     def close(self) -> None:
@@ -112,9 +117,9 @@ class Slave:
         self._scrubber.close()
         self.moves.close()
         self.lanes.close()
-        self._rehearsals.close()
+        self._dry_runs.close()
         self._calls.close()
-        self.holdings.close()
+        self.registry.close()
 
     # --- what the bus calls
 
@@ -138,11 +143,11 @@ class Slave:
         if isinstance(message, LaneMessages):
             self.lanes.take(peer, message)
         elif isinstance(message, FollowerReport) and peer.role is Role.SLAVE:
-            self.holdings.hear_follower(peer.name, message)
+            self.registry.hear_follower(peer.name, message)
         elif isinstance(message, PoolPassedOn) and peer.role is Role.SLAVE:
-            self.holdings.take_pool(message)
+            self.registry.take_pool(message)
         elif isinstance(message, FromLeader) and peer.role is Role.SLAVE:
-            self.holdings.replicas.hear(message)
+            self.registry.replicas.hear(message)
         elif isinstance(message, TopologyChanged) and peer.role is Role.MASTER:
             self.follow(Topology.decode(message.topology))
         elif isinstance(message, MoveOrder) and peer.role is Role.MASTER:
@@ -152,29 +157,29 @@ class Slave:
         else:
             raise InvalidInput(f"{peer.name} may not send {type(message).__name__}")
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         self._check_may_ask(connection.peer, message)
         if isinstance(message, queries.Admit):
             return await self._admit(message)
         if isinstance(message, queries.ReadArrivals):
             return self._arrivals.after(_wall_clock_ms(), message.after)
-        if isinstance(message, queries.ReadNote):
-            return queries.NoteAnswer(self._notes.read(now_ms(), message.name))
-        if isinstance(message, queries.WriteNote):
-            return queries.Written(self._notes.write(now_ms(), message))
+        if isinstance(message, queries.ReadFilter):
+            return queries.FilterResponse(self._filters.read(now_ms(), message.name))
+        if isinstance(message, queries.WriteFilter):
+            return queries.Written(self._filters.write(now_ms(), message))
         if isinstance(message, queries.FindTransaction):
             return await self._find(Hash32(message.hash), Epoch(message.epoch))
         if isinstance(message, queries.FindStatus):
             return await self._find_status(Hash32(message.hash), Epoch(message.epoch))
         if isinstance(message, ReadMeasurements):
-            return self.holdings.measure()
+            return self.registry.measure()
         if isinstance(message, MakeReady):
-            await self.holdings.make_ready()
+            await self.registry.make_ready()
             return queries.Nothing()
         if isinstance(message, queries.AtShard):
             host = await self._host(message)
             with host.in_use():
-                return await self._answer_of_shard(host, message)
+                return await self._handle_for_shard(host, message)
         raise InvalidInput(f"a slave doesn't answer {type(message).__name__}")
 
     def closed(self, connection: Connection) -> None:
@@ -182,11 +187,11 @@ class Slave:
 
     # --- what the slave sends
 
-    async def ask_master(self, question: Message) -> Message:
+    async def request_master(self, query: Message) -> Message:
         """Send the master a request. Raises Unavailable."""
         if self._master is None:
             raise Unavailable("the master is not connected")
-        return await self._master.request(question)
+        return await self._master.request(query)
 
     def tell_master(self, message: Message) -> None:
         """Send the master a notice. It is dropped while the master is away."""
@@ -202,58 +207,58 @@ class Slave:
     # --- within
 
     def _report(self) -> None:
-        condition = Condition(shortage(self.holdings.folders.path), self.lanes.unreachable())
+        condition = Condition(shortage(self.registry.folders.path), self.lanes.unreachable())
         if condition.shortage and not self._shortage:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
         self._shortage = condition.shortage
-        self.tell_master(SlaveReport(self.holdings.report(), condition))
+        self.tell_master(SlaveReport(self.registry.report(), condition))
 
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""
-        if peer.role is Role.SLAVE and not self.holdings.knows(peer.name):
+        if peer.role is Role.SLAVE and not self.registry.knows(peer.name):
             raise Rejected(f"{peer.name} is not a member of this cluster")
 
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
         """Raise Rejected for a slave that asks for anything else than a copy of a shard, or for a call."""
         self._check_belongs(peer)
-        if peer.role is Role.SLAVE and not isinstance(message, CopyQuestion | queries.Ask):
+        if peer.role is Role.SLAVE and not isinstance(message, CopyQuery | queries.QueryRequest):
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
-    async def _host(self, question: queries.AtShard) -> OpenShard:
-        """A replica of the shard that a question is about. Raises Elsewhere, Unavailable."""
-        host = await self.holdings.reader(ShardId(question.shard_id))
-        if isinstance(question, queries.AtKey):
-            await host.split_into(question.shard_count)
+    async def _host(self, query: queries.AtShard) -> OpenShard:
+        """A replica of the shard that a query is about. Raises Elsewhere, Unavailable."""
+        host = await self.registry.reader(ShardId(query.shard_id))
+        if isinstance(query, queries.AtKey):
+            await host.split_into(query.shard_count)
         return host
 
-    async def _answer_of_shard(self, host: OpenShard, message: Message) -> Message:
+    async def _handle_for_shard(self, host: OpenShard, message: Message) -> Message:
         if isinstance(message, SandboxQuery):
-            return await self._calls.answer(host, message)
-        if isinstance(message, CopyQuestion) and isinstance(host, ShardHost):
-            return await self.moves.answer(host, message)
+            return await self._calls.handle(host, message)
+        if isinstance(message, CopyQuery) and isinstance(host, ShardHost):
+            return await self.moves.handle(host, message)
         if isinstance(message, ReadReplica):
             return host.has()
         if isinstance(message, Drop) and isinstance(host, ShardHost):
             host.drop(Hash32(message.hash))
             return queries.Nothing()
-        if isinstance(message, queries.Ask):
-            return await host.answer(message)
+        if isinstance(message, queries.QueryRequest):
+            return await host.handle(message)
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
-    async def _ask_for_call(self, question: PassedOn) -> Message:
+    async def _ask_for_call(self, query: PassedOn) -> Message:
         """Ask a shard or the master for a call of this slave. Raises Elsewhere, Unavailable, and their errors."""
-        if not isinstance(question, queries.Ask):
-            return await self.ask_master(question)
-        holder = self.lanes.holder(ShardId(question.shard_id))
+        if not isinstance(query, queries.QueryRequest):
+            return await self.request_master(query)
+        holder = self.lanes.holder(ShardId(query.shard_id))
         if holder != self._name:
-            return await self.lanes.ask(holder, question)
-        host = await self._host(question)
+            return await self.lanes.request(holder, query)
+        host = await self._host(query)
         with host.in_use():
-            return await host.answer(question)
+            return await host.handle(query)
 
     async def _admit(self, message: queries.Admit) -> queries.Admitted:
         """Put transactions into the pools, provided that all their shards are open and the disk has room."""
-        check_room(self.holdings.folders.path)
+        check_room(self.registry.folders.path)
         shards = {submission.shard_id for submission in message.submissions}
         hosts = {shard: await self._host_of_some(shard, message.shard_count) for shard in shards}
         verdicts: list[str | None] = []
@@ -280,17 +285,17 @@ class Slave:
     async def _host_of_some(self, shard_id: int, shard_count: int) -> ShardHost | None:
         """The shard, if there are still `shard_count` shards and it is still here. Otherwise None."""
         with contextlib.suppress(Elsewhere):
-            host = await self.holdings.host(ShardId(shard_id))
+            host = await self.registry.host(ShardId(shard_id))
             await host.split_into(shard_count)
             await host.takes_transactions()
             return host
         return None
 
     def _is_here(self, host: ShardHost) -> bool:
-        return self.holdings.hosts.get(host.shard_id) is host and not host.is_shut
+        return self.registry.hosts.get(host.shard_id) is host and not host.is_shut
 
-    async def _find(self, transaction_hash: Hash32, epoch: Epoch) -> queries.TransactionAnswer:
-        version, heads = self.holdings.version, list[int]()
+    async def _find(self, transaction_hash: Hash32, epoch: Epoch) -> queries.TransactionResponse:
+        version, heads = self.registry.version, list[int]()
         found: queries.FoundTransaction | None = None
         async with contextlib.aclosing(self._ready(epoch)) as hosts:
             async for host in hosts:
@@ -301,10 +306,10 @@ class Slave:
                     break
         self._check_unmoved(found, version)
         lowest, highest = min(heads, default=epoch), max(heads, default=epoch)
-        return queries.TransactionAnswer(found, lowest, highest, version)
+        return queries.TransactionResponse(found, lowest, highest, version)
 
-    async def _find_status(self, transaction_hash: Hash32, epoch: Epoch) -> queries.StatusAnswer:
-        version, heads = self.holdings.version, list[int]()
+    async def _find_status(self, transaction_hash: Hash32, epoch: Epoch) -> queries.StatusResponse:
+        version, heads = self.registry.version, list[int]()
         found: queries.FoundStatus | None = None
         async with contextlib.aclosing(self._ready(epoch)) as hosts:
             async for host in hosts:
@@ -316,7 +321,7 @@ class Slave:
                     break
         self._check_unmoved(found, version)
         lowest, highest = min(heads, default=epoch), max(heads, default=epoch)
-        return queries.StatusAnswer(found, lowest, highest, version)
+        return queries.StatusResponse(found, lowest, highest, version)
 
     async def _ready(self, epoch: Epoch) -> AsyncGenerator[ShardHost, None]:
         """The shards, each as soon as it can see everything that it holds and has applied `epoch`.
@@ -328,11 +333,11 @@ class Slave:
         """
         seen: set[ShardId] = set()
         away: Unavailable | None = None
-        while remaining := set(self.holdings.shards) - seen:
+        while remaining := set(self.registry.shards) - seen:
             shard_id = min(remaining)
             seen.add(shard_id)
             try:
-                host = await self.holdings.host(shard_id)
+                host = await self.registry.host(shard_id)
             except Unavailable as error:
                 away = error
                 continue
@@ -345,15 +350,15 @@ class Slave:
 
     def _check_unmoved(self, found: object, version: int) -> None:
         """Raise Elsewhere if nothing was found and shards have moved: the transaction may have moved with them."""
-        if found is None and self.holdings.version != version:
+        if found is None and self.registry.version != version:
             raise Elsewhere("shards have moved during the search")
 
     def _step(self, message: FromMaster | LaneMessages) -> None:
-        host = self.holdings.hosts.get(message.shard_id)
+        host = self.registry.hosts.get(message.shard_id)
         if host is not None:
             host.driver.step(message)
         elif not isinstance(message, LaneMessages):
-            self.holdings.report_if_down(message.shard_id)
+            self.registry.report_if_down(message.shard_id)
 
     def _send(self, message: FromShard | LaneMessages) -> None:
         if isinstance(message, LaneMessages):
@@ -386,7 +391,7 @@ async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
         slave.start()
         await stop.wait()
         if slave.has_left.is_set():
-            await slave.holdings.all_retired()
+            await slave.registry.all_retired()
             raise Removed(f"{name} was removed from the cluster")
     finally:
         server.close()

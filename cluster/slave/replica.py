@@ -21,15 +21,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.division import open_database
+from cluster.disk.checkpoint import open_database
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS, REPLICA_RETRY_MS
 from cluster.slave.follower_host import FollowerHost
-from cluster.slave.shard_copy import Ask, ShardCopy
+from cluster.slave.shard_copy import QueryRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Unavailable
 from quarkparsec.types import ShardId
-from quarkparsec.wire.attendance import ReplicaReport, ReplicaStage
+from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.replication import FollowerReport
 
@@ -45,8 +45,8 @@ class Replica:
         shard_id: ShardId,
         term: int,
         folders: ShardFolders,
-        ask_leader: Ask,
-        ask_master: Ask,
+        request_leader: QueryRequest,
+        request_master: QueryRequest,
         tell_leader: Callable[[FollowerReport], None],
         half_created: Callable[[ShardId], None],
         copied: Callable[[], None],
@@ -61,8 +61,8 @@ class Replica:
         self._genesis: Final = genesis
         self._shard_id: Final = shard_id
         self._folders: Final = folders
-        self._ask_leader: Final = ask_leader
-        self._ask_master: Final = ask_master
+        self._ask_leader: Final = request_leader
+        self._ask_master: Final = request_master
         self._tell_leader: Final = tell_leader
         self._half_created: Final = half_created
         self._copied: Final = copied

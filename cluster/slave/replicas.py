@@ -9,19 +9,19 @@ from typing import Any, Final, Protocol
 from cluster.disk.shard_folders import ShardFolders
 from cluster.slave.follower_host import FollowerHost
 from cluster.slave.replica import Replica
-from cluster.slave.shard_copy import Ask
+from cluster.slave.shard_copy import QueryRequest
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
-from quarkparsec.wire.attendance import ReplicaReport, ReplicaStage
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.replication import FromLeader
 
 
 class Peers(Protocol):
     """The other slaves."""
 
-    async def ask(self, name: str, question: Message) -> Message:
+    async def request(self, name: str, query: Message) -> Message:
         """Ask another slave. Raises Unavailable."""
 
     def tell(self, name: str, message: Message) -> None:
@@ -36,7 +36,7 @@ class Replicas:
         genesis: Genesis,
         folders: ShardFolders,
         peers: Peers,
-        ask_master: Ask,
+        request_master: QueryRequest,
         half_created: Callable[[ShardId], None],
         copied: Callable[[], None],
     ) -> None:
@@ -48,7 +48,7 @@ class Replicas:
         self._genesis: Final = genesis
         self._folders: Final = folders
         self._peers: Final = peers
-        self._ask_master: Final = ask_master
+        self._ask_master: Final = request_master
         self._replicas: Final[dict[ShardId, Replica]] = {}
 
     def terms(self) -> dict[ShardId, int]:
@@ -78,7 +78,7 @@ class Replicas:
                 shard_id,
                 group.term,
                 self._folders,
-                partial(self._peers.ask, group.leader),
+                partial(self._peers.request, group.leader),
                 self._ask_master,
                 partial(self._peers.tell, group.leader),
                 self._half_created,

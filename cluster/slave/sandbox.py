@@ -4,12 +4,12 @@ Rows for a sandbox are read on the event loop, which costs a tenth of what a thr
 interpreter lock, and threads that execute transactions may take it, so a read can block the loop. The time for which
 that happens is measured and limited.
 
-A call can need accounts of other shards, or old block hashes of the master. The slave passes such a question on, and
+A call can need accounts of other shards, or old block hashes of the master. The slave passes such a query on, and
 its answer or error back. It never waits longer than a call may take, so a shard that is away can't keep a sandbox.
 
 Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it may
 continue, its process gets the lowest priority on the machine. A process can't raise its priority again, so this
-sandbox isn't reused. Searches always end by themselves, so they keep their priority. So do rehearsals: without one,
+sandbox isn't reused. Searches always end by themselves, so they keep their priority. So do dry runs: without one,
 a transaction runs again and again in its shard, and may be given up.
 """
 
@@ -31,7 +31,12 @@ from typing import Any, Final, cast
 import msgspec
 
 from cluster import ROOT
-from cluster.limits import ASKING_TIMEOUT_MS, QUICK_CALL_MS, SCANNED_BYTES_MAX, START_TIMEOUT_MS
+from cluster.limits import (
+    ASKING_TIMEOUT_MS,
+    FAST_PATH_CALL_MS,
+    SCANNED_BYTES_MAX,
+    START_TIMEOUT_MS,
+)
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -39,10 +44,10 @@ from quarkparsec.calls.messages import (
     Get,
     GetWords,
     PassedOn,
-    SandboxAnswer,
     SandboxQuery,
-    SandboxQuestion,
+    SandboxRead,
     SandboxReady,
+    SandboxResponse,
     SandboxTask,
     Scan,
     Scanned,
@@ -59,7 +64,7 @@ from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import Ask, ReadLogs, RehearseTransaction
+from quarkparsec.wire.queries import DryRunTransaction, QueryRequest, ReadLogs
 
 OUT_OF_MEMORY: Final = "execution aborted (out of memory)"
 
@@ -89,13 +94,13 @@ class Sandbox(asyncio.Protocol):
         """The next message."""
         self._duty: Final = DutyCycle(_now_ms())
 
-    async def answer(
+    async def handle(
         self,
         query: SandboxQuery,
         snapshot: Reader,
         time_ms: int,
         may_go_on: Callable[[], bool],
-    ) -> SandboxAnswer | None:
+    ) -> SandboxResponse | None:
         """Answer a query from a snapshot. If that takes long and `may_go_on` says no, stop and return None.
 
         Raises Rejected if the sandbox dies, Unavailable if it isn't done in time.
@@ -106,12 +111,12 @@ class Sandbox(asyncio.Protocol):
         work = asyncio.create_task(self._work(query, snapshot))
         end_ms = _now_ms() + time_ms
         try:
-            while not await _is_done(work, min(QUICK_CALL_MS, end_ms - _now_ms())):
+            while not await _is_done(work, min(FAST_PATH_CALL_MS, end_ms - _now_ms())):
                 if _now_ms() >= end_ms:
                     raise Unavailable(WAITED_TOO_LONG)
                 if not may_go_on():
                     return None
-                if not isinstance(query, ReadLogs | RehearseTransaction):
+                if not isinstance(query, ReadLogs | DryRunTransaction):
                     self._lower()
             answer = work.result()
         finally:
@@ -166,10 +171,10 @@ class Sandbox(asyncio.Protocol):
             self._is_lowered = True
             fork_server().lower(self._number)
 
-    async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxAnswer:
+    async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxResponse:
         head, place = snapshot.get(HEAD_KEY) or b"", snapshot.get(PLACE_KEY) or b""
         said = await self._ask(SandboxTask(query, head, place))
-        while isinstance(said, SandboxQuestion):
+        while isinstance(said, SandboxRead):
             reply, worked_ms = await self._reply(snapshot, said)
             rest_ms = self._duty.rest_ms(worked_ms, _now_ms())
             if rest_ms:
@@ -180,20 +185,20 @@ class Sandbox(asyncio.Protocol):
         return said
 
     async def _reply(
-        self, snapshot: Reader, question: SandboxQuestion
+        self, snapshot: Reader, query: SandboxRead
     ) -> tuple[Value | Words | Scanned | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
-        if isinstance(question, PassedOn):
-            return await self._pass_on(question), ASKING_MS
-        return await _read(snapshot, question)
+        if isinstance(query, PassedOn):
+            return await self._pass_on(query), ASKING_MS
+        return await _read(snapshot, query)
 
-    async def _pass_on(self, question: PassedOn) -> Message:
+    async def _pass_on(self, query: PassedOn) -> Message:
         """The answer of another shard or the master, or its error."""
         try:
             async with asyncio.timeout(ASKING_TIMEOUT_MS / 1000):
-                return await self._ask_cluster(question)
+                return await self._ask_cluster(query)
         except TimeoutError:
-            who = f"shard {question.shard_id}" if isinstance(question, Ask) else "the master"
+            who = f"shard {query.shard_id}" if isinstance(query, QueryRequest) else "the master"
             return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
         except QuarkparsecError as error:
             return to_failure(error)
@@ -291,26 +296,26 @@ async def _is_done(work: asyncio.Task[Any], wait_ms: float) -> bool:
 
 
 async def _read(
-    snapshot: Reader, question: Get | GetWords | Scan
+    snapshot: Reader, query: Get | GetWords | Scan
 ) -> tuple[Value | Words | Scanned, float]:
     """Rows, and the milliseconds for which reading them blocked others."""
-    if isinstance(question, Scan) and question.rows_max > SCANNED_ROWS_MIN:
-        work = asyncio.get_running_loop().run_in_executor(None, _scan_apart, snapshot, question)
+    if isinstance(query, Scan) and query.rows_max > SCANNED_ROWS_MIN:
+        work = asyncio.get_running_loop().run_in_executor(None, _scan_apart, snapshot, query)
         try:
             return await asyncio.shield(work)
         finally:
             await asyncio.wait((work,))  # the database must stay open while the thread reads
     began_ms = _now_ms()
-    if isinstance(question, Get):
-        return Value(snapshot.get(question.key)), _now_ms() - began_ms
-    if isinstance(question, GetWords):
-        return _words(snapshot, question, began_ms + READ_AHEAD_MS), _now_ms() - began_ms
-    return _scan(snapshot, question), _now_ms() - began_ms
+    if isinstance(query, Get):
+        return Value(snapshot.get(query.key)), _now_ms() - began_ms
+    if isinstance(query, GetWords):
+        return _words(snapshot, query, began_ms + READ_AHEAD_MS), _now_ms() - began_ms
+    return _scan(snapshot, query), _now_ms() - began_ms
 
 
-def _words(snapshot: Reader, question: GetWords, end_ms: float) -> Words:
-    view, words = StateView(snapshot, question.epoch), []
-    for key in question.keys:
+def _words(snapshot: Reader, query: GetWords, end_ms: float) -> Words:
+    view, words = StateView(snapshot, query.epoch), []
+    for key in query.keys:
         word = view.storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:]))
         words.append(scalar_bytes(word))
         if _now_ms() > end_ms:
@@ -318,19 +323,19 @@ def _words(snapshot: Reader, question: GetWords, end_ms: float) -> Words:
     return Words(words)
 
 
-def _scan_apart(snapshot: Reader, question: Scan) -> tuple[Scanned, float]:
+def _scan_apart(snapshot: Reader, query: Scan) -> tuple[Scanned, float]:
     """Scan in a thread. While the thread itself waits, it doesn't block others, so only its CPU time counts."""
     began_s = time.thread_time()
-    return _scan(snapshot, question), (time.thread_time() - began_s) * 1000
+    return _scan(snapshot, query), (time.thread_time() - began_s) * 1000
 
 
-def _scan(snapshot: Reader, question: Scan) -> Scanned:
+def _scan(snapshot: Reader, query: Scan) -> Scanned:
     rows: list[tuple[bytes, bytes]] = []
     size_bytes = 0
-    for row in snapshot.scan(question.start, question.stop):
+    for row in snapshot.scan(query.start, query.stop):
         rows.append(row)
         size_bytes += len(row[0]) + len(row[1])
-        if len(rows) == question.rows_max or size_bytes >= SCANNED_BYTES_MAX:
+        if len(rows) == query.rows_max or size_bytes >= SCANNED_BYTES_MAX:
             return Scanned(rows, are_all=False)
     return Scanned(rows, are_all=True)
 

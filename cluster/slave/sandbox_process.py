@@ -27,20 +27,20 @@ import msgspec
 
 from cluster.lifeline import end_with
 from cluster.limits import SANDBOX_MEMORY_BYTES_MAX
+from quarkparsec.calls.batch import execute_quickly
+from quarkparsec.calls.dry_run import dry_run
 from quarkparsec.calls.execution import execute, find
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
-    SandboxAnswer,
     SandboxQuery,
-    SandboxQuestion,
+    SandboxRead,
     SandboxReady,
+    SandboxResponse,
     SandboxTask,
     ToSandbox,
     TraceQuery,
 )
-from quarkparsec.calls.quick import execute_quickly
-from quarkparsec.calls.rehearsal import rehearse
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
 from quarkparsec.calls.simulation import simulate
 from quarkparsec.calls.tracing import trace_again, trace_call
@@ -48,14 +48,14 @@ from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import (
     CALL_TIME_MS_MAX,
     CALL_WAIT_MS_MAX,
+    FAST_PATH_CALLS_MS,
     FRAME_BYTES_MAX,
-    QUICK_CALLS_MS,
     TRACE_WAIT_MS_MAX,
 )
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import QuickCalls, ReadLogs, RehearseTransaction
+from quarkparsec.wire.queries import BatchCalls, DryRunTransaction, ReadLogs
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall, TraceTransactions
 
@@ -86,33 +86,33 @@ class SandboxProcess:
             while isinstance(chain, ChainParameters) and isinstance(
                 task := self._receive(), SandboxTask
             ):
-                self._send(self._answer(chain, task))
+                self._send(self._handle(chain, task))
 
-    def _answer(self, chain: ChainParameters, task: SandboxTask) -> SandboxAnswer:
+    def _handle(self, chain: ChainParameters, task: SandboxTask) -> SandboxResponse:
         reader = RemoteReader(task, self._known, self._ask)
         out_of_time = _deadline(task.query)
         try:
             if isinstance(task.query, ReadLogs):
                 return find(reader, task.query)
-            shard_count, block_hash = task.query.shard_count, task.query.upon.block_hash
-            ask = RemoteShards(shard_count, block_hash, self._known, self._ask).ask
-            if isinstance(task.query, QuickCalls):
+            shard_count, block_hash = task.query.shard_count, task.query.environment.block_hash
+            ask = RemoteShards(shard_count, block_hash, self._known, self._ask).request
+            if isinstance(task.query, BatchCalls):
                 return execute_quickly(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, TraceTransactions):
                 return trace_again(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, TraceCall):
                 return trace_call(chain, reader, ask, task.query, out_of_time)
-            if isinstance(task.query, RehearseTransaction):
-                return rehearse(chain, reader, ask, task.query, out_of_time)
+            if isinstance(task.query, DryRunTransaction):
+                return dry_run(chain, reader, ask, task.query, out_of_time)
             if isinstance(task.query, Simulate):
                 return simulate(chain, reader, ask, task.query, out_of_time)
             return execute(chain, reader, ask, task.query, out_of_time)
         except QuarkparsecError as error:
             return to_failure(error)
 
-    def _ask(self, question: SandboxQuestion) -> object:
+    def _ask(self, query: SandboxRead) -> object:
         """Ask the slave. Raises its error."""
-        self._send(question)
+        self._send(query)
         answer = self._receive()
         return raise_failure(answer) if isinstance(answer, Failure) else answer
 
@@ -133,8 +133,8 @@ def _deadline(query: SandboxQuery) -> OutOfTime:
     time_ms, wait_ms = CALL_TIME_MS_MAX, CALL_WAIT_MS_MAX
     if isinstance(query, TraceQuery):
         time_ms, wait_ms = query.options.time_ms, TRACE_WAIT_MS_MAX
-    elif isinstance(query, QuickCalls):
-        time_ms = QUICK_CALLS_MS
+    elif isinstance(query, BatchCalls):
+        time_ms = FAST_PATH_CALLS_MS
     worked_s = time.process_time() + time_ms / 1000
     waited_s = time.monotonic() + wait_ms / 1000
 

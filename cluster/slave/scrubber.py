@@ -1,4 +1,4 @@
-"""Reads the databases of a slave from time to time, so that damage is found while other replicas are whole.
+"""Scrubbing: reads a slave's databases from time to time, to find damage while other replicas are whole.
 
 Otherwise, a disk could damage rows that nobody reads for months, and they would be missed once the other replicas are
 gone. A damaged replica stops, and is copied anew from its leader.

@@ -1,4 +1,4 @@
-"""A copy of a shard that another slave holds, from the first row to the last transaction of its pool.
+"""State sync: copies a shard from another slave, from the first row to the last transaction of its pool.
 
     fetch       copy the rows of a snapshot, while the shard keeps working
     verify      compare the copied state with the state root on the root chain
@@ -24,9 +24,9 @@ from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.moving.following import BEFORE_ALL, BlockFollower
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.store import Batch
+from quarkparsec.sync.block_follower import BEFORE_ALL, BlockFollower
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import (
     BlocksAfter,
@@ -44,8 +44,8 @@ from quarkparsec.wire.moves import CopyProgress, MoveId, MoveStage
 from quarkparsec.wire.queries import Encoded
 from quarkparsec.wire.root_queries import ReadRootBlock
 
-Answer = TypeVar("Answer")
-Ask = Callable[[Message], Awaitable[Message]]
+Response = TypeVar("Response")
+QueryRequest = Callable[[Message], Awaitable[Message]]
 """Sends a request to another process. Raises Unavailable."""
 
 
@@ -58,15 +58,15 @@ class ShardCopy:
         shard_id: ShardId,
         move: MoveId,
         path: Path,
-        ask_source: Ask,
-        ask_master: Ask,
+        ask_source: QueryRequest,
+        request_master: QueryRequest,
     ) -> None:
         self._genesis: Final = genesis
         self._shard_id: Final = shard_id
         self._move: Final = move
         self._path: Final = path
         self._ask_source: Final = ask_source
-        self._ask_master: Final = ask_master
+        self._ask_master: Final = request_master
         self._thread: Final = ThreadPoolExecutor(1, f"copy-{shard_id}")
         self._turn: Final = asyncio.Lock()
         self._store: LevelDBStore | None = None
@@ -182,8 +182,8 @@ class ShardCopy:
     async def _follow_some(self) -> bool:
         """Replay the next blocks. Returns whether these were all for now."""
         follower = self._followed()
-        question = ReadBlocksAfter(self._shard_id, follower.header.number)
-        answer = await self._ask(question, BlocksAfter)
+        query = ReadBlocksAfter(self._shard_id, follower.header.number)
+        answer = await self._ask(query, BlocksAfter)
         follower.check_place(answer.shard_count)
         for encoded in answer.blocks:
             block = ShardBlock.decode(encoded)
@@ -207,8 +207,8 @@ class ShardCopy:
         self.pool = []
         is_over = False
         while not is_over:
-            question = ReadPool(self._shard_id, self._move, len(self.pool))
-            part = await self._ask(question, PoolPart)
+            query = ReadPool(self._shard_id, self._move, len(self.pool))
+            part = await self._ask(query, PoolPart)
             self.pool += await self._in_thread(to_candidates, part.transactions)
             is_over = part.are_all
 
@@ -235,13 +235,13 @@ class ShardCopy:
         if store is not None:
             await self._in_thread(store.close)
 
-    async def _ask(self, question: Message, kind: type[Answer]) -> Answer:
-        answer = await self._ask_source(question)
+    async def _ask(self, query: Message, kind: type[Response]) -> Response:
+        answer = await self._ask_source(query)
         if not isinstance(answer, kind):
             raise Corrupt(f"the source answered with {type(answer).__name__}")
         return answer
 
-    async def _in_thread(self, work: Callable[..., Answer], *arguments: Any) -> Answer:
+    async def _in_thread(self, work: Callable[..., Response], *arguments: Any) -> Response:
         """Run something in the copy's thread. A cancelled caller waits until it has ended."""
         loop = asyncio.get_running_loop()
         done = loop.run_in_executor(self._thread, lambda: work(*arguments))

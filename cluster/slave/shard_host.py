@@ -19,13 +19,19 @@ from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.questions.shard import Shard
+from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.leader import Regrouped, lead
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import BlockCommitted, Divide, Divided, HandOver, Rehearse
+from quarkparsec.shard.events import (
+    BlockCommitted,
+    DatabaseSplit,
+    HandOver,
+    SplitDatabase,
+    StartDryRun,
+)
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Absent, Idle, Joining, Replaying, Rewinding
 from quarkparsec.types import Hash32, ShardId
@@ -49,8 +55,8 @@ class Siblings(Protocol):
     def tell_follower(self, order: ToFollower) -> None:
         """Send a message to another replica of a shard."""
 
-    def rehearse(self, host: ShardHost, effect: Rehearse) -> None:
-        """Begin a rehearsal. In the end, call the host's `end_rehearsal`."""
+    def dry_run(self, host: ShardHost, effect: StartDryRun) -> None:
+        """Begin a dry run. In the end, call the host's `end_dry_run`."""
 
 
 class ShardHost(OpenShard):
@@ -125,10 +131,10 @@ class ShardHost(OpenShard):
             pool.refusals.note(waiting, "dropped by the chain's owner")
             pool.drop(transaction_hash)
 
-    def end_rehearsal(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> None:
+    def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> None:
         """Tell the shard what a transaction needs of others. Does nothing if the shard has stopped."""
         with contextlib.suppress(Unavailable):
-            self.driver.run(lambda: self.machine.rehearsed(now_ms(), transaction_hash, needs))
+            self.driver.run(lambda: self.machine.dry_run_ended(now_ms(), transaction_hash, needs))
 
     async def caught_up(self) -> None:
         """Wait until every acknowledged transaction is visible here. Raises Unavailable.
@@ -176,19 +182,19 @@ class ShardHost(OpenShard):
         if isinstance(effect, BlockCommitted):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
             self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)
-        elif isinstance(effect, Divide):
+        elif isinstance(effect, SplitDatabase):
             self._divide(effect)
         elif isinstance(effect, HandOver):
             self._siblings.hand_over(effect)
         elif isinstance(effect, ToFollower):
             self._siblings.tell_follower(effect)
-        elif isinstance(effect, Rehearse):
-            self._siblings.rehearse(self, effect)
+        elif isinstance(effect, StartDryRun):
+            self._siblings.dry_run(self, effect)
 
-    def _divide(self, effect: Divide) -> None:
+    def _divide(self, effect: SplitDatabase) -> None:
         if self._siblings.is_elsewhere(
             effect.shard_id
         ):  # it was already made, and has moved since
-            asyncio.get_running_loop().call_soon(self.driver.step, Divided(effect.shard_id))
+            asyncio.get_running_loop().call_soon(self.driver.step, DatabaseSplit(effect.shard_id))
             return
         self._make_half(effect, self._siblings.half_created)

@@ -26,7 +26,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import (
     BlocksAfter,
-    CopyQuestion,
+    CopyQuery,
     PooledTransaction,
     PoolPart,
     ReadBlocksAfter,
@@ -38,7 +38,7 @@ from quarkparsec.wire.copies import (
 )
 from quarkparsec.wire.moves import MoveId
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 _END: Final = b"\xff"
 """Greater than every key."""
 
@@ -57,19 +57,17 @@ class Snapshots:
         self._thread: Final = ThreadPoolExecutor(1, "snapshot")
         self._snapshots: Final[dict[tuple[ShardId, MoveId], _Snapshot]] = {}
 
-    async def answer(
-        self, host: ShardHost, question: CopyQuestion
-    ) -> Rows | BlocksAfter | PoolPart:
-        """Answer one question about a shard. Raises Unavailable."""
-        match question:
+    async def handle(self, host: ShardHost, query: CopyQuery) -> Rows | BlocksAfter | PoolPart:
+        """Answer one query about a shard. Raises Unavailable."""
+        match query:
             case ReadRows():
-                return await self._rows(host, question)
+                return await self._rows(host, query)
             case ReadBlocksAfter():
                 blocks, shard_count = host.blocks(), host.shard_count
-                epoch = Epoch(question.epoch)
+                epoch = Epoch(query.epoch)
                 return await self._in_thread(lambda: _blocks_after(blocks, epoch, shard_count))
             case ReadPool():
-                return _pool_part(host, question)
+                return _pool_part(host, query)
 
     def drop(self, shard_id: ShardId, move: MoveId) -> None:
         """Release the snapshot of a copy."""
@@ -83,9 +81,9 @@ class Snapshots:
             self.drop(shard_id, move)
         self._thread.shutdown(wait=True, cancel_futures=True)
 
-    async def _rows(self, host: ShardHost, question: ReadRows) -> Rows:
-        copy = host.shard_id, question.move
-        if not question.after:
+    async def _rows(self, host: ShardHost, query: ReadRows) -> Rows:
+        copy = host.shard_id, query.move
+        if not query.after:
             await host.joined()
             self._make_room()
             self._keep(copy, host.store.snapshot(), host.store.size_bytes())
@@ -96,7 +94,7 @@ class Snapshots:
             )
         snapshot.timer.cancel()
         self._keep(copy, snapshot.reader, snapshot.total_bytes)
-        rows = await self._in_thread(lambda: _rows_after(snapshot, question.after))
+        rows = await self._in_thread(lambda: _rows_after(snapshot, query.after))
         if not rows.last:  # otherwise finished copies would displace one that is under way
             self.drop(*copy)
         return rows
@@ -111,7 +109,7 @@ class Snapshots:
         timer = loop.call_later(SNAPSHOT_IDLE_MS / 1000, self.drop, *copy)
         self._snapshots[copy] = _Snapshot(reader, total_bytes, timer)
 
-    async def _in_thread(self, work: Callable[[], Answer]) -> Answer:
+    async def _in_thread(self, work: Callable[[], Response]) -> Response:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
 
@@ -141,12 +139,12 @@ def _blocks_after(blocks: BlockStore, epoch: Epoch, shard_count: int) -> BlocksA
     return BlocksAfter(encoded, True, root_epoch, shard_count)
 
 
-def _pool_part(host: ShardHost, question: ReadPool) -> PoolPart:
+def _pool_part(host: ShardHost, query: ReadPool) -> PoolPart:
     if not host.is_shut:
         raise Unavailable(f"the pool of shard {host.shard_id} isn't closed")
     transactions: list[PooledTransaction] = []
     size_bytes = 0
-    waiting = host.machine.pool.waiting()[question.position :]
+    waiting = host.machine.pool.waiting()[query.position :]
     for pooled in waiting:
         if size_bytes >= COPIED_BLOCKS_BYTES_MAX:
             return PoolPart(transactions, are_all=False)

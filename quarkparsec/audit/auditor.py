@@ -30,7 +30,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.audit.bodies import BodyAudit, read_block
 from quarkparsec.audit.catching_up import catch_up
-from quarkparsec.audit.findings import Findings, Note
+from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.audit.money import Money, MoneyAudit
 from quarkparsec.audit.replaying import ClusterReplay
@@ -138,25 +138,27 @@ class Auditor:
     def _catch_up(self, shard_id: ShardId, slave: str, store: Store) -> None:
         head = self._chain.head()
         number = head.summaries[shard_id].shard_header().number
-        with self.findings.at(head.number, shard_id, "state", slave) as note:
-            if not catch_up(self._genesis, self._chain, shard_id, store, note):
+        with self.findings.at(head.number, shard_id, "state", slave) as report:
+            if not catch_up(self._genesis, self._chain, shard_id, store, report):
                 if store is self._stores[shard_id]:
-                    note(
+                    report(
                         f"the root chain holds block {number} of this shard, which the shard has lost"
                     )
                 else:
-                    self._note_lag(shard_id, slave, store, note)
+                    self._note_lag(shard_id, slave, store, report)
             ahead = read_head(store).epoch - number
             if self._at_rest and ahead > 0:
-                note(f"the shard is {ahead} epochs ahead of the root chain")
+                report(f"the shard is {ahead} epochs ahead of the root chain")
 
-    def _note_lag(self, shard_id: ShardId, slave: str, store: Store, note: Note) -> None:
+    def _note_lag(
+        self, shard_id: ShardId, slave: str, store: Store, report: ReportFinding
+    ) -> None:
         """The other replicas have more blocks. That is no error, if this one has the same root block as they had."""
         epoch, root_hash = BlockStore(store).last_root() or (Epoch(0), None)
         self.lagging[shard_id, slave] = epoch
         root = self._root(epoch)
         if root is None or (root_hash is not None and root.hash != root_hash):
-            note(f"the replica has applied another root block {epoch} than the root chain has")
+            report(f"the replica has applied another root block {epoch} than the root chain has")
 
     def _has(self, shard_id: ShardId, slave: str, epoch: Epoch) -> bool:
         """Whether a replica has got as far as this root block."""
@@ -195,18 +197,20 @@ class Auditor:
             if epoch is not None:
                 self._check_epoch(*epoch)
                 root, parent = epoch
-                with self.findings.at(root.number, None, "legs") as note:
+                with self.findings.at(root.number, None, "legs") as report:
                     if number > self._genesis.first_block:
-                        self._legs(root, parent.shard_count).check(note)
+                        self._legs(root, parent.shard_count).check(report)
 
     def _check_epoch(self, root: RootBlock, parent: RootBlock) -> None:
         home, fees = coinbase_home(parent), fees_credited(root, parent)
         summaries = undivided(root, parent)
         for shard_id, slave, store in self._all_replicas():
             if shard_id in root.participants and self._has(shard_id, slave, root.number):
-                with self.findings.at(root.number, shard_id, "block", slave) as note:
+                with self.findings.at(root.number, shard_id, "block", slave) as report:
                     self.checked["shard blocks"] += 1
-                    audit = BodyAudit(self._genesis, BlockStore(store), summaries[shard_id], note)
+                    audit = BodyAudit(
+                        self._genesis, BlockStore(store), summaries[shard_id], report
+                    )
                     audit.check(fees if shard_id == home else Wei(0))
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
@@ -249,10 +253,10 @@ class Auditor:
     def _table_sum(self, root: RootBlock, shard_id: ShardId, slave: str) -> Wei | None:
         """Check a replica's state and return the sum of its own balances; None if they can't be read."""
         self.checked["states"] += 1
-        with self.findings.at(root.number, shard_id, "state", slave) as note:
+        with self.findings.at(root.number, shard_id, "state", slave) as report:
             summary, store = root.summaries[shard_id], self._replicas[shard_id][slave]
             place = Place(shard_id, root.shard_count)
-            tables = TableAudit(store, place, root.number, summary.sweep, note)
+            tables = TableAudit(store, place, root.number, summary.sweep, report)
             return tables.check(summary.shard_header().state_root)
         return None
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.audit.findings import Note
+from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.chain.block import ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.impersonation import impersonated_in
@@ -38,31 +38,31 @@ class BodyAudit:
     """One block of one shard. `summary` is what the root block says about it."""
 
     def __init__(
-        self, genesis: Genesis, blocks: BlockStore, summary: ShardSummary, note: Note
+        self, genesis: Genesis, blocks: BlockStore, summary: ShardSummary, report: ReportFinding
     ) -> None:
         self._genesis: Final = genesis
         self._blocks: Final = blocks
         self._summary: Final = summary
         self._header: Final = summary.shard_header()
-        self._note: Final = note
+        self._report: Final = report
 
     def check(self, fees: Wei) -> None:
         """Note every difference. `fees` is what the coinbase must have been credited here."""
         epoch = self._header.number
         block = self._blocks.block(epoch)
         if block is None:
-            self._note(f"the shard has no block {epoch}")
+            self._report(f"the shard has no block {epoch}")
             return
         if block.hash != self._summary.block_hash:
-            self._note("the shard's header isn't the one in the root block")
+            self._report("the shard's header isn't the one in the root block")
         if block.fees != fees:
-            self._note(f"the coinbase was credited {block.fees}, but {fees} was due")
+            self._report(f"the coinbase was credited {block.fees}, but {fees} was due")
         if self._header.extra_data != block.legs.commitment(block.sweep):
-            self._note("the legs or the sweep in the body don't fit the header")
+            self._report("the legs or the sweep in the body don't fit the header")
         if block.legs.original and block.legs != current_legs(block.legs.original):
-            self._note("the legs aren't those that the block had before the migration")
+            self._report("the legs aren't those that the block had before the migration")
         if self._summary.sweep != block.sweep:
-            self._note("the block's sweep isn't the one in the root block")
+            self._report("the block's sweep isn't the one in the root block")
         transactions = tuple(self._blocks.transactions(epoch))
         receipts = [transaction.receipt() for transaction in transactions]
         self._check_commitments(transactions, receipts)
@@ -89,7 +89,7 @@ class BodyAudit:
             ("number of logs", logs, summary.log_count),
         ):
             if have != want:
-                self._note(f"the {name} of the body isn't that of the block")
+                self._report(f"the {name} of the body isn't that of the block")
 
     def _check_gas(
         self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
@@ -99,16 +99,20 @@ class BodyAudit:
             gas_used += receipt.gas_used
             tips += receipt.gas_used * (receipt.effective_gas_price - self._header.base_fee)
             if receipt.cumulative_gas_used != gas_used or stored.logs_before != logs:
-                self._note(f"transaction {position} doesn't continue the totals of the one before")
+                self._report(
+                    f"transaction {position} doesn't continue the totals of the one before"
+                )
             logs += len(receipt.logs)
         if gas_used != self._header.gas_used:
-            self._note(f"the receipts used {gas_used} gas, but the block {self._header.gas_used}")
+            self._report(
+                f"the receipts used {gas_used} gas, but the block {self._header.gas_used}"
+            )
         if tips != self._summary.tips:
-            self._note(
+            self._report(
                 f"the receipts pay {tips} in tips, but the summary says {self._summary.tips}"
             )
         if self._summary.burned < gas_used * self._header.base_fee:
-            self._note("less was burned than the base fees")
+            self._report("less was burned than the base fees")
 
     def _check_transaction(self, stored: StoredTransaction, place: TransactionPlace) -> None:
         raw = stored.entry.raw
@@ -117,9 +121,9 @@ class BodyAudit:
                 raw, impersonated_in(raw) if self._genesis.development else None
             )
         except Rejected as refusal:
-            self._note(f"transaction {place.position} is invalid: {refusal}")
+            self._report(f"transaction {place.position} is invalid: {refusal}")
             return
         if transaction.sender != stored.entry.sender:
-            self._note(f"transaction {place.position} was signed by another sender")
+            self._report(f"transaction {place.position} was signed by another sender")
         if self._blocks.place(transaction.hash) != place:
-            self._note(f"the index doesn't lead to transaction {place.position}")
+            self._report(f"the index doesn't lead to transaction {place.position}")

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quarkparsec.audit.findings import Note
+from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.audit.replaying import replay_block
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.root.store import RootStore
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import block_batch
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import Store
@@ -24,7 +24,7 @@ from quarkparsec.types import Epoch, ShardId
 
 
 def catch_up(
-    genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store, note: Note
+    genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store, report: ReportFinding
 ) -> bool:
     """Apply what the root chain holds of the shard. Returns False if the database lacks some of it.
 
@@ -43,7 +43,7 @@ def catch_up(
         store.write(batch, sync=False)
     said = BlockStore(store).born
     if said < born or any(shard_id in block.participants for block in _blocks(chain, born, said)):
-        note(f"the shard's blocks begin after {born}, but it shows those after {said}")
+        report(f"the shard's blocks begin after {born}, but it shows those after {said}")
     return True
 
 

@@ -16,7 +16,7 @@ from quarkparsec.types import Epoch, ShardId
 
 Check = Literal["root chain", "block", "legs", "state", "supply", "replay"]
 
-Note = Callable[[str], None]
+ReportFinding = Callable[[str], None]
 """Records what is wrong at one place, in words."""
 
 
@@ -42,7 +42,7 @@ class Findings:
     def at(
         self, epoch: Epoch, shard_id: ShardId | None, check: Check, slave: str = ""
     ) -> CheckedPlace:
-        """A place to check: a context that provides the `Note` for its findings."""
+        """A place to check: a context that provides the `ReportFinding` for its findings."""
         return CheckedPlace(self, Finding(epoch, shard_id, check, "", slave))
 
     def add(self, finding: Finding) -> None:
@@ -66,8 +66,8 @@ class CheckedPlace:
         self._findings: Final = findings
         self._where: Final = where
 
-    def __enter__(self) -> Note:
-        return self._note
+    def __enter__(self) -> ReportFinding:
+        return self._report
 
     def __exit__(
         self,
@@ -77,8 +77,8 @@ class CheckedPlace:
     ) -> bool:
         if not isinstance(error, Corrupt | InvalidInput):
             return False
-        self._note(str(error))
+        self._report(str(error))
         return True
 
-    def _note(self, words: str) -> None:
+    def _report(self, words: str) -> None:
         self._findings.add(self._where._replace(words=words))

@@ -29,7 +29,7 @@ from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from quarkparsec.audit.findings import Note
+from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.chain.block import ShardBlock, ShardSummary
 from quarkparsec.chain.legs import Call, Credit, WriteSet
 from quarkparsec.chain.transaction import decode_transaction
@@ -91,14 +91,14 @@ class EpochLegs:
 
     # --- between shards
 
-    def check(self, note: Note) -> None:
+    def check(self, report: ReportFinding) -> None:
         """Note everything on which two shards disagree."""
-        self._check_credits(note)
-        self._check_order(note)
+        self._check_credits(report)
+        self._check_order(report)
         for taken_back in self._write_sets:
-            self._check_write_set(taken_back, note)
+            self._check_write_set(taken_back, report)
 
-    def _check_credits(self, note: Note) -> None:
+    def _check_credits(self, report: ReportFinding) -> None:
         taken = {
             (arrived.source, shard_id): list(arrived.credits)
             for shard_id, block in self._blocks.items()
@@ -106,32 +106,32 @@ class EpochLegs:
         }
         for pair in sorted(taken.keys() | self._shipped.keys()):
             if taken.get(pair, []) != self._shipped.get(pair, []):
-                note(f"shard {pair[0]} shipped other credits than shard {pair[1]} took")
+                report(f"shard {pair[0]} shipped other credits than shard {pair[1]} took")
 
-    def _check_order(self, note: Note) -> None:
+    def _check_order(self, report: ReportFinding) -> None:
         for shard_id, block in self._blocks.items():
             order = [(leg.position, leg.ticket) for leg in block.legs.tickets]
             if any(later <= earlier for earlier, later in pairwise(order)):
-                note(f"the legs of shard {shard_id} aren't in their serial order")
+                report(f"the legs of shard {shard_id} aren't in their serial order")
         count = sum(block.legs.call_count for block in self._blocks.values())
         if count != len(self._calls):
-            note(f"{count} calls were executed under {len(self._calls)} tickets")
+            report(f"{count} calls were executed under {len(self._calls)} tickets")
 
-    def _check_write_set(self, taken_back: _TakenBack, note: Note) -> None:
+    def _check_write_set(self, taken_back: _TakenBack, report: ReportFinding) -> None:
         shard_id, leg = taken_back
         executed = self._calls.get(leg.ticket)
         if executed is None or executed.shard_id == shard_id:
-            note(f"shard {shard_id} has a leg of ticket {leg.ticket}, which no other executed")
+            report(f"shard {shard_id} has a leg of ticket {leg.ticket}, which no other executed")
             return
         if executed.call.position != leg.position:
-            note(f"the legs of ticket {leg.ticket} have different positions")
+            report(f"the legs of ticket {leg.ticket} have different positions")
         lent = executed.lent
         for copy in leg.returned:
             before = lent.get(copy.recipient)
             if before is None or not self._lives_in(shard_id, before):
-                note(f"{_name(leg, copy)} wasn't borrowed from shard {shard_id}")
+                report(f"{_name(leg, copy)} wasn't borrowed from shard {shard_id}")
             elif not (self._lives_in(shard_id, copy) or self._refers(shard_id, copy, executed)):
-                note(f"{_name(leg, copy)} doesn't live in shard {shard_id}")
+                report(f"{_name(leg, copy)} doesn't live in shard {shard_id}")
 
     def _lives_in(self, shard_id: ShardId, copy: EntryCopy) -> bool:
         """Whether an account belongs to a shard. One that doesn't exist belongs to any."""

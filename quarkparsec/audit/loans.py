@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from quarkparsec.audit.findings import Note
+from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import Call, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
@@ -62,13 +62,13 @@ class Loans:
                 for loan in (_Loan(leg, copy) for copy in leg.borrowed if _says_something(copy)):
                     self._loans[shard_of(loan.address.shard_key, shard_count)].append(loan)
 
-    def of_shard(self, shard_id: ShardId, note: Note) -> ShardLoans:
+    def of_shard(self, shard_id: ShardId, report: ReportFinding) -> ShardLoans:
         """The check of one shard, for one replay of its block."""
         order = [_place(leg) for leg in self._legs[shard_id]]
         due: dict[int, list[_Loan]] = defaultdict(list)
         for loan in self._loans[shard_id]:
             due[bisect_left(order, _place(loan.call))].append(loan)
-        return ShardLoans(due, self._taken_back, note)
+        return ShardLoans(due, self._taken_back, report)
 
 
 class ShardLoans:
@@ -78,12 +78,12 @@ class ShardLoans:
         self,
         due: Mapping[int, list[_Loan]],
         taken_back: Mapping[int, list[EntryCopy]],
-        note: Note,
+        report: ReportFinding,
     ) -> None:
         """`due`: the loans to check, by the number of the shard's own legs before them."""
         self._due: Final = due
         self._taken_back: Final = taken_back
-        self._note: Final = note
+        self._report: Final = report
         self._legs_seen = 0
 
     def watch(self, journal: Journal, leg: TicketLeg | None) -> None:
@@ -98,7 +98,7 @@ class ShardLoans:
     def _check_returned(self, journal: Journal, ticket: int) -> None:
         taken_back = sorted(self._taken_back.get(ticket, ()), key=attrgetter("recipient"))
         if tuple(taken_back) != journal.returned():
-            self._note(
+            self._report(
                 f"the call under ticket {ticket} returned something else than was taken back"
             )
 
@@ -107,7 +107,7 @@ class ShardLoans:
         here = journal.lend(loan.address, slots, with_code=False)
         if _facts(here) != _facts(loan.copy):
             recipient, ticket = loan.copy.recipient.hex(), loan.call.ticket
-            self._note(f"ticket {ticket} borrowed account {recipient} as it never was here")
+            self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
 
 
 def _says_something(copy: EntryCopy) -> bool:

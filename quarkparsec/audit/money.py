@@ -77,8 +77,8 @@ class MoneyAudit:
         )
         surplus = self.latest.surplus
         if surplus:
-            with self._findings.at(root.number, None, "supply") as note:
-                note(f"balances and pending fees differ from the supply by {surplus:+} wei")
+            with self._findings.at(root.number, None, "supply") as report:
+                report(f"balances and pending fees differ from the supply by {surplus:+} wei")
 
     def _check_gains(self, root: RootBlock, before: Sums, sums: Sums) -> None:
         legs = self._legs_of(root, len(before))
@@ -88,8 +88,8 @@ class MoneyAudit:
                 continue
             surplus = now - then - legs.gain(shard_id, root.summaries[shard_id])
             if surplus:
-                with self._findings.at(root.number, shard_id, "legs") as note:
-                    note(f"the balances differ by {surplus:+} wei from what the legs say")
+                with self._findings.at(root.number, shard_id, "legs") as report:
+                    report(f"the balances differ by {surplus:+} wei from what the legs say")
 
 
 def _with_half(sums: Sums, shard_id: ShardId, shard_count: int) -> Wei | None:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quarkparsec.audit.bodies import read_block
-from quarkparsec.audit.findings import Findings, Note
+from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.audit.loans import Loans
 from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
@@ -26,9 +26,9 @@ from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import Watch, replay
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import Account
@@ -102,18 +102,20 @@ class ShardReplay:
         self.balances = self._state.own_supply()
         """The sum of all own entries, as of the last root block that was followed."""
 
-    def follow(self, epoch: Epoch, summary: ShardSummary, loans: Loans | None, note: Note) -> None:
+    def follow(
+        self, epoch: Epoch, summary: ShardSummary, loans: Loans | None, report: ReportFinding
+    ) -> None:
         """Run the shard's block of an epoch in which it took part. Raises Corrupt if the header differs.
 
         `summary` is what the shard reported about the block. `loans` is None if they can't be checked.
         """
         block = read_block(self._blocks, epoch)
-        watch = loans.of_shard(self._shard_id, note).watch if loans else None
+        watch = loans.of_shard(self._shard_id, report).watch if loans else None
         built = replay_block(self._genesis, self._chain, self._state, block, watch)
         if built.summary != summary:
-            note("the replayed block has another summary than the root block")
+            report("the replayed block has another summary than the root block")
         if built.receipts != self._blocks.receipts(epoch):
-            note("the replayed block has other receipts")
+            report("the replayed block has other receipts")
         self.balances = Wei(self.balances + self._gained(built.state))
         self._store.write(built.state.batch, sync=False)
         self._state.commit(built.state)
@@ -199,8 +201,8 @@ class ClusterReplay:
         if replay is None:
             return False
         self._replays[summary.shard_id] = None
-        with self._findings.at(epoch, summary.shard_id, "replay") as note:
-            replay.follow(epoch, summary, loans, note)
+        with self._findings.at(epoch, summary.shard_id, "replay") as report:
+            replay.follow(epoch, summary, loans, report)
             self._replays[summary.shard_id] = replay
         return True
 

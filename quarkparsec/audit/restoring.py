@@ -21,17 +21,17 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
 from quarkparsec.limits import BLOCK_HASH_WINDOW
-from quarkparsec.moving.following import BlockFollower
 from quarkparsec.root.blocks import coinbase_home, undivided
 from quarkparsec.root.store import RootStore
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import BORN, body_batch, root_batch
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.stored import read_head, read_place, read_sweep
 from quarkparsec.state.tables import FIRST_STATE, JOINED_KEY, encode_epoch
 from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
+from quarkparsec.sync.block_follower import BlockFollower
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 
 Sources = Callable[[ShardId], Sequence[Reader]]

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import fields
 
-from quarkparsec.audit.findings import Findings, Note
+from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
@@ -37,35 +37,37 @@ def check_root_chain(
     parent: RootBlock | None = None
     for number in numbers:
         block = None
-        with findings.at(Epoch(number), None, "root chain") as note:
-            block = _stored_block(chain, Epoch(number), note)
+        with findings.at(Epoch(number), None, "root chain") as report:
+            block = _stored_block(chain, Epoch(number), report)
             if block is not None and number == 0:
-                _check_genesis(block, genesis, note)
+                _check_genesis(block, genesis, report)
             elif block is not None and parent is not None:
-                _check_follows(block, parent, genesis, note)
+                _check_follows(block, parent, genesis, report)
         parent = block
 
 
-def _stored_block(chain: RootStore, number: Epoch, note: Note) -> RootBlock | None:
+def _stored_block(chain: RootStore, number: Epoch, report: ReportFinding) -> RootBlock | None:
     block = chain.block(number)
     if block is None:
-        note("the root block is missing")
+        report("the root block is missing")
         return None
     if block.number != number:
-        note(f"the block that is stored here has number {block.number}")
+        report(f"the block that is stored here has number {block.number}")
     if chain.epoch_of(block.hash) != number:
-        note(f"the index doesn't lead from hash {block.hash.hex()} to this block")
+        report(f"the index doesn't lead from hash {block.hash.hex()} to this block")
     return block
 
 
-def _check_genesis(block: RootBlock, genesis: Genesis, note: Note) -> None:
+def _check_genesis(block: RootBlock, genesis: Genesis, report: ReportFinding) -> None:
     if block != genesis_root_block(genesis):
-        note("root block 0 isn't what the genesis file gives")
+        report("root block 0 isn't what the genesis file gives")
 
 
-def _check_follows(block: RootBlock, parent: RootBlock, genesis: Genesis, note: Note) -> None:
+def _check_follows(
+    block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
+) -> None:
     if not is_successor(block, parent):
-        note(
+        report(
             f"a block with {block.shard_count} shards and these participants "
             f"can't follow one with {parent.shard_count} shards"
         )
@@ -75,25 +77,27 @@ def _check_follows(block: RootBlock, parent: RootBlock, genesis: Genesis, note: 
         try:
             check_split(parent, block.shard_count)
         except Rejected as refusal:
-            note(f"the shards were split too early: {refusal}")
-        _check_halves(block, divide(summaries), note)
+            report(f"the shards were split too early: {refusal}")
+        _check_halves(block, divide(summaries), report)
     plan = _plan_of(block, parent)
     if block.number <= genesis.first_block:
         plan = plan._replace(base_fee=block.header.base_fee)
     if genesis.migration is None or block.number != genesis.first_block:
         for summary in summaries:
-            _check_summary(summary, plan, parent, note)
+            _check_summary(summary, plan, parent, report)
     elif block.hash != genesis.migration.first_hash:
-        note("the block of the migration isn't the one that the genesis file names")
+        report("the block of the migration isn't the one that the genesis file names")
     wanted = root_header(parent, plan, block.summaries, block.fees_pending, block.supply)
-    _compare_headers(block.header, wanted, note)
-    _check_money(block, parent, note)
+    _compare_headers(block.header, wanted, report)
+    _check_money(block, parent, report)
 
 
-def _check_halves(block: RootBlock, wanted: tuple[ShardSummary, ...], note: Note) -> None:
+def _check_halves(
+    block: RootBlock, wanted: tuple[ShardSummary, ...], report: ReportFinding
+) -> None:
     for found, due in zip(block.summaries, wanted, strict=True):
         if found != due:
-            note(f"shard {due.shard_id} doesn't start as the split left it")
+            report(f"shard {due.shard_id} doesn't start as the split left it")
 
 
 def _plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
@@ -102,31 +106,33 @@ def _plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
     return plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
 
 
-def _check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, note: Note) -> None:
+def _check_summary(
+    summary: ShardSummary, plan: EpochPlan, parent: RootBlock, report: ReportFinding
+) -> None:
     shard_id = summary.shard_id
     if shard_id not in plan.participants:
         if summary != parent.summaries[shard_id].carried_over():
-            note(f"shard {shard_id} took no part, but its summary isn't carried over")
+            report(f"shard {shard_id} took no part, but its summary isn't carried over")
         return
     try:
         check_summary(summary, plan, parent, summary.tips)
     except InvalidInput as error:
-        note(f"shard {shard_id}: {error}")
+        report(f"shard {shard_id}: {error}")
 
 
-def _compare_headers(found: Header, wanted: Header, note: Note) -> None:
+def _compare_headers(found: Header, wanted: Header, report: ReportFinding) -> None:
     for field in fields(Header):
         have, want = getattr(found, field.name), getattr(wanted, field.name)
         if have != want:
-            note(f"{field.name} is {_show(have)}, but the epoch gives {_show(want)}")
+            report(f"{field.name} is {_show(have)}, but the epoch gives {_show(want)}")
 
 
-def _check_money(block: RootBlock, parent: RootBlock, note: Note) -> None:
+def _check_money(block: RootBlock, parent: RootBlock, report: ReportFinding) -> None:
     supply = parent.supply + sum(each.minted - each.burned for each in block.summaries)
     if block.supply != supply:
-        note(f"the supply is {block.supply}, but {supply} is left after what was burned")
+        report(f"the supply is {block.supply}, but {supply} is left after what was burned")
     if fees_credited(block, parent) < 0:
-        note("more fees are pending than were paid")
+        report("more fees are pending than were paid")
 
 
 def is_successor(block: RootBlock, parent: RootBlock) -> bool:

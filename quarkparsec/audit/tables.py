@@ -17,7 +17,7 @@ from functools import partial
 from itertools import groupby
 from typing import Final
 
-from quarkparsec.audit.findings import Note
+from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
@@ -60,13 +60,13 @@ class TableAudit:
     """The tables of one shard as they were after `epoch`, swept up to `sweep`."""
 
     def __init__(
-        self, reader: Reader, place: Place, epoch: Epoch, sweep: bytes, note: Note
+        self, reader: Reader, place: Place, epoch: Epoch, sweep: bytes, report: ReportFinding
     ) -> None:
         self._place: Final = place
         self._reader: Final = reader
         self._epoch: Final = epoch
         self._sweep: Final = sweep
-        self._note: Final = note
+        self._report: Final = report
         self._is_head: Final = epoch >= read_head(reader).epoch
         self._garbage: Final = set(_listed(reader))
         """Recipients whose storage no longer counts, whatever is left of it."""
@@ -80,19 +80,19 @@ class TableAudit:
         storage_roots = dict(self._storage_roots())
         leaves = list(self._leaves(storage_roots))
         for recipient in storage_roots:
-            self._note(f"{recipient.hex()} has storage but no account")
+            self._report(f"{recipient.hex()} has storage but no account")
         root = rebuild(leaves, self._visit(ACCOUNT_NODE))
         if root != state_root:
-            self._note(f"the accounts give state root {root.hex()}, not {state_root.hex()}")
+            self._report(f"the accounts give state root {root.hex()}, not {state_root.hex()}")
         if self._is_head:
             self._check_node_count()
         return Wei(self._balances)
 
     def _check_marks(self) -> None:
         if read_place(self._reader) != self._place:
-            self._note("the database belongs to another shard")
+            self._report("the database belongs to another shard")
         if self._is_head and read_sweep(self._reader) != self._sweep:
-            self._note("the database's sweep isn't the one in the root block")
+            self._report("the database's sweep isn't the one in the root block")
 
     def _storage_roots(self) -> Iterator[tuple[Recipient, Hash32]]:
         rows = table_as_of(self._reader, STORAGE, self._epoch)
@@ -111,7 +111,7 @@ class TableAudit:
             self._check_swept(recipient, account)
             storage_root = storage_roots.pop(recipient, EMPTY_TRIE_ROOT)
             if account.storage_root != storage_root:
-                self._note(
+                self._report(
                     f"the slots of {recipient.hex()} give storage root {storage_root.hex()}, "
                     f"not {account.storage_root.hex()}"
                 )
@@ -122,14 +122,14 @@ class TableAudit:
         if self._sweep != SWEPT and recipient >= self._sweep:
             return
         if seen_in(self._place, account, partial(read_code, self._reader)) != account:
-            self._note(f"{recipient.hex()} belongs to the other half, but wasn't swept")
+            self._report(f"{recipient.hex()} belongs to the other half, but wasn't swept")
 
     def _check_code(self, recipient: Recipient, account: Account) -> None:
         if not account.has_code or account.code_hash in self._codes:
             return
         self._codes.add(account.code_hash)
         if keccak(read_code(self._reader, account.code_hash)) != account.code_hash:
-            self._note(f"the code of {recipient.hex()} has another hash")
+            self._report(f"the code of {recipient.hex()} has another hash")
 
     def _visit(self, prefix: bytes) -> Visit:
         """Compares the nodes of a trie with the stored ones. Only those of the head are stored."""
@@ -137,7 +137,7 @@ class TableAudit:
         def visit(path: bytes, encoded: bytes) -> None:
             self._nodes += 1
             if self._is_head and self._reader.get(prefix + path) != encoded:
-                self._note(f"the trie node at {(prefix + path).hex()} is missing or different")
+                self._report(f"the trie node at {(prefix + path).hex()} is missing or different")
 
         return visit
 
@@ -149,7 +149,7 @@ class TableAudit:
             if table == ACCOUNT_NODE or _recipient_of(row) not in self._garbage
         )
         if stored > self._nodes:
-            self._note(f"{stored - self._nodes} stored trie nodes belong to no trie")
+            self._report(f"{stored - self._nodes} stored trie nodes belong to no trie")
 
 
 def _listed(reader: Reader) -> Iterator[Recipient]:

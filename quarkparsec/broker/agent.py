@@ -13,7 +13,7 @@
   needs more, or that an older ticket is in the way. In both cases, the agent tries again with the same ticket. If the
   transaction has joined others that borrow the same entries (`shard.lanes.groups`), the agent releases its locks and
   goes on waiting. Or the block has no room for the transaction, or the contract lives elsewhere. If something is
-  missing again and again, the transaction waits for a rehearsal (`shard.candidate`).
+  missing again and again, the transaction waits for a dry run (`shard.candidate`).
 - *Committing*: the decision is made. The other shards get back what they lent, and release their locks.
 
 A transaction that needs nothing outside the shard of execution is executed at once: one phase. The number of attempts
@@ -61,7 +61,7 @@ class TicketedTransaction(NamedTuple):
     """The shard of execution."""
     abandoned_gas: int = 0
     """The gas of the transaction's runs in earlier epochs and in lane 1."""
-    is_rehearsed: bool = False
+    had_dry_run: bool = False
     expected: lanes.Needs = ()
     """What it will probably need outside the shard of execution, which may borrow that for several at once."""
     is_overdue: bool = False
@@ -75,8 +75,8 @@ class TicketEnding(Enum):
     INVALID = auto()
     LATER = auto()
     """It waits for another epoch."""
-    UNREHEARSED = auto()
-    """The same, and a rehearsal should find out first what it needs."""
+    NEEDS_DRY_RUN = auto()
+    """The same, and a dry run should find out first what it needs."""
 
 
 class Agent:
@@ -212,8 +212,8 @@ class Agent:
         self._places.update({need.recipient: need.shard_key for need in item.for_others})
         self._for_others = item.for_others
         self.need(item.needs)
-        if self._missed_runs > MISSED_RUNS_MAX and not self.transaction.is_rehearsed:
-            self.ending = TicketEnding.UNREHEARSED
+        if self._missed_runs > MISSED_RUNS_MAX and not self.transaction.had_dry_run:
+            self.ending = TicketEnding.NEEDS_DRY_RUN
             return self._roll_back(set(self._locks))
         return self._roll_back(self._locks.keys() - self._locks_needed().keys())
 

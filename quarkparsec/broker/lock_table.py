@@ -1,4 +1,4 @@
-"""The locks of one shard: which tickets hold its keys (`wire.borrowing`), and which wait for them.
+"""Two-phase locking with wound-wait: which tickets hold a shard's keys (`wire.borrowing`), and which wait.
 
 The table in `ticket_states` says what a command does to its ticket. This module does what follows for the locks:
 
@@ -33,13 +33,13 @@ from typing import Final
 
 from quarkparsec.broker.ticket_states import (
     TRANSITIONS,
-    Answer,
     Command,
     CommandRefused,
     Finish,
     Granted,
     Reason,
     Reply,
+    Response,
     TicketState,
     Transition,
 )
@@ -196,7 +196,7 @@ class LockTable:
         """One step through the table."""
         transition = TRANSITIONS[ticket.state][type(command)]
         if self._is_barred(ticket, command, transition):
-            self._answer(ticket, transition.unless)
+            self._respond(ticket, transition.unless)
             return
         self._move(ticket, transition.to)
         if transition.answer is TicketCommitted and isinstance(command, CommitTicket):
@@ -204,7 +204,7 @@ class LockTable:
         if transition.answer is Granted and isinstance(command, TryLock):
             self._lock(ticket, command.needs)
         else:
-            self._answer(ticket, transition.answer)
+            self._respond(ticket, transition.answer)
 
     def _is_barred(self, ticket: _Ticket, command: Command, transition: Transition) -> bool:
         """Whether the condition in `transition.unless` is met."""
@@ -225,7 +225,7 @@ class LockTable:
         else:
             self._tickets[ticket.number] = ticket
 
-    def _answer(self, ticket: _Ticket, answer: Answer) -> None:
+    def _respond(self, ticket: _Ticket, answer: Response) -> None:
         number, attempt = ticket.number, ticket.attempt
         if isinstance(answer, Reason):
             self._replies.append(CommandRefused(number, attempt, answer))

@@ -101,14 +101,14 @@ class CommandRefused(NamedTuple):
 
 Reply = Granted | Wounded | Prepared | TicketCommitted | RolledBack | CommandRefused
 
-Answer = type[Granted | Wounded | Prepared | TicketCommitted | RolledBack] | Reason | None
+Response = type[Granted | Wounded | Prepared | TicketCommitted | RolledBack] | Reason | None
 
 
 class Transition(NamedTuple):
     """One entry of the table."""
 
     to: TicketState
-    answer: Answer
+    answer: Response
     unless: Reason | None = None
     """If the condition that this reason names is met, the command is refused with it, and the state stays."""
 

@@ -7,7 +7,8 @@ time and memory, and the slave spends only a fixed share of its time on each san
 
 messages       what a slave and a sandbox send to each other
 execution      answers the queries, in the sandbox
-quick          answers bundles of simple calls there
+batch          answers batches of simple calls there
+dry_run        finds out there what a waiting transaction needs of other shards
 simulation     answers eth_simulateV1 there
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/

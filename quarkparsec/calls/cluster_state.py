@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.questions.accounts import Lend
+from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.block_context import STUB_HASH
 from quarkparsec.state.account import Account
 from quarkparsec.state.view import ShardView
@@ -85,10 +85,10 @@ class ClusterState:
     def _lent(self, recipient: Recipient, key: ShardKey, *, with_code: bool) -> EntryCopy:
         """What the shard of a key has of an account."""
         self._keys[recipient] = key
-        question = Lend(recipient, key, self._epoch, with_code=with_code)
+        query = Lend(recipient, key, self._epoch, with_code=with_code)
         if self._here.place.owns(key):
-            return question.lent_by(self._here)
-        copy = self._ask(question)
+            return query.lent_by(self._here)
+        copy = self._ask(query)
         if copy.code:
             self._codes[keccak(copy.code)] = copy.code
         return copy

@@ -27,7 +27,7 @@ from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
 from quarkparsec.wire import queries
-from quarkparsec.wire.queries import AccessesAnswer, CallAnswer
+from quarkparsec.wire.queries import AccessesResponse, CallResponse
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
 
@@ -43,7 +43,7 @@ def execute(
     ask: AskAny,
     query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses,
     out_of_time: Callable[[], bool],
-) -> CallAnswer | AccessesAnswer:
+) -> CallResponse | AccessesResponse:
     """Run a call, estimate its gas, or find its access list.
 
     Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
@@ -54,14 +54,14 @@ def execute(
             return _to_answer(journal, call(journal, wanted, block, out_of_time))
         if isinstance(query, queries.ListAccesses):
             access_list, result = list_accesses(journal, wanted, block, out_of_time)
-            return AccessesAnswer(access_list, result.gas_used, result.error or "")
+            return AccessesResponse(access_list, result.gas_used, result.error or "")
         gas_max = Gas(min(CALL_GAS_MAX, chain.transaction_gas_limit))
         gas = estimate_gas(journal, wanted, block, gas_max, out_of_time)
     except AlwaysFails as failed:
         return _to_answer(journal, failed.result)
     except OutOfTime as error:
         raise Rejected(TIMED_OUT) from error
-    return CallAnswer(b"", gas, "")
+    return CallResponse(b"", gas, "")
 
 
 def scene_of(
@@ -71,13 +71,13 @@ def scene_of(
     query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
 ) -> tuple[Journal, CallMessage, BlockContext]:
     """The state and the block that a call sees, and the call itself."""
-    epoch = Epoch(query.upon.epoch)
+    epoch = Epoch(query.environment.epoch)
     wanted = to_call(query.call)
     transaction = wanted.unsigned()
     view, lend = shards_of(reader, ask, query, transaction.named)
     check_target(Journal(view, view.place), transaction, chain.fork)
     journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
-    block = block_of(chain, reader, query.upon)
+    block = block_of(chain, reader, query.environment)
     return journal, wanted, override(journal, block, query.overrides, transaction.named)
 
 
@@ -94,9 +94,9 @@ def shards_of(
     """The shard where a call runs, and how it asks the others. Raises Elsewhere, PrunedHistory.
 
     What a call finds under an explicit key depends on which keys share a shard. So if it has `named` accounts, it
-    sees the shards of its block. Any other call finds the same in the present ones, with fewer questions.
+    sees the shards of its block. Any other call finds the same in the present ones, with fewer queries.
     """
-    epoch, shard_count = Epoch(query.upon.epoch), query.upon.shard_count
+    epoch, shard_count = Epoch(query.environment.epoch), query.environment.shard_count
     view = view_of(reader, query, epoch)
     if not named or shard_count is None:
         return view, ask
@@ -112,7 +112,7 @@ def view_of(reader: Reader, query: queries.AtKey, epoch: Epoch) -> StateView:
     return view
 
 
-def find(reader: Reader, query: queries.ReadLogs) -> queries.LogsAnswer:
+def find(reader: Reader, query: queries.ReadLogs) -> queries.LogsResponse:
     """One page of the matching logs. Raises PrunedHistory."""
     topics = tuple(frozenset(map(Hash32, choices)) or None for choices in query.topics)
     wanted = LogFilter(frozenset(map(Recipient, query.recipients)), topics)
@@ -130,25 +130,27 @@ def find(reader: Reader, query: queries.ReadLogs) -> queries.LogsAnswer:
         )
         for one in page.logs
     ]
-    return queries.LogsAnswer(logs, page.size_bytes, page.next)
+    return queries.LogsResponse(logs, page.size_bytes, page.next)
 
 
-def block_of(chain: ChainParameters, reader: Reader, upon: queries.Surroundings) -> BlockContext:
+def block_of(
+    chain: ChainParameters, reader: Reader, environment: queries.BlockEnvironment
+) -> BlockContext:
     """The block that a call sees.
 
     Before a migration, shards had no references to each other's contracts, and all but the well-known ones could only
     be called under their own key.
     """
-    is_old = upon.epoch < chain.first_block
+    is_old = environment.epoch < chain.first_block
     return BlockContext(
         chain_id=chain.chain_id,
-        number=upon.epoch,
-        timestamp=upon.timestamp,
+        number=environment.epoch,
+        timestamp=environment.timestamp,
         gas_limit=chain.gas_limit,
-        base_fee=_wei(upon.base_fee),
+        base_fee=_wei(environment.base_fee),
         coinbase=chain.coinbase,
-        prevrandao=Hash32(upon.prevrandao),
-        block_hash=lambda number: _root_hash(reader, number, upon.epoch),
+        prevrandao=Hash32(environment.prevrandao),
+        block_hash=lambda number: _root_hash(reader, number, environment.epoch),
         fork=chain.fork,
         any_key=chain.any_key and not is_old,
         everywhere=chain.well_known if is_old else chain.everywhere,
@@ -183,14 +185,14 @@ def to_call(unsigned: queries.UnsignedCall) -> CallMessage:
     )
 
 
-def _to_answer(journal: Journal, result: CallResult) -> CallAnswer:
+def _to_answer(journal: Journal, result: CallResult) -> CallResponse:
     """The answer for the gateway. Raises Rejected if it is too large."""
     if len(result.output) > CALL_OUTPUT_BYTES_MAX:
         raise Rejected(f"the call returns more than {CALL_OUTPUT_BYTES_MAX} bytes")
     if result.error is None:
-        return CallAnswer(result.output, result.gas_used, "")
+        return CallResponse(result.output, result.gas_used, "")
     stubs = [(contract, journal.key_of_code(contract)) for contract in result.stubs[:1]]
-    return CallAnswer(result.output, result.gas_used, result.error, *stubs)
+    return CallResponse(result.output, result.gas_used, result.error, *stubs)
 
 
 def _wei(encoded: bytes) -> Wei:

@@ -1,4 +1,4 @@
-"""Decides which client's call runs next, so that no client can keep out the others.
+"""Fair queueing: decides which client's call runs next, so that no client can keep out the others.
 
 - The client whose long calls have recently used the least time goes first. Quick calls don't count, and all clients
   with little use are equal. Among equals, the client with the fewest waiting calls goes first, and then the one that

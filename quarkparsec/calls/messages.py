@@ -8,13 +8,13 @@
     Value or Scanned    ─>
                         <─    GetWords             for storage words that it will probably need
     Words               ─>
-                        <─    Ask                  for each account of another shard
-    Answer or Failure   ─>
+                        <─    QueryRequest                  for each account of another shard
+    Response or Failure   ─>
                         <─    ReadRootHashes       for each block hash that the shard no longer has
     RootHashes, Failure ─>
                         <─    the query's answer, or a Failure
 
-A sandbox has one task at a time, and asks one question at a time.
+A sandbox has one task at a time, and asks one query at a time.
 """
 
 from __future__ import annotations
@@ -29,19 +29,19 @@ from quarkparsec.types import Epoch, Gas, Recipient
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import (
-    AccessesAnswer,
-    Answer,
-    Ask,
-    CallAnswer,
+    AccessesResponse,
+    BatchCalls,
+    CallResponse,
+    DryRunTransaction,
     EstimateGas,
     ListAccesses,
-    LogsAnswer,
-    NeedsAnswer,
+    LogsResponse,
+    NeedsResponse,
     Outputs,
-    QuickCalls,
+    QueryRequest,
     ReadLogs,
     ReadOnlyCall,
-    RehearseTransaction,
+    Response,
 )
 from quarkparsec.wire.simulation import Simulate, Simulated
 from quarkparsec.wire.traces import TraceCall, Traces, TraceTransactions
@@ -53,11 +53,11 @@ WAITED_TOO_LONG: Final = (
 TraceQuery = TraceCall | TraceTransactions
 SandboxQuery = (
     ReadOnlyCall
-    | QuickCalls
+    | BatchCalls
     | EstimateGas
     | ListAccesses
     | Simulate
-    | RehearseTransaction
+    | DryRunTransaction
     | ReadLogs
     | TraceQuery
 )
@@ -146,11 +146,20 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
     are_all: bool
 
 
-PassedOn = Ask | ReadRootHashes
-"""The questions that a slave passes on to a shard or to the master."""
-SandboxQuestion = Get | GetWords | Scan | PassedOn
-ToSandbox = ChainParameters | SandboxTask | Value | Words | Scanned | Answer | RootHashes | Failure
-SandboxAnswer = (
-    CallAnswer | Outputs | AccessesAnswer | Simulated | NeedsAnswer | LogsAnswer | Traces | Failure
+PassedOn = QueryRequest | ReadRootHashes
+"""The queries that a slave passes on to a shard or to the master."""
+SandboxRead = Get | GetWords | Scan | PassedOn
+ToSandbox = (
+    ChainParameters | SandboxTask | Value | Words | Scanned | Response | RootHashes | Failure
 )
-FromSandbox = SandboxReady | SandboxQuestion | SandboxAnswer
+SandboxResponse = (
+    CallResponse
+    | Outputs
+    | AccessesResponse
+    | Simulated
+    | NeedsResponse
+    | LogsResponse
+    | Traces
+    | Failure
+)
+FromSandbox = SandboxReady | SandboxRead | SandboxResponse

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, Final, Protocol
 
-from quarkparsec.questions.accounts import READ_ACCOUNTS_MAX, Lend, ReadAccounts
-from quarkparsec.questions.question import Question, Result
+from quarkparsec.queries.accounts import READ_ACCOUNTS_MAX, Lend, ReadAccounts
+from quarkparsec.queries.query import Query, Result
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.view import StateView
@@ -20,9 +20,9 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 class AskAny(Protocol):
-    """Asks another shard any question that names a shard or a key."""
+    """Asks another shard any query that names a shard or a key."""
 
-    def __call__(self, question: Question[Any, Result], /) -> Result: ...
+    def __call__(self, query: Query[Any, Result], /) -> Result: ...
 
 
 class PastShards:
@@ -37,11 +37,11 @@ class PastShards:
         self.own: Final = self._shard(ShardKey(here.place.shard_id))
         """The shard of which `here` is a successor."""
 
-    def lend(self, question: Lend) -> EntryCopy:
-        """What the shard with the question's key would have answered."""
+    def lend(self, query: Lend) -> EntryCopy:
+        """What the shard with the query's key would have answered."""
         if self._shard_count == self._here.place.shard_count:
-            return self._ask(question)
-        return question.lent_by(self._shard(question.shard_key))
+            return self._ask(query)
+        return query.lent_by(self._shard(query.shard_key))
 
     def _shard(self, key: ShardKey) -> PastShard:
         shard_id = shard_of(key, self._shard_count)
@@ -62,14 +62,14 @@ class PastShard:
         ids = range(place.shard_id, here.place.shard_count, place.shard_count)
         successors = (here.place._replace(shard_id=ShardId(each)) for each in ids)
         self._successors: Final = sorted(successors, key=lambda each: each != here.place)
-        """The one at hand comes first, because it spares questions to the others."""
+        """The one at hand comes first, because it spares queries to the others."""
         self._accounts: Final[dict[Recipient, Account | None]] = {}
         self._contracts: Final[dict[Hash32, tuple[Recipient, ShardKey]]] = {}
         """For each code, an account that has it."""
         self._codes: Final[dict[Hash32, bytes]] = {}
 
     def expect(self, recipients: Iterable[Recipient]) -> None:
-        """Read accounts in advance, if that saves questions: each successor is asked for many at once."""
+        """Read accounts in advance, if that saves queries: each successor is asked for many at once."""
         if len(self._successors) > 1:
             wanted = [each for each in dict.fromkeys(recipients) if each not in self._accounts]
             for start in range(0, len(wanted), READ_ACCOUNTS_MAX):
@@ -94,8 +94,8 @@ class PastShard:
         if self._successors[0] == self._here.place:
             return self._here.code(code_hash)
         if code_hash not in self._codes:
-            question = Lend(*self._contracts[code_hash], self._epoch, with_code=True)
-            self._codes[code_hash] = self._ask(question).code
+            query = Lend(*self._contracts[code_hash], self._epoch, with_code=True)
+            self._codes[code_hash] = self._ask(query).code
         return self._codes[code_hash]
 
     def _load(self, recipients: Sequence[Recipient]) -> None:

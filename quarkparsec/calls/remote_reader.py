@@ -1,13 +1,13 @@
 """Reads a snapshot of a shard's database from another process, and limits what that costs the process.
 
-*In the sandbox*, `RemoteReader` asks for rows, and `RemoteShards` for accounts of other shards. Each question costs
+*In the sandbox*, `RemoteReader` asks for rows, and `RemoteShards` for accounts of other shards. Each query costs
 messages, and takes time that slaves need for their blocks. So values that can't have changed are cached: code under
 its hash, accounts and storage words while the shard has the same head, and what other shards had after an epoch.
 A shard keeps only the block hashes that its next block can ask for, so those for earlier blocks come from the master.
 
 *In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
 share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because
-switching threads would cost as much as they save. A question to another shard counts, too (`ASKING_MS`). So a call
+switching threads would cost as much as they save. A query to another shard counts, too (`ASKING_MS`). So a call
 can't keep other slaves busy either.
 """
 
@@ -20,7 +20,7 @@ from quarkparsec.cache import Cache
 from quarkparsec.calls.messages import (
     Get,
     GetWords,
-    SandboxQuestion,
+    SandboxRead,
     SandboxTask,
     Scan,
     Scanned,
@@ -37,17 +37,17 @@ from quarkparsec.limits import (
     SCANNED_ROWS_MAX,
     SCANNED_ROWS_MIN,
 )
-from quarkparsec.questions.accounts import Lend
-from quarkparsec.questions.question import Question, Result
-from quarkparsec.questions.table import encode_question, read_answer
+from quarkparsec.queries.accounts import Lend
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.state.tables import ACCOUNT, CODE, HEAD_KEY, PLACE_KEY, STORAGE
 from quarkparsec.types import Epoch, shard_of
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
-from quarkparsec.wire.queries import Answer, Ask
+from quarkparsec.wire.queries import QueryRequest, Response
 
-AskSlave = Callable[[SandboxQuestion], object]
-"""Sends a question to the process that has the database, and returns its answer."""
+AskSlave = Callable[[SandboxRead], object]
+"""Sends a query to the process that has the database, and returns its answer."""
 
 
 class KnownRows:
@@ -58,7 +58,7 @@ class KnownRows:
         self.rows: Final[Cache[bytes, bytes]] = Cache(KNOWN_ROWS_MAX)
         """By shard, head and key. b"" means that there is no row, because no account or word is stored as b"".
 
-        Also the answers of other shards, by block and question. Large ones are among the codes.
+        Also the answers of other shards, by block and query. Large ones are among the codes.
         """
 
 
@@ -86,7 +86,7 @@ class RemoteReader:
         return self._task.place if key == PLACE_KEY else self._get(key)
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Most scans need few rows, but some need thousands, so each question asks for more than the last one."""
+        """Most scans need few rows, but some need thousands, so each query asks for more than the last one."""
         rows_max = SCANNED_ROWS_MIN
         while True:
             answer = self._ask(Scan(start, stop, rows_max))
@@ -99,7 +99,7 @@ class RemoteReader:
             rows_max = min(4 * rows_max, SCANNED_ROWS_MAX)
 
     def words(self, epoch: Epoch, keys: list[bytes]) -> dict[bytes, int]:
-        """The words after an epoch, by recipient ‖ slot. That takes far fewer questions than one for each."""
+        """The words after an epoch, by recipient ‖ slot. That takes far fewer queries than one for each."""
         words: list[bytes] = []
         while len(words) < len(keys):
             answer = self._ask(GetWords(epoch, keys[len(words) :]))
@@ -145,22 +145,22 @@ class RemoteShards:
         self._known: Final = known
         self._ask: Final = ask
 
-    def ask(self, question: Question[Any, Result]) -> Result:
-        """The answer of the shard with the question's key. Raises Elsewhere, Unavailable."""
-        encoded, key = encode_question(question), question.place
+    def request(self, query: Query[Any, Result]) -> Result:
+        """The answer of the shard with the query's key. Raises Elsewhere, Unavailable."""
+        encoded, key = encode_query(query), query.place
         if not isinstance(key, int):
             raise InvariantBroken("only a gateway knows where an account lives")
-        is_large = not isinstance(question, Lend) or question.with_code
+        is_large = not isinstance(query, Lend) or query.with_code
         cache = self._known.codes if is_large else self._known.rows
         value = cache.get(self._block_hash + encoded)
         if value is None:
             shard_id = shard_of(key, self._shard_count)
-            answer = self._ask(Ask(shard_id, self._shard_count, encoded))
-            if not isinstance(answer, Answer):
-                raise InvalidInput(f"a question was answered with {type(answer).__name__}")
+            answer = self._ask(QueryRequest(shard_id, self._shard_count, encoded))
+            if not isinstance(answer, Response):
+                raise InvalidInput(f"a query was answered with {type(answer).__name__}")
             value = answer.value
             cache.put(self._block_hash + encoded, value)
-        return read_answer(question, value)
+        return read_response(query, value)
 
 
 _SHARE: Final = READING_SHARE_PERCENT / 100

@@ -106,12 +106,14 @@ def simulate(
 ) -> Simulated:
     """Run the blocks of a query. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     try:
-        epoch, planned = Epoch(query.upon.epoch), planned_blocks(query)
+        epoch, planned = Epoch(query.environment.epoch), planned_blocks(query)
         calls = (to_call(each.call) for block in planned for each in block.calls)
         named = {address for call in calls for address in call.unsigned().named}
         view, lend = shards_of(reader, ask, query, named)
         state = ClusterState(view, epoch, lend, named)
-        simulation = _Simulation(state, block_of(chain, reader, query.upon), query, out_of_time)
+        simulation = _Simulation(
+            state, block_of(chain, reader, query.environment), query, out_of_time
+        )
         for address in named:
             simulation.journal.ensure(address)
         return Simulated(tuple([simulation.run(block) for block in planned]))

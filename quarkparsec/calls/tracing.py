@@ -28,7 +28,7 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
-from quarkparsec.questions.accounts import Lend
+from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
 from quarkparsec.runners.evm.runner import run_again
@@ -45,7 +45,7 @@ from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.queries import Surroundings
+from quarkparsec.wire.queries import BlockEnvironment
 from quarkparsec.wire.traces import Trace, TraceCall, Traces, TraceTransactions
 
 TIMED_OUT: Final = "execution timeout"
@@ -94,7 +94,7 @@ def trace_call(
         raise Unavailable(f"the call can't run: {done}")
     tracer.see_after(journal)
     journal.rollback(0)
-    traced = Traced(transaction, done, Epoch(query.upon.epoch), None, 0)
+    traced = Traced(transaction, done, Epoch(query.environment.epoch), None, 0)
     return Traces([Trace(b"", tracer.json(traced, journal))])
 
 
@@ -124,7 +124,7 @@ class _Replay:
     ) -> None:
         self._query: Final = query
         self._out_of_time: Final = out_of_time
-        epoch, blocks = Epoch(query.upon.epoch), BlockStore(reader)
+        epoch, blocks = Epoch(query.environment.epoch), BlockStore(reader)
         if 0 < epoch < chain.first_block:
             raise Rejected(
                 f"block {epoch} ran under the rules of an earlier release, so it can't be traced; "
@@ -137,7 +137,7 @@ class _Replay:
         self._receipts: Final = blocks.receipts(epoch)
         self._before: Final = Epoch(epoch - 1)
         here = view_of(reader, query, self._before)
-        self._shards: Final = PastShards(here, self._before, query.upon.shard_count, ask)
+        self._shards: Final = PastShards(here, self._before, query.environment.shard_count, ask)
         view = self._shards.own
         view.expect(_parties(block, query.position))
         context = _context(chain, reader, block)
@@ -163,13 +163,13 @@ class _Replay:
             raise Corrupt(f"the transaction has another result than in its receipt: {outcome}")
         tracer.see_after(journal)
         journal.rollback(0)
-        upon = self._query.upon
+        environment = self._query.environment
         traced = Traced(
             transaction,
             outcome,
-            Epoch(upon.epoch),
-            Hash32(upon.block_hash),
-            upon.first_index + position,
+            Epoch(environment.epoch),
+            Hash32(environment.block_hash),
+            environment.first_index + position,
         )
         return Trace(transaction.hash, tracer.json(traced, journal))
 
@@ -202,7 +202,7 @@ def _agree(done: Done, receipt: Receipt) -> bool:
 def _context(chain: ChainParameters, reader: Reader, block: ShardBlock) -> BlockContext:
     """What the block's transactions could read about it."""
     header = block.header
-    upon = Surroundings(
+    environment = BlockEnvironment(
         header.number, header.timestamp, to_amount(header.base_fee), header.prevrandao, header.hash
     )
-    return block_of(chain, reader, upon)
+    return block_of(chain, reader, environment)

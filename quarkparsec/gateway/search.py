@@ -32,15 +32,15 @@ from quarkparsec.wire.queries import (
     FindTransaction,
     FoundStatus,
     FoundTransaction,
-    StatusAnswer,
-    TransactionAnswer,
+    StatusResponse,
+    TransactionResponse,
 )
 
 Sought = TypeVar("Sought", FoundTransaction, FoundStatus)
 Seen = TypeVar("Seen", covariant=True)
 
 
-class SlaveAnswer(Protocol[Seen]):
+class SlaveResponse(Protocol[Seen]):
     """The answer of a slave."""
 
     @property
@@ -63,8 +63,8 @@ class SlaveAnswer(Protocol[Seen]):
 class SearchKind(NamedTuple, Generic[Sought]):
     """What a search asks the slaves, and how it compares their answers."""
 
-    ask: Callable[[Hash32, int], FindTransaction | FindStatus]
-    answer: type[SlaveAnswer[Sought]]
+    request: Callable[[Hash32, int], FindTransaction | FindStatus]
+    response: type[SlaveResponse[Sought]]
     best: Callable[[Iterable[Sought | None]], Sought | None]
     """Selects the best of several answers."""
     is_final: Callable[[Sought], bool]
@@ -79,8 +79,8 @@ def _is_committed(status: FoundStatus) -> bool:
     return status.stage is Stage.COMMITTED
 
 
-WHERE: Final = SearchKind(FindTransaction, TransactionAnswer, _first, lambda _: True)
-HOW_FAR: Final = SearchKind(FindStatus, StatusAnswer, furthest, _is_committed)
+WHERE: Final = SearchKind(FindTransaction, TransactionResponse, _first, lambda _: True)
+HOW_FAR: Final = SearchKind(FindStatus, StatusResponse, furthest, _is_committed)
 
 
 _MOVING: Final = "shards are being moved, try again in a moment"
@@ -97,7 +97,7 @@ class Begin(NamedTuple):
 class Answered(NamedTuple, Generic[Sought]):
     """The answers or errors of the slaves, in the order of `AskSlaves`."""
 
-    outcomes: Sequence[SlaveAnswer[Sought] | QuarkparsecError]
+    outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
 
 
 # --- effects
@@ -147,10 +147,10 @@ class _Round(Enum):
 class Search(Generic[Sought]):
     """One search: step(event) → effect."""
 
-    def __init__(self, question: SearchKind[Sought], epoch: int, keys: Sequence[ShardKey]) -> None:
+    def __init__(self, query: SearchKind[Sought], epoch: int, keys: Sequence[ShardKey]) -> None:
         """`epoch`: slaves must have applied this root block. `keys`: those of the sender and of the frames, if the
         gateway knows them."""
-        self._question: Final[SearchKind[Sought]] = question
+        self._query: Final[SearchKind[Sought]] = query
         self._epoch: Final = epoch
         self._keys = keys
         self._likely: list[str] = []
@@ -185,19 +185,21 @@ class Search(Generic[Sought]):
         self._round, self._asked = round_, slaves
         return AskSlaves(slaves, epoch)
 
-    def _hear_likely(self, outcome: SlaveAnswer[Sought] | QuarkparsecError) -> Effect[Sought]:
+    def _hear_likely(self, outcome: SlaveResponse[Sought] | QuarkparsecError) -> Effect[Sought]:
         """Process the answer of a likely slave. If it is away, the next one may have the transaction."""
         if not isinstance(outcome, QuarkparsecError):
-            self._best = self._question.best((self._best, outcome.found))
+            self._best = self._query.best((self._best, outcome.found))
         elif not isinstance(outcome, Unavailable):
             return SearchFailed(outcome)
-        if self._best is not None and self._question.is_final(self._best):
+        if self._best is not None and self._query.is_final(self._best):
             return Found(self._best)
         return self._ask_next()
 
-    def _hear(self, outcomes: Sequence[SlaveAnswer[Sought] | QuarkparsecError]) -> Effect[Sought]:
+    def _hear(
+        self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
+    ) -> Effect[Sought]:
         answers = [each for each in outcomes if not isinstance(each, QuarkparsecError)]
-        found = self._question.best(answer.found for answer in answers)
+        found = self._query.best(answer.found for answer in answers)
         if found is not None:
             return Found(found)
         error = next((each for each in outcomes if isinstance(each, QuarkparsecError)), None)
@@ -212,11 +214,11 @@ class Search(Generic[Sought]):
             return self._ask(_Round.BEHIND, behind, furthest_epoch)
         return Nowhere()
 
-    def _counts(self, answers: Sequence[SlaveAnswer[Sought]]) -> bool:
+    def _counts(self, answers: Sequence[SlaveResponse[Sought]]) -> bool:
         """Whether all slaves used the topology by which they were chosen."""
         return all(answer.topology == self._topology.version for answer in answers)
 
-    def _behind(self, answers: Sequence[SlaveAnswer[Sought]]) -> tuple[tuple[str, ...], int]:
+    def _behind(self, answers: Sequence[SlaveResponse[Sought]]) -> tuple[tuple[str, ...], int]:
         """The slaves with a shard that lagged behind, and the last root block that any shard had applied."""
         furthest_epoch = max(answer.highest for answer in answers)
         asked = zip(self._asked, answers, strict=True)
@@ -225,7 +227,7 @@ class Search(Generic[Sought]):
         )
 
     def _will_have_successors(
-        self, outcomes: Sequence[SlaveAnswer[Sought] | QuarkparsecError]
+        self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
     ) -> bool:
         """Whether other slaves can lead all shards of those that can't be reached."""
         asked = zip(self._asked, outcomes, strict=True)

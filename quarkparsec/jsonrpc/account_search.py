@@ -25,9 +25,9 @@ from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
-from quarkparsec.questions.accounts import ReadCode
-from quarkparsec.questions.blocks import BlockId, MinedTransaction, ReadEntries, ReadReceipts
-from quarkparsec.questions.changes import CHANGES_MAX, FindNonce, ReadChanges
+from quarkparsec.queries.accounts import ReadCode
+from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadEntries, ReadReceipts
+from quarkparsec.queries.changes import CHANGES_MAX, FindNonce, ReadChanges
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
 from quarkparsec.wire.traces import CallFilter, Trace, TraceOptions
@@ -105,7 +105,7 @@ class AccountSearch:
 
     async def creation(self) -> tuple[Hash32, Recipient] | None:
         """The transaction that created the contract, and the account that did. Raises PrunedHistory."""
-        code = await self._node.ask(ReadCode(self._recipient, self._node.head().number))
+        code = await self._node.request(ReadCode(self._recipient, self._node.head().number))
         if not code or delegate_of(code) is not None:
             return None
         epoch = await self._epoch_of(0)  # a contract begins with nonce 1 (EIP-161)
@@ -115,7 +115,7 @@ class AccountSearch:
         for each in await self._select(block, mined, self._is_created):
             return keccak(each.entry.raw), each.entry.sender
         traces = await self._trace(block, "otsOperations")
-        return await self._node.make(_items_of(traces), lambda: self._factory(traces))
+        return await self._node.render_view(_items_of(traces), lambda: self._factory(traces))
 
     # --- which blocks
 
@@ -130,7 +130,9 @@ class AccountSearch:
         return self._items >= SEARCHED_ITEMS_MAX or self._traced >= SEARCH_TRACES_MAX
 
     async def _epoch_of(self, nonce: int) -> Epoch | None:
-        return await self._node.ask(FindNonce(self._recipient, self._node.head().number, nonce))
+        return await self._node.request(
+            FindNonce(self._recipient, self._node.head().number, nonce)
+        )
 
     async def _changes(self, epochs: range, newest: bool) -> list[Epoch]:
         """The epochs to search, in order. A contract's address may have been paid at home before the creation."""
@@ -138,7 +140,7 @@ class AccountSearch:
             return []
         keys = {self._key, (await self._node.address(self._recipient)).shard_key}
         first, last = Epoch(epochs[0]), Epoch(epochs[-1])
-        answers = await self._node.ask_all(
+        answers = await self._node.request_all(
             [ReadChanges(self._recipient, key, first, last, newest) for key in sorted(keys)]
         )
         return sorted({epoch for each in answers for epoch in each}, reverse=newest)[:CHANGES_MAX]
@@ -153,11 +155,11 @@ class AccountSearch:
             for each in participating(block)
             if block.summaries[each.shard_id].transaction_count
         ]
-        bodies = await self._node.ask_all([ReadEntries(*each) for each in ids])
-        receipts = await self._node.ask_all([ReadReceipts(*each) for each in ids])
+        bodies = await self._node.request_all([ReadEntries(*each) for each in ids])
+        receipts = await self._node.request_all([ReadReceipts(*each) for each in ids])
         self._items += transaction_count(block) + log_count(block)
         parts = zip(ids, bodies, receipts, strict=True)
-        return block, await self._node.make(
+        return block, await self._node.render_view(
             transaction_count(block), lambda: [each for part in parts for each in _mined(*part)]
         )
 
@@ -167,7 +169,7 @@ class AccountSearch:
         mined: Sequence[MinedTransaction],
         is_wanted: Callable[[MinedTransaction], bool],
     ) -> list[MinedTransaction]:
-        return await self._node.make(
+        return await self._node.render_view(
             len(mined) + log_count(block), lambda: list(filter(is_wanted, mined))
         )
 

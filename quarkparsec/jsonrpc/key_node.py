@@ -22,7 +22,6 @@ from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
-from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -35,9 +34,10 @@ from quarkparsec.jsonrpc.node import (
     Simulation,
     TransactionStatus,
 )
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
-from quarkparsec.questions.blocks import MinedTransaction
-from quarkparsec.questions.question import Question, Result
+from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.queries.query import Query, Result
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Address,
@@ -47,7 +47,7 @@ from quarkparsec.types import (
     Recipient,
     ShardKey,
 )
-from quarkparsec.wire.queries import Note, WriteNote
+from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -87,8 +87,8 @@ class KeyNode:
         return self._cluster.fork
 
     @property
-    def bookmarks(self) -> Bookmarks:
-        return self._cluster.bookmarks
+    def filter_positions(self) -> FilterPositions:
+        return self._cluster.filter_positions
 
     def entropy(self) -> bytes:
         return self._cluster.entropy()
@@ -96,22 +96,22 @@ class KeyNode:
     def head(self) -> RootBlock:
         return self._cluster.head()
 
-    def heard(self) -> RootBlock:
-        return self._cluster.heard()
+    def last_seen_head(self) -> RootBlock:
+        return self._cluster.last_seen_head()
 
     def cluster_view(self) -> ClusterView:
         return self._cluster.cluster_view()
 
-    async def make(self, items: int, view: Callable[[], Made]) -> Made:
-        return await self._cluster.make(items, view)
+    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
+        return await self._cluster.render_view(items, view)
 
     # --- shards
 
-    async def ask(self, question: Question[Any, Result]) -> Result:
-        return await self._cluster.ask(question.under(self._key))
+    async def request(self, query: Query[Any, Result]) -> Result:
+        return await self._cluster.request(query.under(self._key))
 
-    async def ask_all(self, questions: Sequence[Question[Any, Result]]) -> Sequence[Result]:
-        return await self._cluster.ask_all([question.under(self._key) for question in questions])
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        return await self._cluster.request_all([query.under(self._key) for query in queries])
 
     async def address(self, recipient: Recipient) -> Address:
         return await self._cluster.address(recipient)
@@ -153,13 +153,13 @@ class KeyNode:
     ) -> Sequence[MinedLog]:
         return await self._cluster.logs(wanted, first, last, results)
 
-    # --- notes
+    # --- filters
 
-    async def read_note(self, name: bytes) -> Note | None:
-        return await self._cluster.read_note(name)
+    async def read_filter(self, name: bytes) -> StoredFilter | None:
+        return await self._cluster.read_filter(name)
 
-    async def write_note(self, order: WriteNote) -> bool:
-        return await self._cluster.write_note(order)
+    async def write_filter(self, order: WriteFilter) -> bool:
+        return await self._cluster.write_filter(order)
 
     # --- execution
 

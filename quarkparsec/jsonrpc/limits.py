@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-SMALL_ANSWER_BYTES_MAX: Final = 2**16
-"""Answers up to this size don't count towards ANSWER_ROOM_BYTES. One for each connection takes 128 MB."""
+SMALL_RESPONSE_BYTES_MAX: Final = 2**16
+"""Answers up to this size don't count towards MEMORY_BUDGET_BYTES. One for each connection takes 128 MB."""
 
-ANSWER_ROOM_BYTES: Final = 128 * 2**20
+MEMORY_BUDGET_BYTES: Final = 128 * 2**20
 """Memory for large answers that one port is making or sending."""
 
 FILTER_BLOCKS_MAX: Final = 1_024
@@ -16,8 +16,8 @@ FILTER_BLOCKS_MAX: Final = 1_024
 LOG_RESULTS_MAX: Final = 10_000
 """Logs that one search returns (the usual limit of public providers)."""
 
-LOG_ANSWER_BYTES_MAX: Final = 10_000_000
-"""Their size in JSON: 10,000 logs with 200 bytes of data each."""
+LOG_RESPONSE_BYTES_MAX: Final = 10_000_000
+"""The size of the logs of one answer in JSON: 10,000 logs with 200 bytes of data each."""
 
 RPC_BODY_BYTES_MAX: Final = 1_048_576
 """One request body: four of the largest transactions in hexadecimal, or a batch of 100 large calls."""
@@ -32,8 +32,8 @@ RPC_BATCH_PARALLEL_MAX: Final = 16
 """Requests that run at once, of one batch and of all batches from one network: enough to hide the latency to the
 slaves, few enough that other clients don't wait."""
 
-SHORTCUT_REQUESTS_MAX: Final = 128
-"""Requests of a batch that take a shortcut together. Their answers have 1 MB at most, like that of one call."""
+FAST_PATH_REQUESTS_MAX: Final = 128
+"""Requests of a batch that take a fast path together. Their answers have 1 MB at most, like that of one call."""
 
 RECEIPT_WAIT_MS: Final = 500
 """The answer about the receipt of a waiting transaction may wait this long for its block: a few epochs. Otherwise,
@@ -49,11 +49,11 @@ BLOCK_WAITS_MAX: Final = 256
 """Requests that wait for blocks. Each of them looks for its transaction after every block. So all together cost as
 much as a few thousand lookups a second."""
 
-RPC_ANSWER_BYTES_MAX: Final = 60_000_000
-"""One answer: four full blocks of call data, with two digits for each byte. It fits in half of ANSWER_ROOM_BYTES,
+RPC_RESPONSE_BYTES_MAX: Final = 60_000_000
+"""One answer: four full blocks of call data, with two digits for each byte. It fits in half of MEMORY_BUDGET_BYTES,
 which is what one client may use."""
 
-RPC_BATCH_ANSWER_BYTES_MAX: Final = 25_000_000
+RPC_BATCH_RESPONSE_BYTES_MAX: Final = 25_000_000
 """All answers of a batch, as in geth. Later requests of the batch are refused."""
 
 RPC_BUDGET_PER_SECOND: Final = 100_000
@@ -92,14 +92,14 @@ OVERRIDE_BYTES_MAX: Final = 2**20
 """The code and storage that one call may assume: 16,000 slots, or 21 codes of the largest size."""
 
 SIMULATED_CALLS_MAX: Final = 1_000
-"""Its calls. More wouldn't be done in CALL_TIME_MS_MAX."""
+"""Calls in one eth_simulateV1. More wouldn't be done in CALL_TIME_MS_MAX."""
 
 TRACED_BLOCKS_MAX: Final = 100
 """Blocks with transactions that one trace_filter runs again. Small ones take about 20 ms each."""
 
-TRACE_ANSWER_BYTES_MAX: Final = 30_000_000
+TRACE_RESPONSE_BYTES_MAX: Final = 30_000_000
 """The traces that one request gets from all shards and blocks. Together with the answer that is made of them, they
-fit in one client's half of ANSWER_ROOM_BYTES."""
+fit in one client's half of MEMORY_BUDGET_BYTES."""
 
 LOG_RANGE_BLOCKS_MAX: Final = 10_000
 """Blocks that one eth_getLogs may cover. It reads one bloom filter for each."""
@@ -111,7 +111,7 @@ FEE_HISTORY_BLOCKS_MAX: Final = 1_024
 """Blocks of one eth_feeHistory, as in geth. A request for more gets this many."""
 
 FEE_HISTORY_REWARD_BLOCKS_MAX: Final = 128
-"""The same limit if the request asks for rewards: every receipt of these blocks is read."""
+"""Blocks in one eth_feeHistory that asks for rewards: every receipt of these blocks is read."""
 
 FEE_HISTORY_PERCENTILES_MAX: Final = 100
 """Percentiles of one eth_feeHistory, as in geth."""

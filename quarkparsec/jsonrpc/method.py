@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, Protocol
 
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.news.subjects import Subject
+from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 
 Run = Callable[..., Awaitable[Any]]
@@ -43,9 +43,9 @@ class Cost(IntEnum):
 
 
 class Subscriber(Protocol):
-    """A connection over which a client can be told about news."""
+    """A connection over which a client can be told about notifications."""
 
-    async def subscribe(self, subscription_id: str, subject: Subject) -> None:
+    async def subscribe(self, subscription_id: str, kind: SubscriptionKind) -> None:
         """Begin a subscription. Raises Unavailable if there are too many."""
 
     def unsubscribe(self, subscription_id: str) -> bool:

@@ -1,7 +1,7 @@
 """Everything that JSON-RPC needs from a cluster.
 
 The methods are pure functions that take a `Node`. A gateway implements it. The gateway knows the root chain's head,
-finds the shard of an account, a contract or a transaction, asks several slaves in parallel, and gives every question
+finds the shard of an account, a contract or a transaction, asks several slaves in parallel, and gives every query
 a deadline.
 
 An implementation must keep these rules:
@@ -10,10 +10,10 @@ An implementation must keep these rules:
   answer.
 - An `epoch` that is passed in exists (0 ≤ epoch ≤ head). The state at epoch e is the state after the shard's last
   block ≤ e.
-- The cluster finds the account that a question is about: a contract where it lives, a user at home. With a `key`, a
+- The cluster finds the account that a query is about: a contract where it lives, a user at home. With a `key`, a
   user's account is recipient ‖ key, read in the key's shard as it appears under that key (state/visibility.py).
 - A method that takes a sequence returns one answer for each member, in the same order. The sequence may be empty.
-- If a question can't be answered now, the node raises `Unavailable`; if it never can be again, `PrunedHistory`. A
+- If a query can't be answered now, the node raises `Unavailable`; if it never can be again, `PrunedHistory`. A
   malformed transaction raises `InvalidInput`. One that breaks a rule raises `Rejected`, with geth's message. Any
   other exception is a bug, and the client gets "internal error".
 """
@@ -31,10 +31,10 @@ from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.transaction import AccessList, Authorization
 from quarkparsec.errors import QuarkparsecError, Rejected
-from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
-from quarkparsec.questions.blocks import BlockId, MinedTransaction
-from quarkparsec.questions.question import Question, Result
+from quarkparsec.queries.blocks import BlockId, MinedTransaction
+from quarkparsec.queries.query import Query, Result
 from quarkparsec.types import (
     Address,
     Epoch,
@@ -47,11 +47,11 @@ from quarkparsec.types import (
     Stage,
     Wei,
 )
-from quarkparsec.wire.attendance import Attendance
 from quarkparsec.wire.development import Order, Settings
+from quarkparsec.wire.member_status import MemberStatus
 from quarkparsec.wire.operations import Moves, Operation
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
-from quarkparsec.wire.queries import Note, WriteNote
+from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -243,7 +243,7 @@ class ClusterView(NamedTuple):
     slaves: tuple[SlaveStatus, ...]
     master: str
     """The master that leads, or led last."""
-    attendance: Attendance
+    member_status: MemberStatus
     """Who is there, and what the replicas do, as the leading master knows it."""
     replica_count: int
     """How many replicas each shard should have."""
@@ -267,7 +267,7 @@ class Node(Protocol):
         """The fork whose rules the chain follows."""
 
     @property
-    def bookmarks(self) -> Bookmarks:
+    def filter_positions(self) -> FilterPositions:
         """Says where clients that follow the chain go on."""
 
     def entropy(self) -> bytes:
@@ -276,22 +276,22 @@ class Node(Protocol):
     def head(self) -> RootBlock:
         """The last committed root block. Raises Unavailable if nobody can be sure of that now."""
 
-    def heard(self) -> RootBlock:
+    def last_seen_head(self) -> RootBlock:
         """The last root block that the node has heard of. It is committed, but there may be later ones."""
 
     def cluster_view(self) -> ClusterView:
         """The shards and slaves, as far as the node knows them now."""
 
-    async def make(self, items: int, view: Callable[[], Made]) -> Made:
+    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
         """Make a view of `items` transactions and logs. Large ones are made where they don't block others."""
 
     # --- shards
 
-    async def ask(self, question: Question[Any, Result]) -> Result:
-        """Ask the shard that can answer a question."""
+    async def request(self, query: Query[Any, Result]) -> Result:
+        """Ask the shard that can answer a query."""
 
-    async def ask_all(self, questions: Sequence[Question[Any, Result]]) -> Sequence[Result]:
-        """Ask several questions at once."""
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        """Ask several queries at once."""
 
     async def address(self, recipient: Recipient) -> Address:
         """The address where a recipient lives."""
@@ -336,13 +336,13 @@ class Node(Protocol):
         All results are reported to `results` as soon as they are found. If it raises an error, the search ends.
         """
 
-    # --- notes
+    # --- filters
 
-    async def read_note(self, name: bytes) -> Note | None:
-        """A note that any gateway has written, or None."""
+    async def read_filter(self, name: bytes) -> StoredFilter | None:
+        """A filter that any gateway has written, or None."""
 
-    async def write_note(self, order: WriteNote) -> bool:
-        """Write a note for all gateways. Returns False if there is a newer one."""
+    async def write_filter(self, order: WriteFilter) -> bool:
+        """Write a filter for all gateways. Returns False if there is a newer one."""
 
     # --- execution
 
@@ -389,7 +389,7 @@ class Operator(Node, Protocol):
         """The recent load of each shard, in shard order."""
 
 
-class Owner(Node, Protocol):
+class DevApi(Node, Protocol):
     """A development chain, as its owner sees it."""
 
     @property

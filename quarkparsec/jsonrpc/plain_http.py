@@ -11,8 +11,8 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
-from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
-from quarkparsec.jsonrpc.policy import Door, RequestHead, cors_headers, refuse
+from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
+from quarkparsec.jsonrpc.policy import AccessPolicy, RequestHead, cors_headers, refuse
 
 END_OF_HEAD: Final = b"\r\n\r\n"
 
@@ -36,7 +36,7 @@ class PlainHead(NamedTuple):
         return b"%b%bContent-Length: %d\r\n\r\n" % (start, self.granted, size_bytes)
 
 
-def read_plain_head(head: bytes, door: Door) -> PlainHead | None:
+def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
     """Read a head without its empty line. None unless it is plain, and the policy accepts it."""
     found = _HEAD.fullmatch(head)
     if found is None:
@@ -50,14 +50,14 @@ def read_plain_head(head: bytes, door: Door) -> PlainHead | None:
         and _UNUSUAL.isdisjoint(headers)
         and headers.get("connection", "keep-alive").lower() == "keep-alive"
         and _LENGTH.fullmatch(length)
-        and int(length) <= SMALL_ANSWER_BYTES_MAX
+        and int(length) <= SMALL_RESPONSE_BYTES_MAX
     )
     if not is_plain:
         return None
     judged = RequestHead("POST", headers["host"], headers.get("content-type"), None, int(length))
-    if refuse(judged, door) is not None:
+    if refuse(judged, policy) is not None:
         return None
-    granted = cors_headers(headers.get("origin"), door).items()
+    granted = cors_headers(headers.get("origin"), policy).items()
     text = "".join(f"{name}: {value}\r\n" for name, value in granted)
     return PlainHead(int(length), text.encode())
 

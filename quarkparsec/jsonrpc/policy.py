@@ -1,4 +1,4 @@
-"""Decides which HTTP requests are accepted, from their headers alone.
+"""CORS and vhost policy: decides which HTTP requests are accepted, from their headers alone.
 
 The danger is the operator's own browser, because any web page can send requests to 127.0.0.1. Three rules of geth
 (node/rpcstack.go, rpc/http.go) keep web pages out:
@@ -40,7 +40,7 @@ _PREFLIGHT_SECONDS: Final = "600"
 """How long a browser may cache the answer to a preflight request."""
 
 
-class Door(NamedTuple):
+class AccessPolicy(NamedTuple):
     """The names that the operator allows, in lower case."""
 
     hosts: frozenset[str] = frozenset({LOCALHOST})
@@ -68,9 +68,9 @@ class HttpRefusal(NamedTuple):
     words: str
 
 
-def refuse(head: RequestHead, door: Door) -> HttpRefusal | None:
+def refuse(head: RequestHead, policy: AccessPolicy) -> HttpRefusal | None:
     """The reason to refuse a request without reading its body, or None. Only a POST request has a body."""
-    if not is_host_allowed(head.host, door.hosts):
+    if not is_host_allowed(head.host, policy.hosts):
         return HttpRefusal(403, _foreign_host(head.host or ""))
     if head.method in ("OPTIONS", "GET", "HEAD"):
         return None
@@ -87,12 +87,14 @@ def refuse(head: RequestHead, door: Door) -> HttpRefusal | None:
     return None
 
 
-def refuse_socket(host: str | None, origin: str | None, door: Door) -> HttpRefusal | None:
+def refuse_socket(
+    host: str | None, origin: str | None, policy: AccessPolicy
+) -> HttpRefusal | None:
     """The reason to refuse a WebSocket, or None. Only browsers send an origin."""
-    if not is_host_allowed(host, door.hosts):
+    if not is_host_allowed(host, policy.hosts):
         return HttpRefusal(403, "invalid host specified")
     is_own = bool(host) and origin in (f"http://{host}", f"https://{host}")
-    if origin is not None and not is_own and not is_origin_allowed(origin, door.origins):
+    if origin is not None and not is_own and not is_origin_allowed(origin, policy.origins):
         return HttpRefusal(403, "origin not allowed")
     return None
 
@@ -111,21 +113,21 @@ def is_origin_allowed(origin: str, origins: frozenset[str]) -> bool:
     return ANY in origins or origin in origins or (LOCALHOST in origins and _is_local(origin))
 
 
-def cors_headers(origin: str | None, door: Door) -> dict[str, str]:
+def cors_headers(origin: str | None, policy: AccessPolicy) -> dict[str, str]:
     """Headers that let a listed page read the answer. They never allow credentials."""
-    if origin is None or not is_origin_allowed(origin, door.origins):
+    if origin is None or not is_origin_allowed(origin, policy.origins):
         return {}
     return {"Access-Control-Allow-Origin": origin, "Vary": "Origin"}
 
 
-def preflight_headers(origin: str | None, door: Door) -> dict[str, str]:
+def preflight_headers(origin: str | None, policy: AccessPolicy) -> dict[str, str]:
     """Headers of the answer to OPTIONS, which tell a listed page what it may send."""
-    headers = cors_headers(origin, door)
+    headers = cors_headers(origin, policy)
     if not headers:
         return {}
     return headers | {
         "Access-Control-Allow-Methods": "POST",
-        "Access-Control-Allow-Headers": door.headers,
+        "Access-Control-Allow-Headers": policy.headers,
         "Access-Control-Max-Age": _PREFLIGHT_SECONDS,
     }
 

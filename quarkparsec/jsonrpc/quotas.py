@@ -1,18 +1,18 @@
-"""Limits on what a client may ask for, and on the memory that answers may take.
+"""Rate limiter and memory budget: what a client may ask for, and the memory that answers may take.
 
-*Cost.* Every client has an `Allowance`, a token bucket that refills steadily. A request is paid for before it is
+*Cost.* Every client has an `RateLimiter`, a token bucket that refills steadily. A request is paid for before it is
 answered. If the bucket is empty, the client goes into debt, and its next requests wait until that is paid. Only a
 client that sends much more than that is refused. The size of an answer is only known afterwards, so a large answer is
 paid for by its bytes, and only from the upper half of the bucket. So a client that shares a network with a greedy one
 can still make small requests.
 
 *Memory.* A client may ask for much and read nothing, and then its answers stay in the server's memory. The
-`AnswerRoom` limits how much they can take, from the first byte of an answer until the client has received it. Request
-bodies count, too, because a client may send one slowly.
+`MemoryBudget` limits how much they can take, from the first byte of an answer until the client has received it.
+Request bodies count, too, because a client may send one slowly.
 
-- Small answers need no room, so a server that refuses all large answers still serves wallets.
-- A network may hold as much as remains free for others. So the first one gets at most half of the room, the next one
-  half of the rest, and there is always some left for one more.
+- Small answers are not counted, so a server that refuses all large answers still serves wallets.
+- A network may hold as much as remains free for others. So the first one gets at most half of the budget, the next
+  one half of the rest, and there is always some left for one more.
 
 *Logs.* All shards search at once and report their results page by page. As soon as `LogResults` exceed the limits of
 one answer, the search ends with the error messages of public providers. Libraries recognise them, and ask for fewer
@@ -29,18 +29,18 @@ from typing import Final, Self
 
 from quarkparsec.errors import TooManyResults, Unavailable
 from quarkparsec.jsonrpc.limits import (
-    ANSWER_ROOM_BYTES,
-    LOG_ANSWER_BYTES_MAX,
+    LOG_RESPONSE_BYTES_MAX,
     LOG_RESULTS_MAX,
+    MEMORY_BUDGET_BYTES,
     RPC_BUDGET_PER_SECOND,
     RPC_BUDGET_SECONDS,
     RPC_BYTES_PER_UNIT,
-    SMALL_ANSWER_BYTES_MAX,
-    TRACE_ANSWER_BYTES_MAX,
+    SMALL_RESPONSE_BYTES_MAX,
+    TRACE_RESPONSE_BYTES_MAX,
 )
 
 
-class Allowance:
+class RateLimiter:
     """The budget of one client. It starts full."""
 
     def __init__(self, now_ms: int, per_second: int = RPC_BUDGET_PER_SECOND) -> None:
@@ -76,7 +76,7 @@ class Allowance:
         return True
 
 
-CROWD_BYTES: Final = ANSWER_ROOM_BYTES // 8
+CROWD_BYTES: Final = MEMORY_BUDGET_BYTES // 8
 """When answers of this total size are gone, it is worth returning the freed memory to the system."""
 
 
@@ -107,14 +107,14 @@ class Shares:
             self._held[network] = held
 
 
-class AnswerRoom(Shares):
+class MemoryBudget(Shares):
     """The memory that the large answers of one server take, by the network that asked for them."""
 
-    def __init__(self, room_bytes: int = ANSWER_ROOM_BYTES) -> None:
-        super().__init__(room_bytes)
+    def __init__(self, budget_bytes: int = MEMORY_BUDGET_BYTES) -> None:
+        super().__init__(budget_bytes)
 
     def was_cleared(self) -> bool:
-        """Whether the room has become empty after holding at least CROWD_BYTES. This is reported only once."""
+        """Whether the budget has become empty after holding at least CROWD_BYTES. This is reported only once."""
         if self._held:
             return False
         gone_bytes = self._free - self._free_min
@@ -122,11 +122,11 @@ class AnswerRoom(Shares):
         return gone_bytes >= CROWD_BYTES
 
 
-class AnswerBytes:
-    """The bytes of one answer and its request, as a context. When it ends, their room is free again."""
+class ResponseBytes:
+    """The bytes of one answer and its request, as a context. When it ends, their memory is free again."""
 
-    def __init__(self, room: AnswerRoom, network: str, pay: Callable[[int], bool]) -> None:
-        self._room: Final = room
+    def __init__(self, budget: MemoryBudget, network: str, pay: Callable[[int], bool]) -> None:
+        self._budget: Final = budget
         self._network: Final = network
         self._pay: Final = pay
         self._size_bytes = 0
@@ -137,14 +137,14 @@ class AnswerBytes:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._room.give_back(self._network, self._held_bytes)
+        self._budget.give_back(self._network, self._held_bytes)
 
     def add(self, size_bytes: int) -> bool:
         """Make room for more bytes. Once there is none, the answer is dropped, and this always returns False."""
         self._size_bytes += size_bytes
-        if self._size_bytes > SMALL_ANSWER_BYTES_MAX and not self._is_given_up:
+        if self._size_bytes > SMALL_RESPONSE_BYTES_MAX and not self._is_given_up:
             missing_bytes = self._size_bytes - self._held_bytes
-            if self._pay(missing_bytes) and self._room.take(self._network, missing_bytes):
+            if self._pay(missing_bytes) and self._budget.take(self._network, missing_bytes):
                 self._held_bytes = self._size_bytes
             else:
                 self._is_given_up = True
@@ -166,9 +166,9 @@ class LogResults:
         self._size_bytes += size_bytes
         if self._count > LOG_RESULTS_MAX:
             raise TooManyResults(f"query returned more than {LOG_RESULTS_MAX} results")
-        if self._size_bytes > LOG_ANSWER_BYTES_MAX:
+        if self._size_bytes > LOG_RESPONSE_BYTES_MAX:
             raise TooManyResults(
-                f"response size should not greater than {LOG_ANSWER_BYTES_MAX} bytes"
+                f"response size should not greater than {LOG_RESPONSE_BYTES_MAX} bytes"
             )
         if not self._add_bytes(size_bytes):
             raise Unavailable("too many large searches at once, try again in a moment")
@@ -186,9 +186,9 @@ class TraceResults:
     def add(self, size_bytes: int) -> None:
         """Count more traces of a shard. Raises TooManyResults, or Unavailable if there is no room now."""
         self._size_bytes += size_bytes
-        if self._size_bytes > TRACE_ANSWER_BYTES_MAX:
+        if self._size_bytes > TRACE_RESPONSE_BYTES_MAX:
             raise TooManyResults(
-                f"the traces are larger than {TRACE_ANSWER_BYTES_MAX} bytes; "
+                f"the traces are larger than {TRACE_RESPONSE_BYTES_MAX} bytes; "
                 "ask for fewer blocks, or for single transactions"
             )
         if not self._add_bytes(size_bytes):

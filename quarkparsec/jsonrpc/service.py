@@ -5,10 +5,10 @@ details go to the operator, never to the client.
 
 A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a method can run many requests at once
 (eth_sendRawTransaction), consecutive requests count as one member. So a sender's transactions reach the pool in
-order, and in a single message. Once the answers exceed `RPC_BATCH_ANSWER_BYTES_MAX`, the remaining requests are
+order, and in a single message. Once the answers exceed `RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are
 refused without running.
 
-A request tries the shortcut of its method first, if there is one (`shortcuts`). If all requests of a batch have the
+A request tries the fast path of its method first, if there is one (`fast_path`). If all requests of a batch have the
 same method, they try it together.
 
 The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
@@ -29,14 +29,15 @@ from msgspec.structs import replace
 
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import read_arguments
+from quarkparsec.jsonrpc.fast_path import FastPath
 from quarkparsec.jsonrpc.limits import (
-    RPC_ANSWER_BYTES_MAX,
-    RPC_BATCH_ANSWER_BYTES_MAX,
+    FAST_PATH_REQUESTS_MAX,
     RPC_BATCH_MAX,
     RPC_BATCH_PARALLEL_MAX,
+    RPC_BATCH_RESPONSE_BYTES_MAX,
     RPC_FREE_VALUES_MAX,
     RPC_PARSING_COST_MAX,
-    SHORTCUT_REQUESTS_MAX,
+    RPC_RESPONSE_BYTES_MAX,
 )
 from quarkparsec.jsonrpc.method import Client, Method, RunMany
 from quarkparsec.jsonrpc.node import Node
@@ -58,7 +59,6 @@ from quarkparsec.jsonrpc.rpc_error import (
     as_rpc_error,
     method_not_found,
 )
-from quarkparsec.jsonrpc.shortcuts import Shortcut
 
 Together = Callable[[Sequence[Coroutine[Any, Any, list[bytes]]]], Awaitable[Sequence[list[bytes]]]]
 """Runs coroutines concurrently and returns their results in order, like asyncio.gather."""
@@ -77,7 +77,7 @@ class _Call(Struct, frozen=True):
     is_notification: bool
     method: Method
     arguments: list[Any]
-    shortcut: Shortcut | None
+    fast_path: FastPath | None
     """None if there is none, or if it has been tried."""
 
 
@@ -109,17 +109,17 @@ class Service:
         *,
         together: Together,
         report_fault: ReportFault,
-        shortcuts: Mapping[str, Shortcut] = MappingProxyType({}),
+        fast_paths: Mapping[str, FastPath] = MappingProxyType({}),
         counts: RequestCounts | None = None,
     ) -> None:
         self._counts = counts or RequestCounts()
-        self._shortcuts = shortcuts
+        self._fast_paths = fast_paths
         self._node = node
         self._methods = methods
         self._together = together
         self._report_fault = report_fault
 
-    async def answer(self, body: bytes, client: Client) -> bytes:
+    async def handle(self, body: bytes, client: Client) -> bytes:
         """Answer a body; b"" if it only has notifications. Raises Unavailable if there is no room for the answer."""
         try:
             if (values := count_values(body)) > RPC_FREE_VALUES_MAX:
@@ -128,13 +128,13 @@ class Service:
         except RpcError as error:
             return self._encode_error(None, error)
         if type(message) is list:
-            return await self._answer_batch(message, client)
-        answer = await self._answer_one(self._prepare(message, client))
+            return await self._handle_batch(message, client)
+        answer = await self._handle_one(self._prepare(message, client))
         client.add_bytes(len(answer))
-        check_room(client)
+        check_budget(client)
         return answer
 
-    async def _answer_batch(self, messages: list[object], client: Client) -> bytes:
+    async def _handle_batch(self, messages: list[object], client: Client) -> bytes:
         if not messages:
             return self._encode_error(None, invalid_request("empty batch"))
         if len(messages) > RPC_BATCH_MAX:
@@ -143,50 +143,50 @@ class Service:
         first, others = messages[:RPC_BATCH_PARALLEL_MAX], messages[RPC_BATCH_PARALLEL_MAX:]
         prepared = [self._prepare(message, client) for message in first]
         prepared += [self._prepare(message, hurried) for message in others]
-        calls = [each for each in prepared if isinstance(each, _Call) and each.shortcut]
-        if len(calls) == len(prepared) and len({each.shortcut for each in calls}) == 1:
-            answers = await self._answer_alike(calls, client)
+        calls = [each for each in prepared if isinstance(each, _Call) and each.fast_path]
+        if len(calls) == len(prepared) and len({each.fast_path for each in calls}) == 1:
+            answers = await self._handle_alike(calls, client)
         else:
-            answers = await self._answer_in_waves(_units(prepared), client)
+            answers = await self._handle_in_waves(_units(prepared), client)
         heard = [answer for answer in answers if answer]
         return encode_batch(heard) if heard else _SILENCE
 
-    async def _answer_alike(self, calls: list[_Call], client: Client) -> list[bytes]:
-        """Answer requests that have the same shortcut. Those that it leaves out run as usual."""
+    async def _handle_alike(self, calls: list[_Call], client: Client) -> list[bytes]:
+        """Answer requests that have the same fast path. Those that it leaves out run as usual."""
         quick: list[bytes | None] = []
-        for start in range(0, len(calls), SHORTCUT_REQUESTS_MAX):
-            some = calls[start : start + SHORTCUT_REQUESTS_MAX]
+        for start in range(0, len(calls), FAST_PATH_REQUESTS_MAX):
+            some = calls[start : start + FAST_PATH_REQUESTS_MAX]
             async with client.batch_turn:
-                results = zip(some, await self._take_shortcut(some), strict=True)
+                results = zip(some, await self._take_fast_path(some), strict=True)
             quick += [self._encode(call, result) if result else None for call, result in results]
             client.add_bytes(sum(map(len, filter(None, quick[start:]))))
-            check_room(client)
+            check_budget(client)
         left = (call for call, answer in zip(calls, quick, strict=True) if answer is None)
-        units: list[_Unit] = [[replace(call, shortcut=None)] for call in left]
+        units: list[_Unit] = [[replace(call, fast_path=None)] for call in left]
         spent_bytes = sum(map(len, filter(None, quick)))
-        slow = iter(await self._answer_in_waves(units, client, spent_bytes))
+        slow = iter(await self._handle_in_waves(units, client, spent_bytes))
         return [next(slow) if answer is None else answer for answer in quick]
 
-    async def _take_shortcut(self, calls: list[_Call]) -> Sequence[str | None]:
-        """The results of the shortcut that some requests have; None for those whose method has to run."""
-        if (shortcut := calls[0].shortcut) is not None:
+    async def _take_fast_path(self, calls: list[_Call]) -> Sequence[str | None]:
+        """The results of the fast path that some requests have; None for those whose method has to run."""
+        if (fast_path := calls[0].fast_path) is not None:
             try:
-                return await shortcut([call.arguments for call in calls])
+                return await fast_path([call.arguments for call in calls])
             except Exception as error:  # noqa: BLE001 the method says what is wrong
                 self._expected(calls, error)
         return [None] * len(calls)
 
-    async def _answer_in_waves(
+    async def _handle_in_waves(
         self, units: list[_Unit], client: Client, spent_bytes: int = 0
     ) -> list[bytes]:
         answers: list[bytes] = []
         for start in range(0, len(units), RPC_BATCH_PARALLEL_MAX):
             wave = units[start : start + RPC_BATCH_PARALLEL_MAX]
-            if spent_bytes + sum(map(len, answers)) > RPC_BATCH_ANSWER_BYTES_MAX:
+            if spent_bytes + sum(map(len, answers)) > RPC_BATCH_RESPONSE_BYTES_MAX:
                 wave = [_too_large(call) for unit in wave for call in _members(unit)]
             for some in await self._together([self._in_turn(unit, client) for unit in wave]):
                 answers += some
-            check_room(client)
+            check_budget(client)
         return answers
 
     def _prepare(self, message: object, client: Client) -> _Call | _Refusal:
@@ -210,29 +210,29 @@ class Service:
             request.is_notification,
             method,
             arguments,
-            self._shortcuts.get(method.name),
+            self._fast_paths.get(method.name),
         )
 
     async def _in_turn(self, unit: _Unit, client: Client) -> list[bytes]:
         """The answers to a unit's requests; none if there is no room for them."""
         async with client.batch_turn:
             if isinstance(unit, list) and len(unit) > 1 and (run_many := unit[0].method.run_many):
-                answers = await self._answer_many(run_many, unit)
+                answers = await self._handle_many(run_many, unit)
             else:
-                answers = [await self._answer_one(each) for each in _members(unit)]
+                answers = [await self._handle_one(each) for each in _members(unit)]
             return answers if client.add_bytes(sum(map(len, answers))) else []
 
-    async def _answer_one(self, call: _Call | _Refusal) -> bytes:
+    async def _handle_one(self, call: _Call | _Refusal) -> bytes:
         if isinstance(call, _Refusal):
             return self._encode(call, call.error)
         try:
-            quick = call.shortcut and (await self._take_shortcut([call]))[0]
+            quick = call.fast_path and (await self._take_fast_path([call]))[0]
             outcome = quick or await call.method.run(self._node, *call.arguments)
             return self._encode(call, self._expected([call], outcome))
         except Exception as error:  # noqa: BLE001 no exception may get past this point
             return self._encode(call, self._expected([call], error))
 
-    async def _answer_many(self, run_many: RunMany, calls: list[_Call]) -> list[bytes]:
+    async def _handle_many(self, run_many: RunMany, calls: list[_Call]) -> list[bytes]:
         try:
             outcomes = await run_many(self._node, [call.arguments for call in calls])
             return [
@@ -259,7 +259,7 @@ class Service:
         if isinstance(outcome, RpcError):
             return self._encode_error(request.id, outcome)
         answer = encode_result(request.id, outcome)
-        if len(answer) > RPC_ANSWER_BYTES_MAX:
+        if len(answer) > RPC_RESPONSE_BYTES_MAX:
             return self._encode_error(request.id, _TOO_LARGE)
         return answer
 
@@ -287,7 +287,7 @@ def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
     return units
 
 
-def check_room(client: Client) -> None:
+def check_budget(client: Client) -> None:
     """Raise Unavailable if there was no room for an answer. Then none of the body's answers are sent."""
     if not client.add_bytes(0):
         raise Unavailable("too many large answers at once, try again in a moment")

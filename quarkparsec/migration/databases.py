@@ -19,7 +19,7 @@ from quarkparsec.root.store import HEAD_ROW, TOPOLOGY_ROW, RootStore, topology_b
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.shard.blocks import rows
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, code_key

@@ -32,7 +32,7 @@ from quarkparsec.root.directory import Directory
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks import rows
-from quarkparsec.shard.blocks.garbage import collect
+from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.account import Account
 from quarkparsec.state.first_state import save_first_state

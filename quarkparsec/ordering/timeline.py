@@ -266,7 +266,7 @@ class Timeline:
             self._hold(message.fingerprint, message)
             return
         if markers.label.is_whole:
-            self._answer_whole(markers, key)
+            self._serve_whole(markers, key)
             return
         released = markers.released = markers.released or set()
         if key not in markers.label.lazy or key in released:
@@ -324,7 +324,7 @@ class Timeline:
             pending[0].has_begun = True
             self._readings.append((pending[0].fingerprint, {}))
 
-    def _answer_whole(self, markers: Markers, key: Key) -> None:
+    def _serve_whole(self, markers: Markers, key: Key) -> None:
         """Everything before it is resolved: any key may be read at once."""
         if markers.values is not None:
             return

@@ -1,1 +1,1 @@
-"""Keeps the replicas of a shard equal: the leader's part, and the followers'."""
+"""Primary-backup replication of a shard. A block is sealed once a quorum of the replicas has it on disk."""

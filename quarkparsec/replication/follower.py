@@ -14,19 +14,19 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.limits import FOLLOW_REPORT_MS
-from quarkparsec.replication.standing import read_standing, standing_after
+from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
 from quarkparsec.shard.blocks.rows import FOLLOWED
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import (
+    AppliedPosition,
     Attached,
     Behind,
-    Division,
     FollowerReport,
     FromLeader,
     Reached,
-    Standing,
+    SplitWrite,
     Write,
     decode_reached,
     encode_reached,
@@ -35,9 +35,10 @@ from quarkparsec.wire.replication import (
 
 
 class FellBehind(NamedTuple):
-    """The leader doesn't keep the writes since this standing: catch up by blocks or by a copy, and start again."""
+    """The leader doesn't keep the writes since this applied position: catch up by blocks or by a copy, and start
+    again."""
 
-    standing: Standing
+    applied_position: AppliedPosition
 
 
 class Follower:
@@ -47,26 +48,26 @@ class Follower:
         """`term`: that of the present leader. Raises Corrupt."""
         self._shard_id: Final = shard_id
         self._term: Final = term
-        self._standing = read_standing(reader)
-        self.applied = self._standing
-        """The standing of what this disk has."""
+        self._applied_position = read_applied_position(reader)
+        self.applied = self._applied_position
+        """The applied position of what this disk has."""
         self._written = read_reached(reader)
         """What this disk has."""
         self._next = self._written.number
         """The number of the write that comes next."""
-        self._writing: Final[dict[int, tuple[int, Standing]]] = {}
-        """The writes that aren't finished, by token: their numbers, and the standing after each."""
+        self._writing: Final[dict[int, tuple[int, AppliedPosition]]] = {}
+        """The writes that aren't finished, by token: their numbers, and the applied position after each."""
         self._parts: Final[list[bytes]] = []
         """The first parts of a large write."""
-        self._division: int | None = None
-        """The number of a division that isn't finished. Writes that come after it wait for it on the disk."""
-        self._effects: Final = Effects[Divide | FellBehind]()
+        self._split_write: int | None = None
+        """The number of a split that isn't finished. Writes that come after it wait for it on the disk."""
+        self._effects: Final = Effects[SplitDatabase | FellBehind]()
 
     def start(self, now_ms: int) -> list[Any]:
         """The first step."""
         return self.step(now_ms, Tick())
 
-    def step(self, now_ms: int, event: FromLeader | Persisted | Divided | Tick) -> list[Any]:
+    def step(self, now_ms: int, event: FromLeader | Persisted | DatabaseSplit | Tick) -> list[Any]:
         """Handle one event."""
         match event:
             case Tick():
@@ -75,18 +76,18 @@ class Follower:
             case Persisted():
                 number, self.applied = self._writing.pop(event.token)
                 self._finish(number)
-            case Divided() if self._division is not None:
-                number, self._division = self._division, None
+            case DatabaseSplit() if self._split_write is not None:
+                number, self._split_write = self._split_write, None
                 self._finish(number)
             case Attached() | Behind():
                 self._hear_where_to_go_on(event)
-            case Write() | Division():
+            case Write() | SplitWrite():
                 if event.stream == self._written.stream and event.number == self._next:
                     self._take(event)
         return self._effects.take()
 
     def _report(self) -> None:
-        self._effects.send(FollowerReport(self._shard_id, self._written, self._standing))
+        self._effects.send(FollowerReport(self._shard_id, self._written, self._applied_position))
 
     def _finish(self, number: int) -> None:
         self._written = Reached(self._written.stream, number + 1)
@@ -94,20 +95,22 @@ class Follower:
 
     def _hear_where_to_go_on(self, event: Attached | Behind) -> None:
         """The leader doesn't find this follower's place in its stream."""
-        is_current = event.stream.term >= self._term and event.standing == self._standing
-        if not is_current or self._writing or self._division is not None:
+        is_current = (
+            event.stream.term >= self._term and event.applied_position == self._applied_position
+        )
+        if not is_current or self._writing or self._split_write is not None:
             return
         if isinstance(event, Behind):
-            self._effects.announce(FellBehind(self._standing))
+            self._effects.announce(FellBehind(self._applied_position))
         elif event.stream != self._written.stream:
             self._written, self._next = Reached(event.stream, event.number), event.number
             self._parts.clear()
 
-    def _take(self, event: Write | Division) -> None:
+    def _take(self, event: Write | SplitWrite) -> None:
         """The next write, or a part of it."""
-        if isinstance(event, Division):
-            self._division, self._next = self._next, self._next + 1
-            self._effects.announce(Divide(event.child, event.born))
+        if isinstance(event, SplitWrite):
+            self._split_write, self._next = self._next, self._next + 1
+            self._effects.announce(SplitDatabase(event.child, event.born))
             return
         if event.part != len(self._parts):
             self._parts.clear()  # one was lost, and the leader will send all of them again
@@ -125,9 +128,9 @@ class Follower:
         record with an older one, and a majority could lose the newer one meanwhile.
         """
         number, self._next = self._next, self._next + 1
-        self._standing = standing_after(self._standing, batch)
+        self._applied_position = applied_position_after(self._applied_position, batch)
         batch[FOLLOWED] = encode_reached(Reached(self._written.stream, self._next))
-        self._writing[self._effects.persist(batch, sync=sync)] = number, self._standing
+        self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
 
 
 def read_reached(reader: Reader) -> Reached:

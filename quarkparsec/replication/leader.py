@@ -18,16 +18,16 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.effects import Machine, Persist, Persisted
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import FOLLOWER_ABSENT_MS, MAJORITY_TIMEOUT_MS
-from quarkparsec.replication.standing import read_standing
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.stream import Progress, WriteStream
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.rows import SEALED
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Seal
-from quarkparsec.wire.replication import FollowerReport, Standing, StreamId
+from quarkparsec.wire.replication import AppliedPosition, FollowerReport, StreamId
 
 _ALONE: Final = "it can't reach a majority of its replicas"
 
@@ -49,7 +49,7 @@ class _Pending(NamedTuple):
     """A write that is done here, or will be, and isn't on a majority yet."""
 
     number: int
-    event: Persisted | Divided
+    event: Persisted | DatabaseSplit
     """What the machine waits for."""
     since_ms: int
 
@@ -62,19 +62,19 @@ class Leader:
         machine: Machine,
         shard_id: ShardId,
         stream: StreamId,
-        standing: Standing,
+        applied_position: AppliedPosition,
         sealed: Batch,
         replicas: frozenset[str],
     ) -> None:
         """`sealed` has the row of the sealed record on this disk, or its deletion. `replicas` includes this one."""
         self._machine: Final = machine
-        self._stream: Final = WriteStream(shard_id, stream, standing)
+        self._stream: Final = WriteStream(shard_id, stream, applied_position)
         self._sealed: Final = sealed
         self._replicas = replicas
         self._numbers: Final[dict[int, int]] = {}
         """The numbers of synced writes that this disk hasn't finished, by token."""
-        self._division: int | None = None
-        """The number of a division that this disk hasn't finished."""
+        self._split_write: int | None = None
+        """The number of a split that this disk hasn't finished."""
         self._waiting: Final[list[_Pending]] = []
         self._heard_ms: Final[dict[str, int]] = {}
         """When each follower last reported."""
@@ -82,9 +82,9 @@ class Leader:
         """Since when a majority has been silent, if it hasn't always been."""
 
     @property
-    def standing(self) -> Standing:
+    def applied_position(self) -> AppliedPosition:
         """What this replica has applied, once all its writes are done."""
-        return self._stream.standing
+        return self._stream.applied_position
 
     @property
     def followers(self) -> dict[str, Progress]:
@@ -115,8 +115,8 @@ class Leader:
                 return self._go_on(now_ms)
             case Persisted() if event.token in self._numbers:
                 return self._await(now_ms, self._numbers.pop(event.token), event)
-            case Divided() if self._division is not None:
-                number, self._division = self._division, None
+            case DatabaseSplit() if self._split_write is not None:
+                number, self._split_write = self._split_write, None
                 return self._await(now_ms, number, event)
             case Seal():
                 self._check_writes(now_ms)
@@ -130,11 +130,11 @@ class Leader:
                 number = self._stream.write(now_ms, effect.batch, sync=effect.sync)
                 if effect.sync:
                     self._numbers[effect.token] = number
-            elif isinstance(effect, Divide):
-                self._division = self._stream.divide(now_ms, effect.shard_id, effect.born)
+            elif isinstance(effect, SplitDatabase):
+                self._split_write = self._stream.divide(now_ms, effect.shard_id, effect.born)
         return [*effects, *self._stream.take()]
 
-    def _await(self, now_ms: int, number: int, event: Persisted | Divided) -> list[Any]:
+    def _await(self, now_ms: int, number: int, event: Persisted | DatabaseSplit) -> list[Any]:
         """This disk has the write. Tell the machine once a majority has it."""
         self._waiting.append(_Pending(number, event, now_ms))
         return self._go_on(now_ms)
@@ -175,4 +175,6 @@ def lead(machine: ShardMachine, reader: Reader, group: ShardGroup) -> Leader:
     stream = StreamId(group.term, machine.incarnation)
     sealed: Batch = {SEALED: reader.get(SEALED)}
     replicas = frozenset(group.replicas)
-    return Leader(machine, machine.shard_id, stream, read_standing(reader), sealed, replicas)
+    return Leader(
+        machine, machine.shard_id, stream, read_applied_position(reader), sealed, replicas
+    )

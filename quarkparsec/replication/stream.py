@@ -2,7 +2,7 @@
 
 Each write has a number. The last ones are kept, so a follower that was away for a moment continues where it stopped.
 A follower that has been away for longer is told that it is *behind*: it catches up by blocks or by a copy, and then
-attaches at its new standing.
+attaches at its new applied position.
 
 Writes are sent as soon as they are made. A follower that doesn't keep up gets no more than it has room for. Whatever
 was lost on the way is sent again when the follower's report shows that it got nowhere.
@@ -23,16 +23,16 @@ from quarkparsec.limits import (
     UNCONFIRMED_BYTES_MAX,
     WRITE_PART_BYTES,
 )
-from quarkparsec.replication.standing import standing_after
+from quarkparsec.replication.applied_position import applied_position_after
 from quarkparsec.store import Batch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import (
+    AppliedPosition,
     Attached,
     Behind,
-    Division,
     FollowerReport,
     FromLeader,
-    Standing,
+    SplitWrite,
     StreamId,
     Write,
     pack_batch,
@@ -47,7 +47,7 @@ class ToFollower(NamedTuple):
 
 
 class _Kept(NamedTuple):
-    messages: tuple[Write, ...] | tuple[Division]
+    messages: tuple[Write, ...] | tuple[SplitWrite]
     size_bytes: int
 
 
@@ -67,18 +67,20 @@ class Progress:
 class WriteStream:
     """The writes of one leadership."""
 
-    def __init__(self, shard_id: ShardId, stream: StreamId, standing: Standing) -> None:
+    def __init__(
+        self, shard_id: ShardId, stream: StreamId, applied_position: AppliedPosition
+    ) -> None:
         self.followers: Final[dict[str, Progress]] = {}
         """The attached followers, by slave."""
         self._shard_id: Final = shard_id
         self._id: Final = stream
-        self._standing = standing
+        self._applied_position = applied_position
         self._kept: Final[deque[_Kept]] = deque()
         self._kept_bytes = 0
         self._first = 0
         """The number of the oldest write that is kept."""
-        self._standings: Final[dict[Standing, int]] = {standing: 0}
-        """The number of the next write at each standing since then."""
+        self._applied_positions: Final[dict[AppliedPosition, int]] = {applied_position: 0}
+        """The number of the next write at each applied position since then."""
         self._outbox: list[ToFollower] = []
 
     @property
@@ -87,36 +89,36 @@ class WriteStream:
         return self._first + len(self._kept)
 
     @property
-    def standing(self) -> Standing:
-        """The leader's standing once all writes are done."""
-        return self._standing
+    def applied_position(self) -> AppliedPosition:
+        """The leader's applied position once all writes are done."""
+        return self._applied_position
 
     def write(self, now_ms: int, batch: Batch, *, sync: bool) -> int:
         """Add a batch. Returns its number."""
         number = self.next
         self._keep(now_ms, tuple(self._parts(number, pack_batch(batch), sync=sync)))
-        standing = standing_after(self._standing, batch)
-        if standing != self._standing:
-            self._standing = standing
-            self._standings[standing] = self.next
+        applied_position = applied_position_after(self._applied_position, batch)
+        if applied_position != self._applied_position:
+            self._applied_position = applied_position
+            self._applied_positions[applied_position] = self.next
         return number
 
     def divide(self, now_ms: int, child: ShardId, born: Epoch) -> int:
-        """Add the division of the database. Returns its number."""
+        """Add the split of the database. Returns its number."""
         number = self.next
-        self._keep(now_ms, (Division(self._shard_id, self._id, number, child, born),))
+        self._keep(now_ms, (SplitWrite(self._shard_id, self._id, number, child, born),))
         return number
 
     def hear(self, now_ms: int, slave: str, report: FollowerReport) -> None:
         """A follower reports what it has."""
         progress = self.followers.get(slave)
         if report.reached.stream != self._id:
-            self._attach(now_ms, slave, report.standing)
+            self._attach(now_ms, slave, report.applied_position)
         elif progress is None:  # it was silent for long, and is still attached
             if self._first <= report.reached.number <= self.next:
                 self._follow(now_ms, slave, report.reached.number)
             else:
-                self._turn_away(slave, report.standing)
+                self._turn_away(slave, report.applied_position)
         else:
             self._hear_of_progress(now_ms, progress, report.reached.number)
             self._push(now_ms, slave, progress)
@@ -137,28 +139,28 @@ class WriteStream:
 
     # --- followers
 
-    def _attach(self, now_ms: int, slave: str, standing: Standing) -> None:
+    def _attach(self, now_ms: int, slave: str, applied_position: AppliedPosition) -> None:
         """A follower comes from another stream, or from a restart."""
         self.followers.pop(slave, None)
-        number = self._standings.get(standing)
+        number = self._applied_positions.get(applied_position)
         if number is not None:
             self._outbox.append(
-                ToFollower(slave, Attached(self._shard_id, self._id, number, standing))
+                ToFollower(slave, Attached(self._shard_id, self._id, number, applied_position))
             )
             self._follow(now_ms, slave, number)
         elif (
-            standing.epoch <= self._standing.epoch
-            and standing.shard_count <= self._standing.shard_count
+            applied_position.epoch <= self._applied_position.epoch
+            and applied_position.shard_count <= self._applied_position.shard_count
         ):
-            self._turn_away(slave, standing)
+            self._turn_away(slave, applied_position)
         # Otherwise the follower is ahead: a power cut has cost this replica its last writes. It will make them again.
 
     def _follow(self, now_ms: int, slave: str, number: int) -> None:
         progress = self.followers[slave] = Progress(number, number, now_ms, now_ms)
         self._push(now_ms, slave, progress)
 
-    def _turn_away(self, slave: str, standing: Standing) -> None:
-        self._outbox.append(ToFollower(slave, Behind(self._shard_id, self._id, standing)))
+    def _turn_away(self, slave: str, applied_position: AppliedPosition) -> None:
+        self._outbox.append(ToFollower(slave, Behind(self._shard_id, self._id, applied_position)))
 
     def _hear_of_progress(self, now_ms: int, progress: Progress, number: int) -> None:
         progress.heard_ms = now_ms
@@ -189,17 +191,17 @@ class WriteStream:
 
     # --- writes
 
-    def _keep(self, now_ms: int, messages: tuple[Write, ...] | tuple[Division]) -> None:
+    def _keep(self, now_ms: int, messages: tuple[Write, ...] | tuple[SplitWrite]) -> None:
         size_bytes = sum(len(each.packed) for each in messages if isinstance(each, Write))
         self._kept.append(_Kept(messages, size_bytes))
         self._kept_bytes += size_bytes
         while self._kept_bytes > KEPT_WRITES_BYTES_MAX or len(self._kept) > KEPT_WRITES_MAX:
             self._kept_bytes -= self._kept.popleft().size_bytes
             self._first += 1
-        for standing, number in list(self._standings.items()):
+        for applied_position, number in list(self._applied_positions.items()):
             if number >= self._first:
                 break
-            del self._standings[standing]
+            del self._applied_positions[applied_position]
         for slave, progress in list(self.followers.items()):
             if now_ms - progress.heard_ms > FOLLOWER_SILENCE_MS:
                 del self.followers[slave]

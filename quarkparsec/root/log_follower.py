@@ -1,7 +1,7 @@
 """A master's copy of the root chain: it follows the root log, and says when its master may lead.
 
-`succession` decides what comes next, and this module does it. The log may go on until a master owns the leader key.
-So a master looks again once it owns the key, and leads only if its copy is still complete then.
+`failover.master_failover` decides what comes next, and this module does it. The log may go on until a master owns the
+leader key. So a master looks again once it owns the key, and leads only if its copy is still complete then.
 
 If a copy lacks more than the log keeps, the leading master sends it the chain, in parts.
 """
@@ -15,9 +15,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.directory import Directory
-from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
-from quarkparsec.root.store import POSITION_ROW, RootStore, block_batch, state_rows
-from quarkparsec.root.succession import (
+from quarkparsec.root.failover.master_failover import (
     BeginLog,
     CatchUp,
     CopyChain,
@@ -27,6 +25,8 @@ from quarkparsec.root.succession import (
     Step,
     next_step,
 )
+from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
+from quarkparsec.root.store import POSITION_ROW, RootStore, block_batch, state_rows
 from quarkparsec.store import Batch, MemoryStore, Reader, Store
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.root_queries import RootChain

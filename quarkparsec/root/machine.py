@@ -1,4 +1,4 @@
-"""The master's side of the epoch protocol: step(now, event) → effects.
+"""The master's side of the epoch protocol, a two-phase commit: step(now, event) → effects.
 
 The states and events are in `states`, the messages in `wire.epoch`, and the driver's duties in `effects`. TRANSITIONS
 at the end lists the events that each state handles. Rules:
@@ -33,10 +33,10 @@ from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.limits import BLOCK_HASH_WINDOW, RESEND_MS
 from quarkparsec.root import store as rows
-from quarkparsec.root.appointment import has_block
 from quarkparsec.root.blocks import build_root_block, coinbase_home, read_summary
-from quarkparsec.root.development.desk import Desk
+from quarkparsec.root.development.miner import DevMiner
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
+from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.orders import (
     commit_order,
@@ -86,7 +86,9 @@ class RootMachine:
         self._genesis: Final = genesis
         self._store: Final = store
         self._effects: Final = Effects[Told]()
-        self._desk: Final = Desk(genesis, store, self._effects) if genesis.development else None
+        self._miner: Final = (
+            DevMiner(genesis, store, self._effects) if genesis.development else None
+        )
         """The orders of a development chain's owner."""
         self._tick_ms = 0
         """When to check next whether messages must be repeated."""
@@ -111,7 +113,7 @@ class RootMachine:
             self._tickets,
             self._members,
             self._rearrangement,
-            self._desk,
+            self._miner,
         )
 
     # --- what can be read
@@ -160,8 +162,8 @@ class RootMachine:
         if isinstance(event, Persisted):
             self._tickets.written(event.token)
             self._rearrangement.written(now_ms, event.token)
-            if self._desk is not None:
-                self._desk.written(event.token)
+            if self._miner is not None:
+                self._miner.written(event.token)
         transition = TRANSITIONS[type(event)].get(type(self._state))
         if transition is not None:
             self._state = transition(self, self._state, event)
@@ -236,17 +238,17 @@ class RootMachine:
     def take_order(self, now_ms: int, number: int, order: Order) -> list[Effect]:
         """Carry out an order; `Ordered` with the same number tells its result. Raises Rejected."""
         self._now_ms = now_ms
-        if self._desk is None:
+        if self._miner is None:
             raise Rejected("this isn't a development chain")
-        self._desk.take(self._clock_ms, self._head, number, order)
+        self._miner.take(self._clock_ms, self._head, number, order)
         return self._end_step()
 
     @property
     def settings(self) -> Settings:
         """How a development chain behaves. Raises Rejected for any other one."""
-        if self._desk is None:
+        if self._miner is None:
             raise Rejected("this isn't a development chain")
-        return self._desk.settings
+        return self._miner.settings
 
     @property
     def _clock_ms(self) -> int:
@@ -256,9 +258,9 @@ class RootMachine:
     def _jump_if_asked(self, between: Between) -> State:
         """Give the root chain another end, if its owner wants that. All shards must be idle."""
         head = self._head
-        if self._desk is None or not all(one.is_caught_up(head.number) for one in self._members):
+        if self._miner is None or not all(one.is_caught_up(head.number) for one in self._members):
             return between
-        batch = self._desk.jump(self._clock_ms, head, self._term)
+        batch = self._miner.jump(self._clock_ms, head, self._term)
         if batch is None:
             return between
         return Jumping(self._effects.persist(batch | rows.term_batch(self._term + 1), sync=True))
@@ -278,7 +280,7 @@ class RootMachine:
         self._tick_ms = self._now_ms + RESEND_MS
         return Between()
 
-    # --- the machine's surroundings
+    # --- the machine's environment
 
     def _read_room(self, now: State, event: RoomRead) -> State:
         self._schedule.has_room = event.has_room
@@ -308,17 +310,19 @@ class RootMachine:
         return self._exclude(now, self._members[event.shard_id], event.words)
 
     def _join(self, now: State, event: Join) -> State:
-        """Answer a visit; rule 3."""
+        """Answer a join attempt; rule 3."""
         member = self._members[event.shard_id]
         sealed = event.sealed
         if event.genesis_hash != self._genesis.hash:
             return self._exclude(now, member, "it has a different genesis file")
-        is_past = event.visit < member.visit or (sealed and sealed.round.term > self._term)
+        is_past = event.join_attempt < member.join_attempt or (
+            sealed and sealed.round.term > self._term
+        )
         if is_past or member.is_held:
             return now
         self._check_complete(event)
-        if event.visit > member.visit:
-            member.begin_visit(event.visit)
+        if event.join_attempt > member.join_attempt:
+            member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
         if sealed is None or not is_undecided(now, sealed):
             self._welcome(member)
@@ -326,7 +330,7 @@ class RootMachine:
 
     def _check_complete(self, event: Join) -> None:
         """Raise Corrupt if a shard has a block that this root chain lacks (rule 6)."""
-        if event.head > self._head.number and self._desk is None:
+        if event.head > self._head.number and self._miner is None:
             raise Corrupt(
                 f"shard {event.shard_id} has applied block {event.head}, but the root chain ends at block "
                 f"{self._head.number}. Its disk, or etcd, was probably restored from an older copy"
@@ -438,8 +442,8 @@ class RootMachine:
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         batch = rows.block_batch(block)
-        if self._desk is not None:
-            batch |= self._desk.batch(self._clock_ms)
+        if self._miner is not None:
+            batch |= self._miner.batch(self._clock_ms)
         if splits:
             return self._rearrangement.divide(batch)
         return self._effects.persist(batch, sync=True)
@@ -450,8 +454,8 @@ class RootMachine:
             return writing
         self._head = writing.block
         self._schedule.committed(self._now_ms, self._head)
-        if self._desk is not None:
-            self._desk.committed()
+        if self._miner is not None:
+            self._miner.committed()
         self._hashes.append(self._head.hash)
         for shard_id in self._members.present:
             self._ask(commit_order(self._head, self._term, shard_id))
@@ -477,7 +481,7 @@ class RootMachine:
         return now
 
     def _ask(self, message: wire.FromMaster) -> None:
-        self._members.ask(self._now_ms, message)
+        self._members.request(self._now_ms, message)
 
     # --- the end of a step
 

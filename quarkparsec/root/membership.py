@@ -1,7 +1,7 @@
 """What the master knows about each shard, and how it talks to all of them.
 
-A member is *joined* once its visit has been answered with a Welcome, and *caught up* once it has reported that it
-applied the root chain's head. Only members that are caught up take part in an epoch. No epoch opens while a joined
+A member is *joined* once its join attempt has been answered with a Welcome, and *caught up* once it has reported that
+it applied the root chain's head. Only members that are caught up take part in an epoch. No epoch opens while a joined
 member lags behind. If that takes too long, the member is excluded and must join again.
 
 A member that stays silent is excluded. The master repeats a message that has no answer. A shard that is still working
@@ -19,13 +19,13 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from quarkparsec.effects import Effects
-from quarkparsec.limits import ANSWER_TIMEOUT_MS, RESEND_MS, WORKING_TIMEOUT_MS
+from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS, WORKING_TIMEOUT_MS
 from quarkparsec.root.states import Excluded, Joined
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
 
-NO_VISIT: Final = wire.Visit(0, 0)
-"""Earlier than any shard's first visit."""
+NO_JOIN_ATTEMPT: Final = wire.JoinAttempt(0, 0)
+"""Earlier than any shard's first join attempt."""
 
 
 class Hold(Enum):
@@ -44,13 +44,13 @@ class Member:
     """One shard, as the master sees it."""
 
     shard_id: ShardId
-    visit: wire.Visit = NO_VISIT
+    join_attempt: wire.JoinAttempt = NO_JOIN_ATTEMPT
     """The latest one."""
     joined: bool = False
     absence: str = "it has not joined yet"
     """Why it doesn't take part, if it doesn't."""
     applied: Epoch | None = None
-    """The last root block that it reported as applied in this visit."""
+    """The last root block that it reported as applied in this join attempt."""
     work: wire.Work = wire.Work.NONE
     """What waits in its pool."""
     asked_ms: int | None = None
@@ -81,11 +81,11 @@ class Member:
             return False
         waited_ms = now_ms - self.asked_ms
         silent_ms = min(waited_ms, now_ms - self.working_ms)
-        return silent_ms >= ANSWER_TIMEOUT_MS or waited_ms >= WORKING_TIMEOUT_MS
+        return silent_ms >= RESPONSE_TIMEOUT_MS or waited_ms >= WORKING_TIMEOUT_MS
 
-    def begin_visit(self, visit: wire.Visit) -> None:
+    def begin_join_attempt(self, join_attempt: wire.JoinAttempt) -> None:
         """It has started over, so its earlier reports no longer count."""
-        self.visit = visit
+        self.join_attempt = join_attempt
         self.joined = False
         self.applied = None
         self.work = wire.Work.NONE
@@ -153,9 +153,9 @@ class Membership:
         """Ask a shard to join, unless it has joined or is held."""
         if not (member.joined or member.is_held):
             member.said_ms = now_ms
-            self._effects.send(wire.Invite(member.shard_id, self._term, member.visit))
+            self._effects.send(wire.Invite(member.shard_id, self._term, member.join_attempt))
 
-    def ask(self, now_ms: int, message: wire.FromMaster) -> None:
+    def request(self, now_ms: int, message: wire.FromMaster) -> None:
         """Send a new message that needs an answer."""
         member = self[message.shard_id]
         member.said_ms = member.asked_ms = now_ms

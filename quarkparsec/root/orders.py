@@ -61,7 +61,7 @@ def welcome_order(
     summary = head.summaries[member.shard_id]
     return wire.Welcome(
         member.shard_id,
-        member.visit,
+        member.join_attempt,
         term,
         head.number,
         tuple(hashes),
@@ -78,7 +78,7 @@ def owed_message(now: State, head: RootBlock, term: int, member: Member) -> wire
     if member.is_held:
         return None
     if not member.joined:
-        return wire.Invite(shard_id, term, member.visit)
+        return wire.Invite(shard_id, term, member.join_attempt)
     if not member.is_caught_up(head.number):
         return commit_order(head, term, shard_id)
     if isinstance(now, AwaitingLane) and shard_id in now.plan.participants:

@@ -23,7 +23,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import check_split
-from quarkparsec.root.membership import NO_VISIT, Hold, Member, Membership
+from quarkparsec.root.membership import NO_JOIN_ATTEMPT, Hold, Member, Membership
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.store import topology_batch
 from quarkparsec.root.topology import Move, SlavePlace, Topology
@@ -147,10 +147,10 @@ class Rearrangement:
                 self._settle(now_ms, member, has_new_leader=has_new_leader)
 
     def _settle(self, now_ms: int, member: Member, *, has_new_leader: bool) -> None:
-        """The change is done: invite the shard. A new leader counts its visits from the beginning."""
+        """The change is done: invite the shard. A new leader counts its join attempts from the beginning."""
         member.hold = Hold.NONE
         if has_new_leader:
-            member.begin_visit(NO_VISIT)
+            member.begin_join_attempt(NO_JOIN_ATTEMPT)
         self._members.invite(now_ms, member)
 
     def _write(self, topology: Topology, batch: Batch | None = None) -> int:

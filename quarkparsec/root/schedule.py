@@ -5,7 +5,7 @@ waiting transactions are priced below the base fee (an empty block lowers the ba
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
 requested split opens an epoch, too. None opens while a joined shard hasn't applied the head. On a development chain,
-the owner can change all this (`development.desk`).
+the owner can change all this (`development.miner`).
 
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
@@ -42,7 +42,7 @@ from quarkparsec.limits import (
     TICKETS_PER_ROUND,
 )
 from quarkparsec.root.blocks import coinbase_home
-from quarkparsec.root.development.desk import Desk
+from quarkparsec.root.development.miner import DevMiner
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.rearrangement import Rearrangement
@@ -177,11 +177,11 @@ class Schedule:
         tickets: TicketSupply,
         members: Membership,
         rearrangement: Rearrangement,
-        desk: Desk | None = None,
+        miner: DevMiner | None = None,
     ) -> None:
-        """`desk`: the orders of a development chain's owner."""
+        """`miner`: the orders of a development chain's owner."""
         self._genesis: Final = genesis
-        self._desk: Final = desk
+        self._miner: Final = miner
         self._pace: Final = Pace(genesis)
         self._term: Final = term
         self._tickets: Final = tickets
@@ -196,8 +196,8 @@ class Schedule:
 
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
-        is_awaited, desk = self._rearrangement.splits, self._desk
-        if desk is None:
+        is_awaited, miner = self._rearrangement.splits, self._miner
+        if miner is None:
             heartbeat_ms = None if self.has_room else 0
             return self._pace.due_ms(
                 self._members, head.number, heartbeat_ms=heartbeat_ms, is_awaited=is_awaited
@@ -207,9 +207,9 @@ class Schedule:
         return self._pace.due_ms(
             self._members,
             head.number,
-            heartbeat_ms=desk.settings.interval_ms if self.has_room else 0,
-            is_awaited=is_awaited or desk.awaits_block,
-            sees_work=desk.settings.at_once,
+            heartbeat_ms=miner.settings.interval_ms if self.has_room else 0,
+            is_awaited=is_awaited or miner.awaits_block,
+            sees_work=miner.settings.at_once,
         )
 
     def next_plan(self, now_ms: int, head: RootBlock) -> EpochPlan | None:
@@ -226,12 +226,16 @@ class Schedule:
         taking_part = participants(self._members, coinbase_home(head))
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
         takes_heavy = self._pace.takes_heavy(now_ms, self._members.present, topology)
-        if self._desk is None:
+        if self._miner is None:
             return plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, takes_heavy)
-        wishes = self._desk.plan(clock_ms, head)
-        taking_part = taking_part if wishes.changes is None else tuple(wishes.changes)
-        plan = plan_epoch(head, epoch_round, taking_part, tickets, wishes.time_ms, takes_heavy)
-        return plan._replace(changes=wishes.changes)
+        block_options = self._miner.plan(clock_ms, head)
+        taking_part = (
+            taking_part if block_options.changes is None else tuple(block_options.changes)
+        )
+        plan = plan_epoch(
+            head, epoch_round, taking_part, tickets, block_options.time_ms, takes_heavy
+        )
+        return plan._replace(changes=block_options.changes)
 
     def aborted(self) -> None:
         """The attempt has failed."""

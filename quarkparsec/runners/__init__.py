@@ -4,10 +4,10 @@ A runner is a function. It changes the shard's state through the journal, and re
 
     run(journal, transaction, frame_key, block, terms, …) -> Done | NeedKeys | Failed
 
-journal   the working copies of the shard's accounts (quarkparsec.state.journal)
-frame_key the shard key of all frames
-block     chain id, timestamp, base fee and the like (block_context)
-terms     the gas price, and the gas that is paid in any case (validity)
+`journal`    the working copies of the shard's accounts (quarkparsec.state.journal)
+`frame_key`  the shard key of all frames
+`block`      chain id, timestamp, base fee and the like (block_context)
+`terms`      the gas price, and the gas that is paid in any case (validity)
 
 `Done` has the facts of the receipt. `NeedKeys` and `Failed` mean that the transaction isn't in the block, and that
 the journal is as it was before (outcome). A runner has no clock, no randomness and no I/O, so a replayed block gives

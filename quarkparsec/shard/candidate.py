@@ -19,7 +19,7 @@ from quarkparsec.types import Gas, Hash32, ShardKey
 from quarkparsec.wire.borrowing import Need
 
 
-class Rehearsal(Enum):
+class DryRun(Enum):
     """Whether a transaction has run on the last committed state, to find out what it needs of other shards.
 
     That costs its sender nothing. Without it, some transactions would run again and again under their tickets.
@@ -27,7 +27,7 @@ class Rehearsal(Enum):
 
     NONE = auto()
     WANTED = auto()
-    """No block tries the transaction before its rehearsal is over."""
+    """No block tries the transaction before its dry run is over."""
     DONE = auto()
 
 
@@ -43,7 +43,7 @@ class Candidate(Struct, frozen=True, gc=False):
     """What earlier runs have needed of other shards."""
     abandoned_gas: Gas = Gas(0)
     """The gas that those runs used (runners.trial)."""
-    rehearsal: Rehearsal = Rehearsal.NONE
+    dry_run: DryRun = DryRun.NONE
     is_overdue: bool = False
     """Whether one of its tickets was ended because the time of lane 2 was up (broker.broker)."""
 

@@ -28,11 +28,11 @@ class BlockCommitted(NamedTuple):
     """None if the block was replayed: only the process that built it knows."""
 
 
-class Divide(NamedTuple):
+class SplitDatabase(NamedTuple):
     """The shard was split: make the database of its new half, a copy of its own in its present state.
 
-    `division.child_batch` turns the copy into the new half's database. Until `Divided` reports that the copy exists
-    and is durable, the machine writes nothing and runs no job. If the new half exists already, leave it alone.
+    `splitting.child_batch` turns the copy into the new half's database. Until `DatabaseSplit` reports that the copy
+    exists and is durable, the machine writes nothing and runs no job. If the new half exists already, leave it alone.
     """
 
     shard_id: ShardId
@@ -41,7 +41,7 @@ class Divide(NamedTuple):
     """The root block after which the new half's own blocks begin."""
 
 
-class Divided(NamedTuple):
+class DatabaseSplit(NamedTuple):
     """The new half's database exists, and its shard is starting or running."""
 
     shard_id: ShardId
@@ -56,10 +56,11 @@ class HandOver(NamedTuple):
     candidates: tuple[Candidate, ...]
 
 
-class Rehearse(NamedTuple):
+class StartDryRun(NamedTuple):
     """Run a transaction on the state after a block, and keep none of its effects.
 
-    In the end, tell the machine what it needs of other shards (`rehearsed`), or nothing if the run wasn't possible.
+    In the end, tell the machine what it needs of other shards (`dry_run_ended`), or nothing if the run wasn't
+    possible.
     """
 
     candidate: Candidate
@@ -78,10 +79,10 @@ Event = Union[
     Abort,
     Persisted,
     JobDone,
-    Divided,
+    DatabaseSplit,
     Tick,
 ]
-Told = Union[BlockCommitted, Divide, HandOver, Rehearse]
+Told = Union[BlockCommitted, SplitDatabase, HandOver, StartDryRun]
 Effect = Union[
     effect.Send[wire.FromShard | LaneMessages],
     effect.Persist,

@@ -11,9 +11,9 @@ Rules that hold everywhere:
 2. A message never promises data that isn't durable: `Sealed` is sent after the sealed record is synced, `Join` after
    the incarnation is.
 3. Only the master decides whether a sealed block is committed or dropped: with a `Commit`, or with the `Welcome` that
-   answers the shard's latest visit and names its last committed block. If that block is neither our last one nor the
-   sealed one, this disk has lost acknowledged data: Corrupt. On a development chain, it may also be an earlier one.
-   Then the shard goes back there.
+   answers the shard's latest join attempt and names its last committed block. If that block is neither our last one
+   nor the sealed one, this disk has lost acknowledged data: Corrupt. On a development chain, it may also be an
+   earlier one. Then the shard goes back there.
 4. Transactions leave the pool when a block commits, not earlier. After a split, those of the other half leave, too.
 5. A shard that has been split takes part in nothing until its other half exists and is durable. From then on, each
    half ignores the other's entries.
@@ -35,21 +35,20 @@ from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, may_have_run
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
-from quarkparsec.shard.candidate import Candidate, Rehearsal
+from quarkparsec.shard.candidate import Candidate, DryRun
 from quarkparsec.shard.events import (
     BlockCommitted,
-    Divide,
-    Divided,
+    DatabaseSplit,
     Effect,
     Event,
     HandOver,
-    Rehearse,
+    SplitDatabase,
+    StartDryRun,
     Told,
 )
+from quarkparsec.shard.join_attempts import JoinAttempts
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.run import LaneRun, lane_ended, run_first
-from quarkparsec.shard.pool.pool import Pool
-from quarkparsec.shard.pool.rules import check_admissible, rules_of
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.states import (
     Absent,
@@ -57,7 +56,6 @@ from quarkparsec.shard.states import (
     Building,
     Committing,
     Crossing,
-    Dividing,
     Executing,
     Idle,
     InDoubt,
@@ -66,10 +64,12 @@ from quarkparsec.shard.states import (
     Replaying,
     Rewinding,
     Settling,
+    Splitting,
     State,
     Storing,
 )
-from quarkparsec.shard.visits import Visits
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.rules import check_admissible, rules_of
 from quarkparsec.shard.work_report import WorkReport
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Store
@@ -110,7 +110,7 @@ class ShardMachine:
         self._effects: Final = Effects[Told]()
         self.incarnation: Final = max(self.blocks.incarnation() + 1, clock_ms)
         """Greater than at any earlier start, even if the database was lost since: the clock went on."""
-        self._visits: Final = Visits(
+        self._join_attempts: Final = JoinAttempts(
             shard_id, genesis.hash, self._chain, self._effects, self.incarnation
         )
         self._report: Final = WorkReport(self._chain, self.pool, self._effects)
@@ -159,12 +159,12 @@ class ShardMachine:
             self._report.admitted(now_ms, self._term, sender)
         return self._effects.take()
 
-    def rehearsed(
+    def dry_run_ended(
         self, now_ms: int, transaction_hash: Hash32, needs: tuple[Need, ...]
     ) -> list[Effect]:
         """Learn what a transaction needs of other shards. Its next block can try it."""
         self._now_ms = now_ms
-        item = self.pool.end_rehearsal(transaction_hash, needs)
+        item = self.pool.end_dry_run(transaction_hash, needs)
         if item is not None and isinstance(self._state, Idle):
             self._report.admitted(now_ms, self._term, item.transaction.sender)
         return self._effects.take()
@@ -177,35 +177,35 @@ class ShardMachine:
         record = self.blocks.sealed_record()
         if record is not None and record.round.epoch <= self.shard_state.head:
             record = None
-        return self._visits.begin(self._now_ms, record, None)
+        return self._join_attempts.begin(self._now_ms, record, None)
 
     def _accept_invitation(self, now: State, event: wire.Invite) -> State:
-        """Join again, unless the invitation is older than our last visit in the same term."""
-        known = event.term == self._term and event.after < self._visits.last
+        """Join again, unless the invitation is older than our last join attempt in the same term."""
+        known = event.term == self._term and event.after < self._join_attempts.last
         if event.term < self._term or known:
             return now
         self._term = event.term
         if isinstance(now, InDoubt):
-            return self._visits.begin(self._now_ms, now.record, now.built)
-        return self._visits.begin(self._now_ms, None, None)
+            return self._join_attempts.begin(self._now_ms, now.record, now.built)
+        return self._join_attempts.begin(self._now_ms, None, None)
 
     def _hurry_to_join(self, joining: Joining, event: wire.Invite) -> State:
         self._term = max(self._term, event.term)
-        return self._visits.ask(self._now_ms, joining)
+        return self._join_attempts.request(self._now_ms, joining)
 
     def _repeat_join(self, joining: Joining, _: Tick) -> State:
-        return self._visits.ask(self._now_ms, joining)
+        return self._join_attempts.request(self._now_ms, joining)
 
     def _be_welcomed(self, joining: Joining, event: wire.Welcome) -> State:
         """Find out whether the sealed block was committed (rule 3), and catch up with the root chain."""
-        if event.visit != joining.visit or event.term < self._term:
+        if event.join_attempt != joining.join_attempt or event.term < self._term:
             return joining
         self._term = event.term
         if self._may_go_back and self._chain.has_more_than(event):
             job_id = self._effects.run(lambda _: self._chain.rewind(event))
             return Rewinding(RootHead.of(event), job_id)
         head, hashes = self._chain.head_of(event), tuple(map(Hash32, event.root_hashes))
-        record = self._visits.committed(joining, event)
+        record = self._join_attempts.committed(joining, event)
         if record is None or joining.built is not None:
             return self._commit(head, hashes, joining.built if record else None)
         block = record.block
@@ -384,8 +384,8 @@ class ShardMachine:
                 BlockCommitted(built.block, built.receipts, built.invalid, built.tickets)
             )
             for candidate in built.learned:
-                if candidate.rehearsal is Rehearsal.WANTED:
-                    self._effects.announce(Rehearse(candidate, built.block.header))
+                if candidate.dry_run is DryRun.WANTED:
+                    self._effects.announce(StartDryRun(candidate, built.block.header))
         return self._divide() if self._chain.must_divide else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:
@@ -398,10 +398,10 @@ class ShardMachine:
     def _divide(self) -> State:
         """Ask for the other half's database. Nothing is written here until it exists (rule 5)."""
         child = self._chain.child_id
-        self._effects.announce(Divide(child, self.root_head.epoch))
-        return Dividing(child)
+        self._effects.announce(SplitDatabase(child, self.root_head.epoch))
+        return Splitting(child)
 
-    def _be_divided(self, dividing: Dividing, event: Divided) -> State:
+    def _be_divided(self, dividing: Splitting, event: DatabaseSplit) -> State:
         """The other half exists: give up its entries."""
         if event.shard_id != dividing.child:
             return dividing
@@ -463,7 +463,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
         Committing: ShardMachine._be_committed,
         Settling: ShardMachine._settle,
     },
-    Divided: {Dividing: ShardMachine._be_divided},
+    DatabaseSplit: {Splitting: ShardMachine._be_divided},
     Tick: {
         Joining: ShardMachine._repeat_join,
         Idle: ShardMachine._repeat_work,

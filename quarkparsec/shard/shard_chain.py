@@ -15,16 +15,16 @@ from quarkparsec.chain.header import ZERO_HASH
 from quarkparsec.errors import Corrupt, invariant
 from quarkparsec.limits import DEVELOPMENT_PATIENCE
 from quarkparsec.shard.blocks.building import BuiltBlock
-from quarkparsec.shard.blocks.division import parent_batch
-from quarkparsec.shard.blocks.garbage import collect
+from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.rewinding import last_common, rewind_blocks
 from quarkparsec.shard.blocks.rows import block_batch, born_batch, root_batch
+from quarkparsec.shard.blocks.splitting import parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.lanes.forecasts import Forecasts
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.open_round import OpenRound, begin_round
 from quarkparsec.shard.lanes.opening import open_block, open_block_again
-from quarkparsec.shard.pool.pool import Pool
+from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
@@ -69,7 +69,7 @@ class ShardChain:
         """The hash of the last block."""
         self.root_head = RootHead(Epoch(0), ZERO_HASH, genesis.base_fee, state.shard_count)
         """The last root block that has been applied here. Its epoch is 0 until the master has named one."""
-        self._forecasts: Final = Forecasts()
+        self._predictor: Final = AccessPredictor()
         self._genesis: Final = genesis
         self._store: Final = store
 
@@ -86,7 +86,7 @@ class ShardChain:
         invariant(follows and is_divided, "an epoch follows the root chain's head")
         opening = open_block(self._genesis, self.block_hash, event, self.blocks.root_hash)
         patience = DEVELOPMENT_PATIENCE if self._genesis.development else 1
-        return begin_round(event, opening, self.state, pool, self._forecasts, patience)
+        return begin_round(event, opening, self.state, pool, self._predictor, patience)
 
     def replay(self, block: ShardBlock) -> BuiltBlock:
         """Execute the block after the last one again. Raises Corrupt."""

@@ -1,7 +1,7 @@
 """The states of a shard in the epoch protocol, and the data of each.
 
     Absent ──> Joining ──Welcome──┬─────────────────> Committing ──┬─────────────────────────> Idle
-                                  ├──> Replaying ─────────^        └──> Dividing ──> Settling ──^
+                                  ├──> Replaying ─────────^        └──> Splitting ──> Settling ──^
                                   └──> Rewinding ───────────────────────────────────────────────^
 
     Idle ──Open──> Executing ──> AtBarrier ──┬────────────────────────┬──Seal──> Building ──> Storing ──> InDoubt
@@ -49,7 +49,7 @@ class Absent(NamedTuple):
 
 
 class Joining(NamedTuple):
-    visit: wire.Visit
+    join_attempt: wire.JoinAttempt
     record: SealedRecord | None
     """The sealed block that may have been committed."""
     built: BuiltBlock | None
@@ -115,7 +115,7 @@ class Committing(NamedTuple):
     token: int
 
 
-class Dividing(NamedTuple):
+class Splitting(NamedTuple):
     child: ShardId
 
 
@@ -126,5 +126,5 @@ class Settling(NamedTuple):
 
 InRound = Executing | AtBarrier | Crossing | Building | Storing | InDoubt
 State = (
-    Absent | Joining | Replaying | Rewinding | Idle | InRound | Committing | Dividing | Settling
+    Absent | Joining | Replaying | Rewinding | Idle | InRound | Committing | Splitting | Settling
 )

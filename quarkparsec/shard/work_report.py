@@ -11,8 +11,8 @@ from typing import Any, Final
 from quarkparsec.chain.block import SWEPT
 from quarkparsec.effects import Effects
 from quarkparsec.limits import RESEND_MS
-from quarkparsec.shard.pool.pool import Pool
 from quarkparsec.shard.shard_chain import ShardChain
+from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Recipient
 from quarkparsec.wire.epoch import Committed, HasWork, Work
 

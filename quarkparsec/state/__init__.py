@@ -8,7 +8,7 @@ visibility        what a shard knows of accounts that live elsewhere
 entry             the working copy of an account during an epoch, and what the epoch changed
 journal           all working copies of an epoch, with an undo log: transactions run on it
 visible_accounts  its half that only reads: which accounts a transaction sees
-guests            the accounts that the journal has for one transaction only
+borrowed_accounts  those that the journal has for one transaction only
 missing           what the running transaction needs of other shards
 sealing           from those changes to the new root and the rows to write
 shard_state       the committed state, and how an epoch becomes part of it

@@ -84,7 +84,7 @@ class Journal(VisibleAccounts):
         `named`: accounts that it names with explicit keys. `borrowed`: what it has locked in other shards, if it runs
         under a ticket.
         """
-        self._dismiss_guests()
+        self._release_borrowed()
         self.missing.begin(is_scouting=False)
         for entry in self.newborn:
             entry.created = False
@@ -144,7 +144,7 @@ class Journal(VisibleAccounts):
         An account that the transaction names with a key away from its home says nothing about that.
         """
         entry = self._known(recipient)
-        return not (entry.is_taken or recipient in self._guests.named)
+        return not (entry.is_taken or recipient in self._borrowed.named)
 
     def set_nonce(self, recipient: Recipient, nonce: int) -> None:
         entry = self._written(recipient)
@@ -232,7 +232,7 @@ class Journal(VisibleAccounts):
         """
         entry = self._written(recipient)
         invariant(not entry.has_code, "a contract keeps its key", recipient=recipient.hex())
-        if recipient in self._guests.borrowed and not entry.is_new_contract:
+        if recipient in self._borrowed.borrowed and not entry.is_new_contract:
             found = self._row(recipient)
             self._set(entry, "before", found.before)
             self._set(entry, "balance", entry.balance + found.balance)
@@ -339,9 +339,9 @@ class Journal(VisibleAccounts):
 
         If a code can run anywhere, its contract gets a reference, too. So the next call needs no other shard.
         """
-        self.codes.update(self._guests.codes)
-        self.borrowed_codes.update(self._guests.codes)
-        for contract in self._guests.contracts():
+        self.codes.update(self._borrowed.codes)
+        self.borrowed_codes.update(self._borrowed.codes)
+        for contract in self._borrowed.contracts():
             row, code = self._row(contract.recipient), self._code_of(contract)
             if not row.exists and is_portable(code):
                 self.codes[contract.code_hash] = code
@@ -376,7 +376,7 @@ class Journal(VisibleAccounts):
 
     def changes(self) -> dict[Recipient, EntryChange]:
         """All entries of this shard that this epoch changed, ordered by recipient."""
-        self._dismiss_guests()
+        self._release_borrowed()
         rows = (
             self.entries.get(recipient) or self._others.get(recipient)
             for recipient in sorted(self.dirty)
@@ -390,7 +390,7 @@ class Journal(VisibleAccounts):
 
     # --- where accounts are
 
-    # --- guests
+    # --- borrowed accounts
 
     # --- entries
 
@@ -403,7 +403,7 @@ class Journal(VisibleAccounts):
         if not entry.exists:
             self._set(entry, "exists", True)
             self._set(entry, "shard_key", self.key_of_new(recipient))
-        elif recipient in self._guests.named and self._is_vacant(entry):
+        elif recipient in self._borrowed.named and self._is_vacant(entry):
             self._set(entry, "shard_key", self.key_of_new(recipient))
         return entry
 

@@ -1,7 +1,7 @@
 """What the running transaction needs of other shards, and this shard doesn't have.
 
 The first missing entry could stop the run. But then a transaction that uses ten accounts of other shards would run
-ten times. So the EVM *scouts*: it runs on with an empty stand-in for whatever is missing, and only takes notes. The
+ten times. So the EVM *scouts*: it runs on with an empty stand-in for whatever is missing, and only records it. The
 run counts for nothing, but it finds nearly everything at once. Only what depends on the missing entries themselves,
 such as the calls that a missing contract makes, is left for the next run.
 """
@@ -30,7 +30,7 @@ class KeysNeeded(QuarkparsecError):
 
 
 class Missing:
-    """The notes about one transaction."""
+    """What one transaction has missed."""
 
     def __init__(self) -> None:
         self.is_scouting = False

@@ -21,7 +21,7 @@ Everything except code is overwritten in place. Code is stored under its hash, b
 never deleted: a shard that has it can run it for contracts of all shards.
 
 *Garbage* is what a split leaves behind: rows that belong to the other half and are never read again. They are
-deleted in bounded pieces (quarkparsec.shard.blocks.garbage). Until then they are listed here:
+deleted in bounded pieces (quarkparsec.shard.blocks.pruning). Until then they are listed here:
 
     g s    recipient                    delete this entry's storage words and trie nodes, from this key on
     g b                                 delete blocks from before the shard was split off, from this key on; its

@@ -3,9 +3,9 @@
 This is the half of the journal that only reads. A transaction sees each account where that lives, whatever the shard:
 
 - *Residents* live here: contracts with a key of this shard, and users whose home is here.
-- *Guests* are there for one transaction only. Most are copies of entries that the transaction has borrowed from other
-  shards; `returned` says what it changed about them. The others are accounts of this shard that only a transaction
-  with an explicit shard key can see, because their home is elsewhere.
+- *Borrowed accounts* are there for one transaction only. Most are copies of entries that the transaction has borrowed
+  from other shards; `returned` says what it changed about them. The others are accounts of this shard that only a
+  transaction with an explicit shard key can see, because their home is elsewhere.
 - Anything else raises KeysNeeded, which says what to borrow, and where. Only the code of a contract needs no loan if
   this shard has a *reference* to it (`visibility`).
 """
@@ -19,8 +19,8 @@ from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
 from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of, is_portable
+from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
-from quarkparsec.state.guests import Guests
 from quarkparsec.state.missing import Missing
 from quarkparsec.state.place import Place
 from quarkparsec.state.residence import Residence
@@ -48,7 +48,7 @@ class VisibleAccounts:
         self.source: Final = source
         self.owns: Final = place.owns
         self.entries: Final[dict[Recipient, Entry]] = {}
-        """The accounts that the running transaction sees: residents and guests."""
+        """The accounts that the running transaction sees: residents and borrowed accounts."""
         self.codes: dict[Hash32, bytes] = {}
         """Codes that this epoch deployed or borrowed."""
         self.missing: Final = Missing()
@@ -56,7 +56,7 @@ class VisibleAccounts:
         self._residence: Final = Residence(place)
         self._others: Final[dict[Recipient, Entry]] = {}
         """This shard's entries of accounts that aren't residents."""
-        self._guests: Final = Guests(self.entries)
+        self._borrowed: Final = BorrowedAccounts(self.entries)
 
     # --- what a transaction sees
 
@@ -65,14 +65,14 @@ class VisibleAccounts:
         entry = self._known(recipient)
         code_hash = entry.code_hash
         if code_hash == EMPTY_HASH:
-            if recipient in self._guests.stand_ins:
+            if recipient in self._borrowed.stand_ins:
                 self.missing.note(Need(code_key_of(recipient), entry.shard_key))
             return b""
-        code = self.codes.get(code_hash) or self._guests.codes.get(code_hash)
+        code = self.codes.get(code_hash) or self._borrowed.codes.get(code_hash)
         if code is None:
             code = self.source.code(code_hash)
         if code is None:
-            if recipient in self.entries and not self._guests.is_foreign(recipient):
+            if recipient in self.entries and not self._borrowed.is_foreign(recipient):
                 raise Corrupt(f"the code {code_hash.hex()} is missing")
             # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
             keys = recipient, code_key_of(recipient)
@@ -102,7 +102,7 @@ class VisibleAccounts:
 
     def _first_word(self, entry: Entry, slot: Slot) -> int:
         """Load a slot. Raises KeysNeeded if the entry is borrowed, and this slot wasn't: others may write to it."""
-        if self._guests.is_foreign(entry.recipient) and not entry.is_new_contract:
+        if self._borrowed.is_foreign(entry.recipient) and not entry.is_new_contract:
             self.missing.note(Need(entry.recipient + slot, entry.shard_key))
             entry.storage[slot] = entry.loaded[slot] = 0
             return 0
@@ -113,7 +113,7 @@ class VisibleAccounts:
         row = self._row(recipient)
         if recipient in self.entries:
             return row
-        reference = self._guests.references.get(recipient, row)
+        reference = self._borrowed.references.get(recipient, row)
         is_known = self._is_reference(reference)
         shard_key = reference.shard_key if is_known else home_key(recipient)
         needs = [Need(recipient, shard_key)]
@@ -121,7 +121,7 @@ class VisibleAccounts:
             needs.append(Need(recipient + slot, shard_key))
         self.missing.note(*needs)
         stand_in = Entry(recipient, reference.to_account() if is_known else None, shard_key)
-        self._guests.stand_in(stand_in)
+        self._borrowed.stand_in(stand_in)
         return stand_in
 
     def _known(self, recipient: Recipient) -> Entry:
@@ -129,11 +129,11 @@ class VisibleAccounts:
         entry = self.entries.get(recipient)
         if entry is not None:
             return entry
-        row = self._guests.references.get(recipient) or self._row(recipient)
+        row = self._borrowed.references.get(recipient) or self._row(recipient)
         return row if self._is_reference(row) else self._find(recipient)
 
     def _is_reference(self, row: Entry) -> bool:
-        is_borrowed = row.exists and row.recipient in self._guests.references
+        is_borrowed = row.exists and row.recipient in self._borrowed.references
         return is_borrowed or self._residence.is_reference(row)
 
     # --- what this shard has
@@ -141,19 +141,19 @@ class VisibleAccounts:
     def key_of(self, address: Address) -> ShardKey:
         """The key under which the recipient of a payment to `address` is found in this shard."""
         row = self._row(address.recipient)
-        if self._guests.is_resident(address.recipient) or self._residence.is_reference(row):
+        if self._borrowed.is_resident(address.recipient) or self._residence.is_reference(row):
             return row.shard_key
         is_vacant = not row.exists or self._is_vacant(row)
         return address.shard_key if is_vacant else row.shard_key
 
     def key_of_new(self, recipient: Recipient) -> ShardKey:
         """The key that a new user gets in this transaction."""
-        return self._guests.named.get(recipient, home_key(recipient))
+        return self._borrowed.named.get(recipient, home_key(recipient))
 
     def contract(self, recipient: Recipient) -> Entry | None:
         """A contract that lives here, or a reference to it. None if this shard doesn't know of one."""
         row = self._row(recipient)
-        is_here = row.has_code and self._guests.is_resident(recipient)
+        is_here = row.has_code and self._borrowed.is_resident(recipient)
         return row if is_here or self._residence.is_reference(row) else None
 
     def is_portable(self, contract: Entry) -> bool:
@@ -166,7 +166,7 @@ class VisibleAccounts:
 
     def _row(self, recipient: Recipient) -> Entry:
         """This shard's own entry of a recipient, whether that lives here or not."""
-        row = self._guests.resident(recipient) or self._others.get(recipient)
+        row = self._borrowed.resident(recipient) or self._others.get(recipient)
         if row is None:
             account = self.source.account(recipient)
             row = Entry(recipient, account, account.shard_key if account else home_key(recipient))
@@ -205,14 +205,14 @@ class VisibleAccounts:
 
     def returned(self) -> tuple[EntryCopy, ...]:
         """What the transaction has changed about the entries that it borrowed."""
-        return self._guests.returned(self._code_of)
+        return self._borrowed.returned(self._code_of)
 
     def lend(self, address: Address, slots: Iterable[Slot], *, with_code: bool) -> EntryCopy:
         """A copy of what this shard has of an account, for a transaction in another shard that has locked it."""
         recipient, shard_key = address
         row = self._row(recipient)
         is_named = row.exists and row.shard_key == shard_key and self.owns(shard_key)
-        if self._guests.is_resident(recipient) or is_named:
+        if self._borrowed.is_resident(recipient) or is_named:
             account = _as_lent(row).encode() if row.exists else b""
             words = tuple([(slot, scalar_bytes(self._word(row, slot))) for slot in slots])
             return EntryCopy(recipient, account, False, words, self._lent_code(row, with_code))
@@ -232,28 +232,30 @@ class VisibleAccounts:
         if shard_key == home_key(recipient):
             return
         if not self.owns(shard_key):
-            self._guests.named[recipient] = shard_key
+            self._borrowed.named[recipient] = shard_key
             return
         row = self._row(recipient)
         if recipient not in self.entries and not self._residence.is_reference(row):
-            self._guests.named[recipient] = shard_key
-            self._guests.admit(row)
+            self._borrowed.named[recipient] = shard_key
+            self._borrowed.admit(row)
 
     def _borrow(self, copy: EntryCopy) -> None:
-        self._guests.bring_code(copy.code)
+        self._borrowed.bring_code(copy.code)
         recipient, row = copy.recipient, self._row(copy.recipient)
-        if recipient in self.entries and recipient not in self._guests.named:
+        if recipient in self.entries and recipient not in self._borrowed.named:
             return  # it lives here, whatever the agent was told
         if not copy.is_reference:
-            self._guests.borrow(copy)
+            self._borrowed.borrow(copy)
         elif copy.account and self.owns(Account.decode(copy.account).shard_key):
-            self._guests.admit(row)  # a contract without code, which only its home knows to be one
+            self._borrowed.admit(
+                row
+            )  # a contract without code, which only its home knows to be one
         else:
-            self._guests.refer(copy)
+            self._borrowed.refer(copy)
 
-    def _dismiss_guests(self) -> None:
-        """Forget the guests, except for new contracts: they live here now."""
-        for recipient in self._guests.dismiss():
+    def _release_borrowed(self) -> None:
+        """Forget the borrowed accounts, except for new contracts: they live here now."""
+        for recipient in self._borrowed.dismiss():
             self._others.pop(recipient, None)
 
 

@@ -1,4 +1,4 @@
-"""How a slave copies a shard from the slave that has it: questions to that slave and to the master.
+"""How a slave copies a shard from the slave that has it: queries to that slave and to the master.
 
 Rows are sent as one packed value, so no event loop has to decode them. `pack_rows` and `unpack_rows` run in threads.
 """
@@ -13,7 +13,7 @@ import msgspec
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.moves import MoveId
-from quarkparsec.wire.queries import AtShard, Query
+from quarkparsec.wire.queries import AtShard, BusMessage
 
 Row = tuple[bytes, bytes]
 """Key and value."""
@@ -22,7 +22,7 @@ Row = tuple[bytes, bytes]
 class ReadRows(AtShard, frozen=True):
     """Read the rows of the shard's database after a key: Rows.
 
-    The first question has `after` = b"". It creates a snapshot, which later questions of the same move continue to
+    The first query has `after` = b"". It creates a snapshot, which later queries of the same move continue to
     read.
     """
 
@@ -30,7 +30,7 @@ class ReadRows(AtShard, frozen=True):
     after: bytes
 
 
-class Rows(Query, frozen=True):
+class Rows(BusMessage, frozen=True):
     """Rows in the order of their keys."""
 
     packed: bytes
@@ -46,7 +46,7 @@ class ReadBlocksAfter(AtShard, frozen=True):
     epoch: int
 
 
-class BlocksAfter(Query, frozen=True):
+class BlocksAfter(BusMessage, frozen=True):
     """Encoded shard blocks."""
 
     blocks: list[bytes]
@@ -76,28 +76,28 @@ class PooledTransaction(msgspec.Struct, frozen=True, array_like=True):
     abandoned_gas: int
 
 
-class PoolPart(Query, frozen=True):
+class PoolPart(BusMessage, frozen=True):
     """Transactions in order of arrival."""
 
     transactions: list[PooledTransaction]
     are_all: bool
 
 
-class ReadRootHashes(Query, frozen=True):
+class ReadRootHashes(BusMessage, frozen=True):
     """To the master: read the hashes of the root blocks from `first` to `last`: RootHashes."""
 
     first: int
     last: int
 
 
-class RootHashes(Query, frozen=True):
+class RootHashes(BusMessage, frozen=True):
     """The hashes in order; fewer if the root chain ends earlier."""
 
     hashes: list[bytes]
 
 
-CopyQuestion = ReadRows | ReadBlocksAfter | ReadPool
-CopyMessage = CopyQuestion | Rows | BlocksAfter | PoolPart | ReadRootHashes | RootHashes
+CopyQuery = ReadRows | ReadBlocksAfter | ReadPool
+CopyMessage = CopyQuery | Rows | BlocksAfter | PoolPart | ReadRootHashes | RootHashes
 
 _unpacker: Final = msgspec.msgpack.Decoder(list[Row])
 

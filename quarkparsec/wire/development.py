@@ -12,7 +12,7 @@ import msgspec
 from msgspec import Meta
 
 from quarkparsec.wire.borrowing import RecipientField, ShardKeyField, SlotField, WordField
-from quarkparsec.wire.queries import AtShard, Query
+from quarkparsec.wire.queries import AtShard, BusMessage
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 MomentField = Annotated[int, Meta(ge=0)]
@@ -34,13 +34,13 @@ class AccountChange(msgspec.Struct, frozen=True, array_like=True):
 # --- orders that make blocks
 
 
-class ChangeAccount(Query, frozen=True):
+class ChangeAccount(BusMessage, frozen=True):
     """Change an account in a block of its own: CarriedOut."""
 
     change: AccountChange
 
 
-class Mine(Query, frozen=True):
+class Mine(BusMessage, frozen=True):
     """Make blocks, the first one with what waits in the pools: CarriedOut."""
 
     count: int
@@ -51,36 +51,36 @@ class Mine(Query, frozen=True):
 # --- snapshots
 
 
-class TakeSnapshot(Query, frozen=True):
+class TakeSnapshot(BusMessage, frozen=True):
     """Remember the last block: CarriedOut with the number of the snapshot."""
 
 
-class Rewind(Query, frozen=True):
+class Rewind(BusMessage, frozen=True):
     """Go back to a snapshot, and forget it: CarriedOut with 1, or with 0 if there is no such snapshot."""
 
     snapshot: int
 
 
-class Restart(Query, frozen=True):
+class Restart(BusMessage, frozen=True):
     """Go back to block 0, the present time and the first settings: CarriedOut."""
 
 
 # --- settings
 
 
-class ShiftTime(Query, frozen=True):
+class ShiftTime(BusMessage, frozen=True):
     """Let the chain's clock jump ahead: CarriedOut with the total so far, in seconds."""
 
     seconds: int
 
 
-class SetNextTime(Query, frozen=True):
+class SetNextTime(BusMessage, frozen=True):
     """Choose the time of the next block. The clock goes on from there: CarriedOut."""
 
     timestamp: MomentField
 
 
-class SetMining(Query, frozen=True):
+class SetMining(BusMessage, frozen=True):
     """Choose when blocks are made. What is None stays: CarriedOut."""
 
     at_once: bool | None = None
@@ -89,18 +89,18 @@ class SetMining(Query, frozen=True):
     """Regularly; 0 means never."""
 
 
-class Impersonate(Query, frozen=True):
+class Impersonate(BusMessage, frozen=True):
     """Let everybody send transactions for an account, or for all of them if it is None; or end that: CarriedOut."""
 
     recipient: RecipientField | None
     is_allowed: bool
 
 
-class ReadSettings(Query, frozen=True):
+class ReadSettings(BusMessage, frozen=True):
     """Read the settings: Settings."""
 
 
-class Settings(Query, frozen=True):
+class Settings(BusMessage, frozen=True):
     """How a development chain behaves. The root chain stores them."""
 
     at_once: bool = True
@@ -121,7 +121,7 @@ class Settings(Query, frozen=True):
         return max(wanted_ms, 1_000 * (last_s + 1))
 
 
-class CarriedOut(Query, frozen=True):
+class CarriedOut(BusMessage, frozen=True):
     """An order is done."""
 
     value: int = 0

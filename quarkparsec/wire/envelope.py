@@ -28,11 +28,11 @@ from quarkparsec.errors import (
     TooManyResults,
     Unavailable,
 )
-from quarkparsec.wire.attendance import AttendanceMessage
 from quarkparsec.wire.copies import CopyMessage
 from quarkparsec.wire.development import DevelopmentMessage
 from quarkparsec.wire.epoch import FromMaster, FromShard
 from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.member_status import MemberStatusMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
 from quarkparsec.wire.operations import OperationMessage
 from quarkparsec.wire.queries import QueryMessage
@@ -73,7 +73,7 @@ Message = (
     | ReplicationMessage
     | RootQueryMessage
     | SimulationMessage
-    | AttendanceMessage
+    | MemberStatusMessage
     | DevelopmentMessage
     | TraceMessage
     | Failure

@@ -26,9 +26,9 @@ Three ordered numbers show whether a message is current or outdated:
 
 - A *term* counts the master's starts. It is durable before the first message that has it.
 - A *round* is one attempt at an epoch: (epoch, term, attempt). A later round replaces an earlier one.
-- A *visit* is one attempt of a shard to join: (incarnation, number). The incarnation is greater after each start of
-  the shard, and durable before the first Join. A Welcome answers exactly one visit. So a delayed Welcome can't make a
-  shard drop a block that has been committed since.
+- A shard's *join attempt* is named by (incarnation, number). The incarnation is greater after each
+  start of the shard, and durable before the first Join. A Welcome answers exactly one join attempt. So a delayed
+  Welcome can't make a shard drop a block that has been committed since.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class Round(Struct, frozen=True, order=True, array_like=True):
     attempt: CountField
 
 
-class Visit(Struct, frozen=True, order=True, array_like=True):
+class JoinAttempt(Struct, frozen=True, order=True, array_like=True):
     """One attempt of a shard to join. Later ones are greater."""
 
     incarnation: CountField
@@ -85,11 +85,11 @@ class Sealed(Struct, frozen=True, tag=True):
     summary: bytes
 
 
-class Join(Struct, frozen=True, tag=True):
+class Join(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     """The content of the shard's disk: its last committed block, and a sealed block that may be committed, too."""
 
     shard_id: ShardId
-    visit: Visit
+    join_attempt: JoinAttempt
     genesis_hash: HashField
     head: Epoch
     block_hash: HashField
@@ -146,18 +146,19 @@ class Down(Struct, frozen=True, tag=True):
 
 
 class Invite(Struct, frozen=True, tag=True):
-    """Ask a shard to join. `after`: its last visit that the master knows. A shard with a later visit ignores this."""
+    """Ask a shard to join. `after`: its last join attempt that the master knows. A shard with a later join attempt
+    ignores this."""
 
     shard_id: ShardId
     term: CountField
-    after: Visit
+    after: JoinAttempt
 
 
-class Welcome(Struct, frozen=True, tag=True):
+class Welcome(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     """The state of the root chain, after the master has decided about the shard's sealed block, if it has one."""
 
     shard_id: ShardId
-    visit: Visit
+    join_attempt: JoinAttempt
     term: CountField
     epoch: Epoch
     """The head of the root chain."""

@@ -13,7 +13,7 @@
 
     source of credits                               destination
       │ ── Credits ──────────────────────────────────> │
-      │ <──────────────────────────── CreditsAnswer ── │
+      │ <──────────────────────────── CreditsResponse ── │
 
 A `LaneMessages` collects everything that one shard sends another at a time. Messages may be lost, repeated and
 reordered. A sender without an answer repeats the message. Repetitions are harmless: lane 2 recognizes them by ticket
@@ -99,7 +99,7 @@ class Execute(Struct, frozen=True, tag=True, array_like=True):
     abandoned_gas: CountField = 0
     """The gas that earlier runs of the transaction used (runners.trial)."""
     expected: Needs = ()
-    """What the transaction will probably need, from earlier runs and rehearsals."""
+    """What the transaction will probably need, from earlier runs and dry runs."""
 
 
 class MemberWrites(Struct, frozen=True, array_like=True):
@@ -231,7 +231,7 @@ class RefusedCredit(Struct, frozen=True, array_like=True):
     shard_key: ShardKeyField
 
 
-class CreditsAnswer(Struct, frozen=True, tag=True, array_like=True):
+class CreditsResponse(Struct, frozen=True, array_like=True, tag="CreditsAnswer"):
     """The destination accepts all credits of this version except these."""
 
     version: CountField
@@ -256,7 +256,7 @@ LaneItem = (
     | TicketCommitted
     | RolledBack
     | Credits
-    | CreditsAnswer
+    | CreditsResponse
 )
 
 Outgoing = tuple[ShardId, LaneItem]

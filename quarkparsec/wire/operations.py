@@ -11,34 +11,34 @@ import msgspec
 
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveStage
-from quarkparsec.wire.queries import Query
+from quarkparsec.wire.queries import BusMessage
 
 
-class Reshard(Query, frozen=True):
+class Reshard(BusMessage, frozen=True):
     """Split every shard, to get this number of shards: Resharded."""
 
     shard_count: int
 
 
-class Resharded(Query, frozen=True):
+class Resharded(BusMessage, frozen=True):
     """The root block that has split the shards, and their new number."""
 
     epoch: int
     shard_count: int
 
 
-class MakeReady(Query, frozen=True):
+class MakeReady(BusMessage, frozen=True):
     """From the master to a slave: prepare for a split of the slave's shards, so that it is quick: Nothing."""
 
 
-class MoveShard(Query, frozen=True):
+class MoveShard(BusMessage, frozen=True):
     """Move a shard to another slave: Moves."""
 
     shard_id: ShardId
     slave: str
 
 
-class AddSlave(Query, frozen=True):
+class AddSlave(BusMessage, frozen=True):
     """Add a running slave to the cluster. It listens at this address: Moves."""
 
     name: str
@@ -46,13 +46,13 @@ class AddSlave(Query, frozen=True):
     port: int
 
 
-class RemoveSlave(Query, frozen=True):
+class RemoveSlave(BusMessage, frozen=True):
     """Move all shards of a slave to others, then remove it from the cluster: Moves."""
 
     name: str
 
 
-class ReadMoves(Query, frozen=True):
+class ReadMoves(BusMessage, frozen=True):
     """Report the current move and the last ones: Moves."""
 
 
@@ -83,7 +83,7 @@ class DrainView(msgspec.Struct, frozen=True, array_like=True):
     """Why it can't be removed, if it can't."""
 
 
-class Moves(Query, frozen=True):
+class Moves(BusMessage, frozen=True):
     """The last moves, with the current one at the end, and the last slave whose removal was requested."""
 
     moves: list[MoveView]

@@ -1,7 +1,7 @@
-"""The questions of gateways to slaves, and the answers.
+"""The queries of gateways to slaves, and the answers.
 
-Transactions are encoded as they are stored. A question about a shard key names the number of shards that the gateway
-knows of (`questions.question`).
+Transactions are encoded as they are stored. A query about a shard key names the number of shards that the gateway
+knows of (`queries.query`).
 """
 
 from __future__ import annotations
@@ -13,47 +13,47 @@ from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 
 
-class Query(msgspec.Struct, frozen=True, tag=True):
-    """The base of questions and answers."""
+class BusMessage(msgspec.Struct, frozen=True, tag=True):
+    """The base of queries and answers."""
 
 
-class AtShard(Query, frozen=True):
-    """A question to one shard."""
+class AtShard(BusMessage, frozen=True):
+    """A query to one shard."""
 
     shard_id: int
 
 
 class AtKey(AtShard, frozen=True):
-    """A question about a shard key."""
+    """A query about a shard key."""
 
     shard_count: int
     """The number of shards with which the gateway computed the shard."""
 
 
-# --- answers of several questions
+# --- answers of several queries
 
 
-class Nothing(Query, frozen=True):
+class Nothing(BusMessage, frozen=True):
     """There is nothing to return."""
 
 
-class Encoded(Query, frozen=True):
+class Encoded(BusMessage, frozen=True):
     """One encoded value."""
 
     value: bytes
 
 
-# --- to a slave: one of the questions of quarkparsec/questions
+# --- to a slave: one of the queries of quarkparsec/queries
 
 
-class Ask(AtKey, frozen=True):
-    """An encoded question from quarkparsec/questions: Answer."""
+class QueryRequest(AtKey, frozen=True, tag="Ask", rename={"query": "question"}):
+    """An encoded query from quarkparsec/queries: Answer."""
 
-    question: bytes
+    query: bytes
 
 
-class Answer(Query, frozen=True):
-    """The answer, encoded as its question defines."""
+class Response(BusMessage, frozen=True, tag="Answer"):
+    """The answer, encoded as its query defines."""
 
     value: bytes
 
@@ -73,7 +73,7 @@ class Submission(msgspec.Struct, frozen=True, array_like=True):
     """Whether it creates a contract or calls a known one. Otherwise it is treated as a transfer."""
 
 
-class Admit(Query, frozen=True):
+class Admit(BusMessage, frozen=True):
     """Add transactions to the pools of their senders' shards: Admitted."""
 
     shard_count: int
@@ -99,7 +99,7 @@ class TransactionAck(msgspec.Struct, frozen=True):
     """ADMITTED or ORDERED."""
 
 
-class Admitted(Query, frozen=True):
+class Admitted(BusMessage, frozen=True):
     """A verdict for each submission: "" if it was admitted, the reason if not, None if its shard is elsewhere now."""
 
     verdicts: list[str | None]
@@ -107,8 +107,8 @@ class Admitted(Query, frozen=True):
     """One for each shard that has admitted any."""
 
 
-class ReadArrivals(Query, frozen=True):
-    """Read which transactions a slave's pools have accepted after a number: ArrivalsAnswer."""
+class ReadArrivals(BusMessage, frozen=True):
+    """Read which transactions a slave's pools have accepted after a number: ArrivalsResponse."""
 
     after: int | None
     """None only asks for the last number."""
@@ -123,7 +123,7 @@ class IncomingTransaction(msgspec.Struct, frozen=True, array_like=True):
     sender: bytes
 
 
-class ArrivalsAnswer(Query, frozen=True):
+class ArrivalsResponse(BusMessage, frozen=True, tag="ArrivalsAnswer"):
     """The arrivals in order, as far as the slave remembers them."""
 
     arrivals: list[IncomingTransaction]
@@ -131,38 +131,38 @@ class ArrivalsAnswer(Query, frozen=True):
     """Ask for those after this number next time."""
 
 
-# --- to a slave: notes of gateways
+# --- to a slave: the filter store
 
 
-class Note(msgspec.Struct, frozen=True, array_like=True):
-    """One version of a note."""
+class StoredFilter(msgspec.Struct, frozen=True, array_like=True):
+    """One version of a filter."""
 
     version: int
     value: bytes
 
 
-class ReadNote(Query, frozen=True):
-    """Read a note that a gateway has written: NoteAnswer."""
+class ReadFilter(BusMessage, frozen=True, tag="ReadNote"):
+    """Read a filter that a gateway has written: FilterResponse."""
 
     name: bytes
 
 
-class NoteAnswer(Query, frozen=True):
+class FilterResponse(BusMessage, frozen=True, tag="NoteAnswer", rename={"stored": "note"}):
     """The note, or None if the slave doesn't have it."""
 
-    note: Note | None
+    stored: StoredFilter | None
 
 
-class WriteNote(Query, frozen=True):
-    """Write a note for all gateways: Written."""
+class WriteFilter(BusMessage, frozen=True, tag="WriteNote", rename={"stored": "note"}):
+    """Write a filter for all gateways: Written."""
 
     name: bytes
     network: str
     """The network of the client that it is for."""
-    note: Note
+    stored: StoredFilter
 
 
-class Written(Query, frozen=True):
+class Written(BusMessage, frozen=True):
     """Whether the note was written. Otherwise, there is a newer one."""
 
     is_newest: bool
@@ -171,8 +171,8 @@ class Written(Query, frozen=True):
 # --- to a slave: searches for transactions
 
 
-class FindTransaction(Query, frozen=True):
-    """Search for a transaction in a slave's pools, and in its blocks up to `epoch` or later: TransactionAnswer."""
+class FindTransaction(BusMessage, frozen=True):
+    """Search for a transaction in a slave's pools, and in its blocks up to `epoch` or later: TransactionResponse."""
 
     hash: bytes
     epoch: int
@@ -189,7 +189,7 @@ class FoundTransaction(msgspec.Struct, frozen=True, array_like=True):
     receipt: bytes
 
 
-class TransactionAnswer(Query, frozen=True):
+class TransactionResponse(BusMessage, frozen=True, tag="TransactionAnswer"):
     """What a slave has found, and how far its shards were at that time."""
 
     found: FoundTransaction | None
@@ -201,8 +201,8 @@ class TransactionAnswer(Query, frozen=True):
     """The version of the topology that the slave knew."""
 
 
-class FindStatus(Query, frozen=True):
-    """Find out how far a transaction has come, in shards that have applied `epoch`: StatusAnswer."""
+class FindStatus(BusMessage, frozen=True):
+    """Find out how far a transaction has come, in shards that have applied `epoch`: StatusResponse."""
 
     hash: bytes
     epoch: int
@@ -225,8 +225,8 @@ class FoundStatus(msgspec.Struct, frozen=True, array_like=True):
     """Why the transaction was REFUSED."""
 
 
-class StatusAnswer(Query, frozen=True):
-    """The latest stage that any shard of a slave knows. The other fields are as in TransactionAnswer."""
+class StatusResponse(BusMessage, frozen=True, tag="StatusAnswer"):
+    """The latest stage that any shard of a slave knows. The other fields are as in TransactionResponse."""
 
     found: FoundStatus | None
     lowest: int
@@ -254,7 +254,7 @@ class UnsignedCall(msgspec.Struct, frozen=True, array_like=True):
     """The shard key that the sender has chosen; None lets the cluster decide."""
 
 
-class Surroundings(msgspec.Struct, frozen=True, array_like=True):
+class BlockEnvironment(msgspec.Struct, frozen=True, array_like=True):
     """The values of the root block that a call can read."""
 
     epoch: int
@@ -267,27 +267,27 @@ class Surroundings(msgspec.Struct, frozen=True, array_like=True):
     """The number of shards after this block; None if it is the present one."""
 
 
-class ReadOnlyCall(AtKey, frozen=True):
-    """Run a call on the state after an epoch, and discard its changes: CallAnswer."""
+class ReadOnlyCall(AtKey, frozen=True, rename={"environment": "upon"}):
+    """Run a call on the state after an epoch, and discard its changes: CallResponse."""
 
     call: UnsignedCall
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
     overrides: Overrides = NO_OVERRIDES
 
 
-class EstimateGas(AtKey, frozen=True):
-    """Find the lowest gas limit with which a call succeeds: CallAnswer, with the limit in `gas_used`."""
+class EstimateGas(AtKey, frozen=True, rename={"environment": "upon"}):
+    """Find the lowest gas limit with which a call succeeds: CallResponse, with the limit in `gas_used`."""
 
     call: UnsignedCall
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
     overrides: Overrides = NO_OVERRIDES
 
 
-class CallAnswer(Query, frozen=True):
+class CallResponse(BusMessage, frozen=True, tag="CallAnswer"):
     """The result of a call. `error` is "" for success."""
 
     output: bytes
@@ -306,33 +306,33 @@ class SimpleCall(msgspec.Struct, frozen=True, array_like=True):
     data: bytes
 
 
-class QuickCalls(AtKey, frozen=True):
+class BatchCalls(AtKey, frozen=True, tag="QuickCalls", rename={"environment": "upon"}):
     """Run simple calls as long as there is time, each on the state after an epoch: Outputs."""
 
     calls: list[tuple[SimpleCall, ShardKey]]
     """Each with the key of its frames."""
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
 
 
-class Outputs(Query, frozen=True):
+class Outputs(BusMessage, frozen=True):
     """What each call has returned; None if it failed, returned much, or wasn't done in time."""
 
     outputs: list[bytes | None]
 
 
-class ListAccesses(AtKey, frozen=True):
-    """Find the access list with which a call finds everything warm: AccessesAnswer."""
+class ListAccesses(AtKey, frozen=True, rename={"environment": "upon"}):
+    """Find the access list with which a call finds everything warm: AccessesResponse."""
 
     call: UnsignedCall
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
     overrides: Overrides = NO_OVERRIDES
 
 
-class AccessesAnswer(Query, frozen=True):
+class AccessesResponse(BusMessage, frozen=True, tag="AccessesAnswer"):
     """An access list, and the result of the call with it. `error` is "" for success."""
 
     access_list: tuple[tuple[Recipient, tuple[Slot, ...]], ...]
@@ -340,18 +340,20 @@ class AccessesAnswer(Query, frozen=True):
     error: str
 
 
-class RehearseTransaction(AtKey, frozen=True):
-    """Find out what a transaction needs of all shards, from the state after an epoch: NeedsAnswer."""
+class DryRunTransaction(
+    AtKey, frozen=True, tag="RehearseTransaction", rename={"environment": "upon"}
+):
+    """Find out what a transaction needs of all shards, from the state after an epoch: NeedsResponse."""
 
     raw: bytes
     sender: bytes
     frame_key: int
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
 
 
-class NeedsAnswer(Query, frozen=True):
+class NeedsResponse(BusMessage, frozen=True, tag="NeedsAnswer"):
     """Everything that the transaction reads or writes."""
 
     needs: tuple[Need, ...]
@@ -361,7 +363,7 @@ class NeedsAnswer(Query, frozen=True):
 
 
 class ReadLogs(AtShard, frozen=True):
-    """Search the logs of one shard in a range of epochs: LogsAnswer."""
+    """Search the logs of one shard in a range of epochs: LogsResponse."""
 
     first: int
     first_position: int
@@ -384,7 +386,7 @@ class LogRow(msgspec.Struct, frozen=True, array_like=True):
     data: bytes
 
 
-class LogsAnswer(Query, frozen=True):
+class LogsResponse(BusMessage, frozen=True, tag="LogsAnswer"):
     """A page of logs, ordered by epoch and index."""
 
     logs: list[LogRow]
@@ -397,29 +399,29 @@ class LogsAnswer(Query, frozen=True):
 QueryMessage = (
     Nothing
     | Encoded
-    | Ask
-    | Answer
+    | QueryRequest
+    | Response
     | Admit
     | Admitted
     | ReadArrivals
-    | ArrivalsAnswer
-    | ReadNote
-    | NoteAnswer
-    | WriteNote
+    | ArrivalsResponse
+    | ReadFilter
+    | FilterResponse
+    | WriteFilter
     | Written
     | FindTransaction
-    | TransactionAnswer
+    | TransactionResponse
     | FindStatus
-    | StatusAnswer
+    | StatusResponse
     | ReadOnlyCall
     | EstimateGas
-    | CallAnswer
-    | QuickCalls
+    | CallResponse
+    | BatchCalls
     | Outputs
     | ListAccesses
-    | AccessesAnswer
-    | RehearseTransaction
-    | NeedsAnswer
+    | AccessesResponse
+    | DryRunTransaction
+    | NeedsResponse
     | ReadLogs
-    | LogsAnswer
+    | LogsResponse
 )

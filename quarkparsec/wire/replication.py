@@ -2,10 +2,10 @@
 
     follower                                leader
       │ ─── FollowerReport ───────────────▶ │   twice a second, and after each write: "I have this much"
-      │ ◀── Attached ────────────────────── │   "at your standing, the next write has this number"
+      │ ◀── Attached ────────────────────── │   "at your position, the next write has this number"
       │ ◀── Behind ──────────────────────── │   "I don't keep the writes since then: catch up another way"
       │ ◀── Write ───────────────────────── │   a batch, in one part or several
-      │ ◀── Division ────────────────────── │   a split: divide the database, as the leader does
+      │ ◀── SplitWrite ────────────────────── │   a split: divide the database, as the leader does
 
 A leader numbers its writes from 0 in a *stream*. A later leadership has a greater stream. Messages may be lost,
 repeated and delayed: a follower only takes the write that comes next, and its reports tell the leader what to send
@@ -24,7 +24,7 @@ from quarkparsec.store import Batch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import PooledTransaction
 from quarkparsec.wire.epoch import CountField, HashField
-from quarkparsec.wire.queries import AtShard, Query
+from quarkparsec.wire.queries import AtShard, BusMessage
 
 
 class StreamId(Struct, frozen=True, order=True, array_like=True):
@@ -45,8 +45,9 @@ class Reached(Struct, frozen=True, array_like=True):
     """It has written everything in the stream below this number."""
 
 
-class Standing(Struct, frozen=True, array_like=True):
-    """What a replica has applied. Two replicas with the same standing have the same state and the same blocks."""
+class AppliedPosition(Struct, frozen=True, array_like=True):
+    """What a replica has applied. Two replicas with the same applied position have the same state and the same
+    blocks."""
 
     epoch: Epoch
     """The last root block."""
@@ -54,29 +55,29 @@ class Standing(Struct, frozen=True, array_like=True):
     shard_count: CountField
 
 
-class FollowerReport(Struct, frozen=True, tag=True):
+class FollowerReport(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
     """To the leader: what a follower has."""
 
     shard_id: ShardId
     reached: Reached
-    standing: Standing
+    applied_position: AppliedPosition
 
 
-class Attached(Struct, frozen=True, tag=True):
-    """To a follower: from this standing, the stream continues with this number."""
+class Attached(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
+    """To a follower: from this applied position, the stream continues with this number."""
 
     shard_id: ShardId
     stream: StreamId
     number: CountField
-    standing: Standing
+    applied_position: AppliedPosition
 
 
-class Behind(Struct, frozen=True, tag=True):
-    """To a follower: the stream doesn't reach back to this standing."""
+class Behind(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
+    """To a follower: the stream doesn't reach back to this applied position."""
 
     shard_id: ShardId
     stream: StreamId
-    standing: Standing
+    applied_position: AppliedPosition
 
 
 class Write(Struct, frozen=True, tag=True):
@@ -91,7 +92,7 @@ class Write(Struct, frozen=True, tag=True):
     sync: bool
 
 
-class Division(Struct, frozen=True, tag=True):
+class SplitWrite(Struct, frozen=True, tag="Division"):
     """To a follower: make the database of the new half, which begins after root block `born`."""
 
     shard_id: ShardId
@@ -112,7 +113,7 @@ class ReadReplica(AtShard, frozen=True):
     """From the master to a slave: read what its replica of a shard has: ReplicaState."""
 
 
-class ReplicaState(Query, frozen=True):
+class ReplicaState(BusMessage, frozen=True):
     """What a replica has."""
 
     epoch: Epoch
@@ -123,7 +124,7 @@ class ReplicaState(Query, frozen=True):
     """The hash of its last block, and that of a sealed one if there is one."""
 
 
-FromLeader = Attached | Behind | Write | Division
+FromLeader = Attached | Behind | Write | SplitWrite
 ReplicationMessage = FollowerReport | FromLeader | PoolPassedOn | ReadReplica | ReplicaState
 
 _encoder: Final = msgspec.msgpack.Encoder()

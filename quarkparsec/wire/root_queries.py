@@ -1,14 +1,14 @@
-"""The questions of gateways and standby masters to the leading master, and its notices to all other processes."""
+"""The queries of gateways and standby masters to the leading master, and its notices to all other processes."""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
 from quarkparsec.types import ShardId, ShardKey
-from quarkparsec.wire.queries import Query
+from quarkparsec.wire.queries import BusMessage
 
 
-class Leading(Query, frozen=True):
+class Leading(BusMessage, frozen=True):
     """The first notice on every connection to a master: it leads, and this is its term.
 
     Each term has one master, and later ones have greater terms.
@@ -17,33 +17,33 @@ class Leading(Query, frozen=True):
     term: int
 
 
-class ReadLease(Query, frozen=True):
+class ReadLease(BusMessage, frozen=True):
     """Ask a master whether it still leads: Lease."""
 
 
-class Lease(Query, frozen=True):
-    """No other master can lead before this time is over. It began when the question was sent, or later."""
+class Lease(BusMessage, frozen=True):
+    """No other master can lead before this time is over. It began when the query was sent, or later."""
 
     left_ms: int
 
 
-class Follow(Query, frozen=True):
+class Follow(BusMessage, frozen=True):
     """Send RootCommitted, TopologyChanged and TroubleChanged, now and after every change: Nothing."""
 
 
-class RootCommitted(Query, frozen=True):
+class RootCommitted(BusMessage, frozen=True):
     """A root block was committed."""
 
     block: bytes
 
 
-class WentBack(Query, frozen=True):
+class WentBack(BusMessage, frozen=True):
     """The owner of a development chain has gone back. This is the last root block now; later ones are gone."""
 
     block: bytes
 
 
-class TopologyChanged(Query, frozen=True):
+class TopologyChanged(BusMessage, frozen=True):
     """The new topology: which slave has which shard. Encoded as `root.topology.Topology`.
 
     Slaves and gateways get it before any other notice, and before a block that splits the shards.
@@ -52,7 +52,7 @@ class TopologyChanged(Query, frozen=True):
     topology: bytes
 
 
-class TroubleChanged(Query, frozen=True):
+class TroubleChanged(BusMessage, frozen=True):
     """What stops the chain or some of its shards. Sent after every change."""
 
     chain: str
@@ -61,14 +61,14 @@ class TroubleChanged(Query, frozen=True):
     """The shards that don't take part, and the reasons."""
 
 
-class ReadRootBlock(Query, frozen=True):
+class ReadRootBlock(BusMessage, frozen=True):
     """Read a root block by its number or, if that is None, by its hash: Encoded or Nothing."""
 
     number: int | None
     hash: bytes
 
 
-class Locate(Query, frozen=True):
+class Locate(BusMessage, frozen=True):
     """Find the shard keys of recipients: Located."""
 
     recipients: list[bytes]
@@ -82,19 +82,19 @@ class Location(NamedTuple):
     """Whether the recipient is a known contract. Otherwise the key is its home key."""
 
 
-class Located(Query, frozen=True):
+class Located(BusMessage, frozen=True):
     """One location for each recipient."""
 
     locations: list[Location]
 
 
-class ReadRootChain(Query, frozen=True):
+class ReadRootChain(BusMessage, frozen=True):
     """From a master that doesn't lead: read the root blocks after this epoch, as many as fit: RootChain."""
 
     epoch: int
 
 
-class RootChain(Query, frozen=True):
+class RootChain(BusMessage, frozen=True):
     """Root blocks in order. If they are all, the other rows of the root chain follow."""
 
     blocks: list[bytes]

@@ -7,7 +7,7 @@ import msgspec
 from quarkparsec.types import Gas, Hash32, Recipient
 from quarkparsec.wire.amounts import Amount
 from quarkparsec.wire.overrides import Overrides
-from quarkparsec.wire.queries import AtKey, Query, Surroundings, UnsignedCall
+from quarkparsec.wire.queries import AtKey, BlockEnvironment, BusMessage, UnsignedCall
 
 
 class PlannedCall(msgspec.Struct, frozen=True, array_like=True):
@@ -27,11 +27,11 @@ class PlannedBlock(msgspec.Struct, frozen=True, array_like=True):
     calls: tuple[PlannedCall, ...]
 
 
-class Simulate(AtKey, frozen=True):
+class Simulate(AtKey, frozen=True, rename={"environment": "upon"}):
     """Run blocks of calls on the state after an epoch: Simulated."""
 
     blocks: tuple[PlannedBlock, ...]
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
     parent: bytes
@@ -72,7 +72,7 @@ class BrokenRule(msgspec.Struct, frozen=True, array_like=True):
     words: str
 
 
-class Simulated(Query, frozen=True):
+class Simulated(BusMessage, frozen=True):
     """All blocks, including those that fill gaps between the planned ones; none if one breaks a rule."""
 
     blocks: tuple[SimulatedBlock, ...]

@@ -1,4 +1,4 @@
-"""The questions of gateways about the course of an execution, and their answer.
+"""The queries of gateways about the course of an execution, and their answer.
 
 A trace can be large, and has a form of its own for each tracer. So the slave makes the final JSON, and a gateway
 passes it on without reading it.
@@ -10,7 +10,7 @@ import msgspec
 
 from quarkparsec.limits import TRACE_TIME_MS_MAX
 from quarkparsec.wire.overrides import Overrides
-from quarkparsec.wire.queries import AtKey, Query, Surroundings, UnsignedCall
+from quarkparsec.wire.queries import AtKey, BlockEnvironment, BusMessage, UnsignedCall
 
 
 class CallFilter(msgspec.Struct, frozen=True):
@@ -62,10 +62,10 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
     """The index of the shard's first transaction."""
 
 
-class TraceTransactions(AtKey, frozen=True):
+class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):
     """Run a shard's block again, and trace one of its transactions, or all: Traces."""
 
-    upon: PastBlock
+    environment: PastBlock
     position: int | None
     """The transaction's position in the shard's block."""
     options: TraceOptions
@@ -73,11 +73,11 @@ class TraceTransactions(AtKey, frozen=True):
     """The client that asks. Clients take turns."""
 
 
-class TraceCall(AtKey, frozen=True):
+class TraceCall(AtKey, frozen=True, rename={"environment": "upon"}):
     """Trace a call on the state after an epoch: Traces."""
 
     call: UnsignedCall
-    upon: Surroundings
+    environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
     overrides: Overrides
@@ -91,7 +91,7 @@ class Trace(msgspec.Struct, frozen=True, array_like=True):
     json: bytes
 
 
-class Traces(Query, frozen=True):
+class Traces(BusMessage, frozen=True):
     """The traces, in the order of the transactions."""
 
     traces: list[Trace]

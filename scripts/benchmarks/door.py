@@ -26,7 +26,7 @@ from benchmarks import token
 from benchmarks.load.command import funded_wallets
 from benchmarks.load.report import Latency, measure_latency
 from benchmarks.local_cluster import LocalCluster, running_cluster
-from benchmarks.options import json_option, questions_option
+from benchmarks.options import json_option, queries_option
 from benchmarks.reads import IN_FLIGHT, Holders, Inquiry, Served, ask_many, create_holders
 from benchmarks.results import print_machine, save
 from cluster.local.rpc_client import Call, RpcClient
@@ -36,7 +36,7 @@ from quarkparsec.crypto.mnemonic import TEST_MNEMONIC
 from quarkparsec.errors import Rejected
 
 BLOCKS_PER_LOG: Final = 100
-QUESTIONS_PER_SEARCH: Final = 50
+QUERIES_PER_SEARCH: Final = 50
 """Searches take longer, so there are fewer of them."""
 
 PAUSE_S: Final = 0.1
@@ -47,7 +47,7 @@ SUBSCRIBE: Final = {"jsonrpc": "2.0", "id": 1, "method": "eth_subscribe", "param
 
 
 @click.command("door")
-@questions_option
+@queries_option
 @click.option(
     "--blocks",
     type=click.IntRange(BLOCKS_PER_LOG, 10_000),
@@ -61,15 +61,13 @@ SUBSCRIBE: Final = {"jsonrpc": "2.0", "id": 1, "method": "eth_subscribe", "param
     "--heads", type=click.IntRange(1), default=100, help="Number of blocks that they hear of."
 )
 @json_option
-def door(
-    questions: int, blocks: int, subscribers: int, heads: int, json_path: Path | None
-) -> None:
+def door(queries: int, blocks: int, subscribers: int, heads: int, json_path: Path | None) -> None:
     """Measure how fast JSON-RPC answers, and how soon subscribers hear of a block."""
     console = Console()
     print_machine(console)
     allow_open_files()
     with console.status("measuring"), running_cluster(["--dev"]) as local:
-        served = uvloop.run(_ask(local, questions, blocks))
+        served = uvloop.run(_ask(local, queries, blocks))
         heard = uvloop.run(_listen(local.url, subscribers, heads))
     table = Table(f"{IN_FLIGHT} clients", "requests/s", "p50 / p99", "CPU each")
     for method, each in served.items():
@@ -80,14 +78,14 @@ def door(
     save(json_path, {"answers": answers, "subscribers": heard and heard._asdict()})
 
 
-async def _ask(local: LocalCluster, questions: int, blocks: int) -> dict[str, Served]:
+async def _ask(local: LocalCluster, queries: int, blocks: int) -> dict[str, Served]:
     holders = await create_holders(local.url, funded_wallets(TEST_MNEMONIC, ()))
     search = await _make_logs(local.url, holders, blocks)
     source = random.Random(0)  # noqa: S311 - any accounts will do
     loads: list[tuple[Callable[[], Call], int]] = [
-        (lambda: ("eth_blockNumber", []), questions),
-        *((partial(holders.ask, each, source, is_new=True), questions) for each in Inquiry),
-        (lambda: search, questions // QUESTIONS_PER_SEARCH),
+        (lambda: ("eth_blockNumber", []), queries),
+        *((partial(holders.request, each, source, is_new=True), queries) for each in Inquiry),
+        (lambda: search, queries // QUERIES_PER_SEARCH),
     ]
     return {
         str(draw()[0]): await ask_many(local.url, local.processes, draw, count, 1)
@@ -96,7 +94,7 @@ async def _ask(local: LocalCluster, questions: int, blocks: int) -> dict[str, Se
 
 
 async def _make_logs(url: str, holders: Holders, blocks: int) -> Call:
-    """Make blocks, some of them with a log. Returns the question that finds those."""
+    """Make blocks, some of them with a log. Returns the query that finds those."""
     address = data(holders.token)
     payment = {"to": address, "data": data(token.transfer_call(holders.recipients[0], 0))}
     async with aiohttp.ClientSession() as session:

@@ -47,7 +47,7 @@ slaves_option: Final = click.option(
     "--slaves", type=click.IntRange(1), default=2, help="Number of slaves."
 )
 
-questions_option: Final = click.option(
+queries_option: Final = click.option(
     "--questions", type=click.IntRange(100), default=10_000, help="Number of questions in a load."
 )
 

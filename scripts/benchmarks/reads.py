@@ -1,6 +1,6 @@
-"""Measures how fast a node answers questions about its latest state: balances of ether, and of a token.
+"""Measures how fast a node answers queries about its latest state: balances of ether, and of a token.
 
-Questions are about a thousand accounts that have both, as when wallets poll. Or each is about a new account, so that
+Queries are about a thousand accounts that have both, as when wallets poll. Or each is about a new account, so that
 no cache can help.
 """
 
@@ -45,7 +45,7 @@ class Inquiry(StrEnum):
 
 
 class Served(NamedTuple):
-    """How fast questions were answered."""
+    """How fast queries were answered."""
 
     per_s: float
     cpu_us: float
@@ -64,13 +64,13 @@ class Holders(NamedTuple):
     token: Recipient
     recipients: Sequence[Recipient]
 
-    def ask(self, question: Inquiry, source: random.Random, *, is_new: bool) -> Call:
-        """A question about one of them, or about an account that is new to the node."""
+    def request(self, query: Inquiry, source: random.Random, *, is_new: bool) -> Call:
+        """A query about one of them, or about an account that is new to the node."""
         holder = Recipient(source.randbytes(20)) if is_new else source.choice(self.recipients)
-        if question is Inquiry.BALANCE:
-            return question, [data(holder), "latest"]
+        if query is Inquiry.BALANCE:
+            return query, [data(holder), "latest"]
         call = {"to": data(self.token), "data": data(token.balance_call(holder))}
-        return question, [call, "latest"]
+        return query, [call, "latest"]
 
 
 async def create_holders(url: str, funded: Sequence[Wallet]) -> Holders:
@@ -92,7 +92,7 @@ async def create_holders(url: str, funded: Sequence[Wallet]) -> Holders:
 async def ask_many(
     url: str, processes: Mapping[str, int], draw: Callable[[], Call], count: int, batch: int
 ) -> Served:
-    """Ask `count` questions, `batch` in each request. Raises Rejected if one isn't answered."""
+    """Ask `count` queries, `batch` in each request. Raises Rejected if one isn't answered."""
     taken_ms: list[float] = []
     connector = aiohttp.TCPConnector(limit=0)
     async with aiohttp.ClientSession(connector=connector) as session:

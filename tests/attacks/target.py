@@ -54,7 +54,7 @@ class Target:
 
         return wait_for(attempt, "the budget didn't recover", 0.2)
 
-    def ask(self, method: str, *params: Any) -> dict[str, Any]:
+    def request(self, method: str, *params: Any) -> dict[str, Any]:
         """Send a valid request. Returns the whole answer."""
         request = {"jsonrpc": "2.0", "id": next(self._ids), "method": method, "params": params}
         answer: dict[str, Any] = self.post(orjson.dumps(request)).json()
@@ -62,7 +62,7 @@ class Target:
 
     def refusal(self, method: str, *params: Any) -> tuple[int, str]:
         """Send a request that must fail. Returns the error's code and message."""
-        error = self.ask(method, *params)["error"]
+        error = self.request(method, *params)["error"]
         return error["code"], error["message"]
 
     # --- its health
@@ -97,13 +97,15 @@ class Target:
 
     def send(self, **fields: Any) -> dict[str, Any]:
         """Send a transaction that must succeed. Returns its receipt."""
-        nonce = int(self.ask("eth_getTransactionCount", HONEST.address, "pending")["result"], 16)
+        nonce = int(
+            self.request("eth_getTransactionCount", HONEST.address, "pending")["result"], 16
+        )
         fees = {"maxFeePerGas": GAS_PRICE, "maxPriorityFeePerGas": 10**9}
         fields = {"value": 0, "gas": GAS, "nonce": nonce, "chainId": 20803} | fees | fields
         raw = HONEST.sign_transaction(fields).raw_transaction
-        transaction_hash = self.ask("eth_sendRawTransaction", raw.to_0x_hex())["result"]
+        transaction_hash = self.request("eth_sendRawTransaction", raw.to_0x_hex())["result"]
         receipt = wait_for(
-            lambda: self.ask("eth_getTransactionReceipt", transaction_hash)["result"],
+            lambda: self.request("eth_getTransactionReceipt", transaction_hash)["result"],
             "an honest client got no receipt",
             0.02,
         )

@@ -152,7 +152,7 @@ def new_slave_at(target: Target, process: str, name: str = "slave-7") -> Intrude
 def test_a_slave_that_was_not_added_waits_at_the_master_and_changes_nothing(
     target: Target,
 ) -> None:
-    before = target.ask("qp_getCluster")["result"]
+    before = target.request("qp_getCluster")["result"]
     with new_slave_at(target, "master-0") as slave:
         slave.prove()
         shard, move = ShardId(0), MoveId(1, 1)
@@ -167,7 +167,7 @@ def test_a_slave_that_was_not_added_waits_at_the_master_and_changes_nothing(
             slave.send(slave.session.send(encode_envelope(envelope)))
         assert not slave.is_closed_within(AT_ONCE_S)
         target.transfer()
-    after = target.ask("qp_getCluster")["result"]
+    after = target.request("qp_getCluster")["result"]
     assert [after[name] for name in ("shardCount", "slaves")] == [
         before[name] for name in ("shardCount", "slaves")
     ]

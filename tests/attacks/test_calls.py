@@ -86,7 +86,7 @@ def test_blocks_and_other_estimates_continue(target: Target, program: str) -> No
         end = time.monotonic() + ATTACK_S
         while (asked := time.monotonic()) < end:
             transaction = {"from": HONEST.address, "to": HONEST.address, "data": "0x01"}
-            assert int(target.ask("eth_estimateGas", transaction)["result"], 16) > 21_000
+            assert int(target.request("eth_estimateGas", transaction)["result"], 16) > 21_000
             slowest_estimate_s = max(slowest_estimate_s, time.monotonic() - asked)
             time.sleep(PAUSE_S)
     payers.check()
@@ -100,7 +100,7 @@ def test_long_estimates_of_many_clients_do_not_delay_quick_calls(target: Target)
         times_s = []
         for _ in range(HONEST_CALLS):
             asked = time.monotonic()
-            assert target.ask("eth_call", {"data": "0x00"}, "latest")["result"] == "0x"
+            assert target.request("eth_call", {"data": "0x00"}, "latest")["result"] == "0x"
             times_s.append(time.monotonic() - asked)
             time.sleep(PAUSE_S)
         return statistics.median(times_s)

@@ -42,10 +42,10 @@ def test_a_sender_without_a_next_nonce_is_not_traced(target: Target) -> None:
 
 
 def test_a_proof_stays_the_same_after_few_and_after_many_changes(target: Target) -> None:
-    asked = ("eth_getProof", HONEST.address, ["0x0"], target.ask("eth_blockNumber")["result"])
-    proof = target.ask(*asked)["result"]
+    asked = ("eth_getProof", HONEST.address, ["0x0"], target.request("eth_blockNumber")["result"])
+    proof = target.request(*asked)["result"]
     target.transfer()
-    assert target.ask(*asked)["result"] == proof
+    assert target.request(*asked)["result"] == proof
     target.send(data=assemble(" ".join(f"1 {slot} SSTORE" for slot in range(50))))
-    assert target.ask(*asked)["result"] == proof
-    assert target.ask("eth_getProof", HONEST.address, ["0x0"])["result"] != proof
+    assert target.request(*asked)["result"] == proof
+    assert target.request("eth_getProof", HONEST.address, ["0x0"])["result"] != proof

@@ -41,7 +41,7 @@ def test_clients_that_send_too_slowly_are_disconnected_and_others_are_served(
         while left:
             assert time.monotonic() < deadline, "a slow client is still connected"
             asked = time.monotonic()
-            assert target.ask("eth_chainId")["result"] == "0x5143"
+            assert target.request("eth_chainId")["result"] == "0x5143"
             slowest_s = max(slowest_s, time.monotonic() - asked)
             time.sleep(DRIP_S)
             left = [connection for connection in left if is_alive(connection)]
@@ -58,7 +58,7 @@ def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target
                 while True:
                     connection.send(request * 100)
         time.sleep(1)
-        assert target.ask("eth_chainId")["result"] == "0x5143"
+        assert target.request("eth_chainId")["result"] == "0x5143"
         assert target.resident_bytes()["master-0"] - before < 32 * 2**20
 
 
@@ -70,7 +70,7 @@ def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
             with contextlib.suppress(ConnectionError):
                 connection.sendall(HEAD + b"Content-Length: 1000001\r\n\r\n" + body)
         assert target.resident_bytes()["master-0"] - before < 160 * 2**20
-        assert target.ask("eth_chainId")["result"] == "0x5143"
+        assert target.request("eth_chainId")["result"] == "0x5143"
 
 
 def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target) -> None:

@@ -137,7 +137,7 @@ def test_a_transaction_is_accepted_once_and_replaced_only_for_a_higher_fee(targe
     sender = KEYS[6]
     to = bytes(recipient_of(sender))
     first = typed(key=sender, to=to, nonce=5)  # after a gap: it waits
-    assert "result" in target.ask("eth_sendRawTransaction", "0x" + first.hex())
+    assert "result" in target.request("eth_sendRawTransaction", "0x" + first.hex())
     assert "already known" in submit(target, first)[1]
     dearer = typed(key=sender, to=to, nonce=5, fee_cap=105 * GWEI)
     assert "replacement transaction underpriced" in submit(target, dearer)[1]
@@ -145,5 +145,5 @@ def test_a_transaction_is_accepted_once_and_replaced_only_for_a_higher_fee(targe
 
 def test_the_account_that_signed_all_of_them_is_unchanged(target: Target) -> None:
     alice = "0x" + recipient_of(ALICE).hex()
-    assert target.ask("eth_getTransactionCount", alice, "pending")["result"] == "0x0"
-    assert target.ask("eth_getBalance", alice, "latest")["result"] == hex(10_000 * 10**18)
+    assert target.request("eth_getTransactionCount", alice, "pending")["result"] == "0x0"
+    assert target.request("eth_getBalance", alice, "latest")["result"] == hex(10_000 * 10**18)

@@ -14,7 +14,7 @@ from quarkparsec.chain.block import SWEEP_BEGINS, RootBlock
 from quarkparsec.root.blocks import divide
 from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks import rows as block_rows
-from quarkparsec.shard.events import Divide
+from quarkparsec.shard.events import SplitDatabase
 from quarkparsec.state.stored import decode_account, read_place
 from quarkparsec.state.tables import ACCOUNT, PLACE_KEY, SWEEP_KEY, encode_epoch
 from quarkparsec.types import Epoch, ShardId, Wei
@@ -34,7 +34,7 @@ class Watched(World):
     divided: Books | None = None
 
     def announced(self, process: Process, effect: Any) -> None:
-        if isinstance(effect, Divide) and self.divided is None:
+        if isinstance(effect, SplitDatabase) and self.divided is None:
             self.divided = books_of(self)
         super().announced(process, effect)
 

@@ -13,8 +13,8 @@ from quarkparsec.types import Epoch, ShardId
 @pytest.mark.parametrize("error", [Corrupt("unreadable"), InvalidInput("unreadable")])
 def test_unreadable_data_is_a_finding_and_ends_the_check(error: Exception) -> None:
     findings = Findings()
-    with findings.at(Epoch(3), ShardId(1), "block") as note:
-        note("first")
+    with findings.at(Epoch(3), ShardId(1), "block") as report:
+        report("first")
         raise error
     assert findings.noted == [
         Finding(Epoch(3), ShardId(1), "block", words) for words in ("first", "unreadable")
@@ -28,8 +28,8 @@ def test_other_errors_are_raised() -> None:
 
 def test_findings_over_the_limit_are_only_counted() -> None:
     findings = Findings()
-    with findings.at(Epoch(3), None, "block") as note:
+    with findings.at(Epoch(3), None, "block") as report:
         for number in range(AUDIT_FINDINGS_MAX + 5):
-            note(str(number))
+            report(str(number))
     assert len(findings.noted) == AUDIT_FINDINGS_MAX
     assert findings.count == AUDIT_FINDINGS_MAX + 5

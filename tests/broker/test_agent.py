@@ -41,10 +41,10 @@ class Led:
     """An agent and its latest messages. Unless the destination is the sender's shard, it needs the sender."""
 
     def __init__(
-        self, *used: Recipient, destination: ShardId = THERE, is_rehearsed: bool = False
+        self, *used: Recipient, destination: ShardId = THERE, had_dry_run: bool = False
     ) -> None:
         task = TicketedTransaction(
-            b"raw", SENDER, ShardKey(destination), destination, is_rehearsed=is_rehearsed
+            b"raw", SENDER, ShardKey(destination), destination, had_dry_run=had_dry_run
         )
         self.agent = Agent(TICKET, task, lambda key: shard_of(key, 4), now_ms=0)
         self.agent.need(write(*used) if destination == HERE else write(SENDER, *used))
@@ -96,7 +96,7 @@ class Led:
 WOUNDED = (lanes.Wounded, TICKET - 1, FIRST)
 EXECUTED = (lanes.TicketExecuted, 4, ())
 
-ANSWERS: dict[type, Any] = {
+RESPONSES: dict[type, Any] = {
     lanes.Locked: (lanes.Locked, ()),
     lanes.Wounded: WOUNDED,
     lanes.Prepared: (lanes.Prepared, 3),
@@ -197,7 +197,7 @@ def test_a_refused_transaction_is_rolled_back_once_15() -> None:
     led.hear(HERE, lanes.RolledBack)
     assert (led.stage, led.agent.ending) == (AgentStage.FINISHED, TicketEnding.INVALID)
     assert led.agent.reason == "why"
-    for answer in ANSWERS.values():
+    for answer in RESPONSES.values():
         assert led.hear(THERE, answer) == []
     assert led.agent.wake(10**6) == []
     assert led.agent.ending is TicketEnding.INVALID
@@ -314,7 +314,7 @@ def test_locks_of_the_last_attempt_are_released_after_missing_keys_too() -> None
     assert (led.stage, led.agent.ending) == (AgentStage.FINISHED, TicketEnding.LATER)
 
 
-# --- rehearsals
+# --- dry runs
 
 
 def miss(led: Led, times: int, gas_used: int = 100) -> None:
@@ -326,19 +326,19 @@ def miss(led: Led, times: int, gas_used: int = 100) -> None:
         led.hear(THERE, (lanes.MissingKeys, read(slot), abandoned_gas))
 
 
-def test_a_transaction_that_lacks_something_again_and_again_waits_for_a_rehearsal() -> None:
+def test_a_transaction_that_lacks_something_again_and_again_waits_for_a_dry_run() -> None:
     led = Led()
     miss(led, MISSED_RUNS_MAX)
     assert led.is_at(AgentStage.LOCKING)
     miss(led, 1)
     assert kinds(led.said) == [(HERE, lanes.Rollback), (FIRST_HOME, lanes.Rollback)]
     led.hear_all((HERE, lanes.RolledBack), (FIRST_HOME, lanes.RolledBack))
-    assert (led.stage, led.agent.ending) == (AgentStage.FINISHED, TicketEnding.UNREHEARSED)
+    assert (led.stage, led.agent.ending) == (AgentStage.FINISHED, TicketEnding.NEEDS_DRY_RUN)
     assert len(led.agent.needs) == 1 + MISSED_RUNS_MAX + 1, "the rehearsal may fail"
 
 
-def test_a_rehearsed_transaction_goes_on_whatever_it_lacks() -> None:
-    led = Led(is_rehearsed=True)
+def test_a_dry_run_transaction_goes_on_whatever_it_lacks() -> None:
+    led = Led(had_dry_run=True)
     miss(led, MISSED_RUNS_MAX + 5)
     assert led.is_at(AgentStage.LOCKING)
 
@@ -389,12 +389,12 @@ REACHED = [
 
 
 @pytest.mark.parametrize("stage", REACHED)
-@pytest.mark.parametrize("kind", ANSWERS, ids=lambda kind: kind.__name__)
+@pytest.mark.parametrize("kind", RESPONSES, ids=lambda kind: kind.__name__)
 def test_an_answer_only_has_an_effect_in_the_stage_that_expects_it(
     stage: AgentStage, kind: type
 ) -> None:
     led = Led(FIRST).go_to(stage)
-    said = led.hear(THERE if stage is AgentStage.EXECUTING else HERE, ANSWERS[kind])
+    said = led.hear(THERE if stage is AgentStage.EXECUTING else HERE, RESPONSES[kind])
     acted = said or led.stage is not stage or len(led.agent._awaited) != _awaited_at(stage)
     assert bool(acted) == ((stage, kind) in TRANSITIONS)
 
@@ -403,7 +403,7 @@ def _awaited_at(stage: AgentStage) -> int:
     return len(Led(FIRST).go_to(stage).agent._awaited)
 
 
-@pytest.mark.parametrize("kind", ANSWERS, ids=lambda kind: kind.__name__)
+@pytest.mark.parametrize("kind", RESPONSES, ids=lambda kind: kind.__name__)
 def test_answers_to_an_older_attempt_are_ignored(kind: type) -> None:
     for stage in REACHED:
         led = Led(FIRST)
@@ -411,7 +411,7 @@ def test_answers_to_an_older_attempt_are_ignored(kind: type) -> None:
         led.hear_all((HERE, lanes.RolledBack), (FIRST_HOME, lanes.RolledBack))
         led.go_to(stage)
         before = set(led.agent._awaited)
-        assert led.hear(HERE, ANSWERS[kind], attempt=1) == []
+        assert led.hear(HERE, RESPONSES[kind], attempt=1) == []
         assert (led.stage, led.attempt, led.agent._awaited) == (stage, 2, before)
 
 
@@ -451,7 +451,7 @@ def test_an_agent_cannot_give_up_once_it_has_requested_the_decision(
 
 
 def test_the_table_covers_every_answer_and_every_waiting_stage() -> None:
-    assert {kind for _, kind in TRANSITIONS} == set(ANSWERS)
+    assert {kind for _, kind in TRANSITIONS} == set(RESPONSES)
     waiting = {
         AgentStage.LOCKING,
         AgentStage.PREPARING,

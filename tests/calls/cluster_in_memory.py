@@ -9,15 +9,15 @@ import msgspec
 import orjson
 
 from quarkparsec.calls.cluster_state import ClusterState
+from quarkparsec.calls.dry_run import dry_run
 from quarkparsec.calls.execution import execute
 from quarkparsec.calls.messages import parameters_of
-from quarkparsec.calls.rehearsal import rehearse
 from quarkparsec.calls.remote_reader import KnownRows, RemoteShards
 from quarkparsec.calls.simulation import simulate
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.questions.shard import Shard
-from quarkparsec.questions.table import decode_question, encode_answer
+from quarkparsec.queries.shard import Shard
+from quarkparsec.queries.table import decode_query, encode_response
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.view import StateView
 from quarkparsec.store import MemoryStore, Store
@@ -25,15 +25,15 @@ from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import (
-    AccessesAnswer,
-    Answer,
-    Ask,
-    CallAnswer,
+    AccessesResponse,
+    BlockEnvironment,
+    CallResponse,
+    DryRunTransaction,
     EstimateGas,
     ListAccesses,
+    QueryRequest,
     ReadOnlyCall,
-    RehearseTransaction,
-    Surroundings,
+    Response,
     UnsignedCall,
 )
 from quarkparsec.wire.simulation import Simulate, Simulated
@@ -77,37 +77,37 @@ class ClusterInMemory:
         self._epoch: Final = Epoch(epoch)
         self._known: Final = KnownRows()
         self.asked = 0
-        """How many questions calls have sent to other shards."""
+        """How many queries calls have sent to other shards."""
 
     def state(self, shard_id: int, *named: Address) -> ClusterState:
         """What a call sees that runs in this shard."""
         here = StateView(self.stores[ShardId(shard_id)].snapshot(), self._epoch)
-        return ClusterState(here, self._epoch, self._shards().ask, named)
+        return ClusterState(here, self._epoch, self._shards().request, named)
 
-    def answer(
+    def handle(
         self,
         shard_id: int,
         call: UnsignedCall,
         kind: type[ReadOnlyCall | EstimateGas] = ReadOnlyCall,
         overrides: Overrides = NO_OVERRIDES,
-    ) -> CallAnswer:
+    ) -> CallResponse:
         """Run a call in a shard."""
         answer = self._execute(shard_id, call, kind, overrides)
-        assert isinstance(answer, CallAnswer)
+        assert isinstance(answer, CallResponse)
         return answer
 
-    def list_accesses(self, shard_id: int, call: UnsignedCall) -> AccessesAnswer:
+    def list_accesses(self, shard_id: int, call: UnsignedCall) -> AccessesResponse:
         """Find the access list of a call in a shard."""
         answer = self._execute(shard_id, call, ListAccesses, NO_OVERRIDES)
-        assert isinstance(answer, AccessesAnswer)
+        assert isinstance(answer, AccessesResponse)
         return answer
 
-    def ask(
+    def request(
         self, query: ReadOnlyCall | EstimateGas | ListAccesses | Simulate
-    ) -> CallAnswer | AccessesAnswer | Simulated:
+    ) -> CallResponse | AccessesResponse | Simulated:
         """Answer a query as the sandbox of its shard does."""
         reader = self.stores[ShardId(query.shard_id)].snapshot()
-        chain, ask = parameters_of(self._genesis), self._shards().ask
+        chain, ask = parameters_of(self._genesis), self._shards().request
         if isinstance(query, Simulate):
             return simulate(chain, reader, ask, query, lambda: False)
         return execute(chain, reader, ask, query, lambda: False)
@@ -119,20 +119,20 @@ class ClusterInMemory:
         kind: type[ReadOnlyCall | EstimateGas | ListAccesses],
         overrides: Overrides,
     ) -> object:
-        upon = Surroundings(self._epoch, 1_700_000_000, b"", bytes(32), b"")
-        return self.ask(kind(shard_id, len(self.stores), call, upon, "client", overrides))
+        environment = BlockEnvironment(self._epoch, 1_700_000_000, b"", bytes(32), b"")
+        return self.request(
+            kind(shard_id, len(self.stores), call, environment, "client", overrides)
+        )
 
-    def rehearse(
-        self, shard_id: int, transaction: Transaction, frame_key: int
-    ) -> tuple[Need, ...]:
-        """Rehearse a transaction in a shard."""
-        upon = Surroundings(self._epoch, 1_700_000_000, b"", bytes(32), b"")
+    def dry_run(self, shard_id: int, transaction: Transaction, frame_key: int) -> tuple[Need, ...]:
+        """Dry-run a transaction in a shard."""
+        environment = BlockEnvironment(self._epoch, 1_700_000_000, b"", bytes(32), b"")
         raw, sender = transaction.raw, transaction.sender
         count = len(self.stores)
-        query = RehearseTransaction(shard_id, count, raw, sender, frame_key, upon, "client")
+        query = DryRunTransaction(shard_id, count, raw, sender, frame_key, environment, "client")
         reader = self.stores[ShardId(shard_id)].snapshot()
         chain = parameters_of(self._genesis)
-        return rehearse(chain, reader, self._shards().ask, query, lambda: False).needs
+        return dry_run(chain, reader, self._shards().request, query, lambda: False).needs
 
     def key_of(self, to: Recipient) -> ShardKey:
         """The key of a call's frames."""
@@ -140,11 +140,11 @@ class ClusterInMemory:
         return home_key(to) if key is None else key
 
     def _shards(self) -> RemoteShards:
-        return RemoteShards(len(self.stores), b"", self._known, self._answer_question)
+        return RemoteShards(len(self.stores), b"", self._known, self._answer_query)
 
-    def _answer_question(self, asked: object) -> Answer:
-        assert isinstance(asked, Ask)
+    def _answer_query(self, asked: object) -> Response:
+        assert isinstance(asked, QueryRequest)
         self.asked += 1
         shard_id = ShardId(asked.shard_id)
         shard = Shard(self._genesis, shard_id, None, self.stores[shard_id], asked.shard_count)
-        return Answer(encode_answer(decode_question(asked.question), shard))
+        return Response(encode_response(decode_query(asked.query), shard))

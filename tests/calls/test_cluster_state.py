@@ -81,8 +81,8 @@ def test_random_calls_give_the_same_answers_as_with_one_shard(
     for to in EVERYBODY:
         call = message(random.choice(EVERYBODY), to, one.key_of(to), value=b"\x01")
         for kind in (ReadOnlyCall, EstimateGas):
-            wanted = one.answer(0, call, kind)
-            assert [four.answer(shard, call, kind) for shard in SHARDS] == [wanted] * SHARD_COUNT
+            wanted = one.handle(0, call, kind)
+            assert [four.handle(shard, call, kind) for shard in SHARDS] == [wanted] * SHARD_COUNT
     assert four.asked
 
 
@@ -163,7 +163,7 @@ def test_a_call_reads_rows_wherever_their_owners_live() -> None:
         calls = [
             message(NOBODY, AT, home_key(AT), data=order(LOOK, who.recipient, 0)) for who in owners
         ]
-        outputs = [cluster.answer(shard, call).output for call in calls]
+        outputs = [cluster.handle(shard, call).output for call in calls]
         assert [int.from_bytes(output, "big") for output in outputs] == [5, 6]
 
 

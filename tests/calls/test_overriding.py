@@ -14,7 +14,7 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides, Overrides
-from quarkparsec.wire.queries import CallAnswer, EstimateGas, UnsignedCall
+from quarkparsec.wire.queries import CallResponse, EstimateGas, UnsignedCall
 from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
 from tests.runners.assembler import assemble, returning
 from tests.shard.neighbours import SHARD_COUNT
@@ -57,14 +57,14 @@ def call(to: Recipient | None, **fields: Any) -> UnsignedCall:
     return message(NOBODY, to, home_key(to or NOBODY), **fields)
 
 
-def ask(cluster: ClusterInMemory, call: UnsignedCall, overrides: Overrides) -> CallAnswer:
+def ask(cluster: ClusterInMemory, call: UnsignedCall, overrides: Overrides) -> CallResponse:
     """The answer, which is the same in all shards."""
-    first, *others = [cluster.answer(shard, call, overrides=overrides) for shard in SHARDS]
+    first, *others = [cluster.handle(shard, call, overrides=overrides) for shard in SHARDS]
     assert others == [first] * len(others)
     return first
 
 
-def numbers(answer: CallAnswer) -> list[int]:
+def numbers(answer: CallResponse) -> list[int]:
     assert not answer.error
     output = answer.output
     return [int.from_bytes(output[at : at + 32], "big") for at in range(0, len(output), 32)]
@@ -131,10 +131,10 @@ def test_an_estimate_assumes_the_same(cluster: ClusterInMemory) -> None:
     rich = assuming(account(NOBODY, balance=to_amount(10**18)))
     wanted = call(CONTRACT, value=b"\x05", max_fee_per_gas=to_amount(10**9))
     for shard in SHARDS:
-        answer = cluster.answer(shard, wanted, EstimateGas, rich)
+        answer = cluster.handle(shard, wanted, EstimateGas, rich)
         assert answer.gas_used > 21_000
         with pytest.raises(Rejected, match="insufficient funds"):
-            cluster.answer(shard, wanted, EstimateGas)
+            cluster.handle(shard, wanted, EstimateGas)
 
 
 def test_a_call_sees_the_block_that_it_assumes(cluster: ClusterInMemory) -> None:

@@ -6,11 +6,11 @@ from itertools import islice
 
 import pytest
 
-from quarkparsec.calls.messages import Get, SandboxQuestion, SandboxTask, Scan, Scanned, Value
+from quarkparsec.calls.messages import Get, SandboxRead, SandboxTask, Scan, Scanned, Value
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SCANNED_ROWS_MAX
-from quarkparsec.questions.accounts import Lend
+from quarkparsec.queries.accounts import Lend
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY, account_key, code_key, storage_key
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot
@@ -20,31 +20,31 @@ WHO, SLOT, CODE_HASH = Recipient(b"w" * 20), Slot(bytes(32)), Hash32(b"c" * 32)
 
 
 class Slave:
-    """Has the database, and counts the questions that it gets."""
+    """Has the database, and counts the queries that it gets."""
 
     def __init__(self, rows: dict[bytes, bytes]) -> None:
         self.store = MemoryStore(rows)
-        self.questions: list[Get | Scan] = []
+        self.queries: list[Get | Scan] = []
 
-    def answer(self, question: SandboxQuestion) -> Value | Scanned:
-        assert isinstance(question, Get | Scan)
-        self.questions.append(question)
-        if isinstance(question, Get):
-            return Value(self.store.get(question.key))
-        rows = list(islice(self.store.scan(question.start, question.stop), question.rows_max))
-        return Scanned(rows, are_all=len(rows) < question.rows_max)
+    def handle(self, query: SandboxRead) -> Value | Scanned:
+        assert isinstance(query, Get | Scan)
+        self.queries.append(query)
+        if isinstance(query, Get):
+            return Value(self.store.get(query.key))
+        rows = list(islice(self.store.scan(query.start, query.stop), query.rows_max))
+        return Scanned(rows, are_all=len(rows) < query.rows_max)
 
 
 def reader(slave: Slave, known: KnownRows, head: bytes = b"head", shard: int = 0) -> RemoteReader:
     task = SandboxTask(ReadLogs(shard, 0, 0, 0, [], []), head, b"place")
-    return RemoteReader(task, known, slave.answer)
+    return RemoteReader(task, known, slave.handle)
 
 
 def test_values_in_the_task_are_not_requested() -> None:
     slave = Slave({})
     remote = reader(slave, KnownRows())
     assert (remote.get(HEAD_KEY), remote.get(PLACE_KEY)) == (b"head", b"place")
-    assert not slave.questions
+    assert not slave.queries
 
 
 @pytest.mark.parametrize("row", [b"there", None])
@@ -53,24 +53,24 @@ def test_state_is_requested_once_per_head_of_a_shard(row: bytes | None) -> None:
     slave, known = Slave({key: row for key in keys if row}), KnownRows()
     for _ in range(3):
         assert [reader(slave, known).get(key) for key in keys] == [row, row]
-    assert len(slave.questions) == 2
+    assert len(slave.queries) == 2
     assert reader(slave, known, head=b"next").get(keys[0]) == row
     assert reader(slave, known, shard=1).get(keys[0]) == row
-    assert len(slave.questions) == 4
+    assert len(slave.queries) == 4
 
 
 def test_code_is_only_requested_once() -> None:
     slave, known = Slave({code_key(CODE_HASH): b"\x00"}), KnownRows()
     for head in (b"one", b"two"):
         assert reader(slave, known, head).get(code_key(CODE_HASH)) == b"\x00"
-    assert len(slave.questions) == 1
+    assert len(slave.queries) == 1
 
 
 def test_other_rows_are_requested_every_time() -> None:
     slave = Slave({b"h1": b"row"})
     remote = reader(slave, KnownRows())
     assert [remote.get(b"h1"), remote.get(b"h1"), remote.get(b"h2")] == [b"row", b"row", None]
-    assert len(slave.questions) == 3
+    assert len(slave.queries) == 3
 
 
 @pytest.mark.parametrize("count", [0, 1, 2, 1_000])
@@ -79,17 +79,17 @@ def test_a_scan_requests_more_rows_each_time(count: int) -> None:
     slave = Slave(rows)
     remote = reader(slave, KnownRows())
     assert list(remote.scan(b"\x00", b"\xff")) == list(rows.items())
-    sizes = [question.rows_max for question in slave.questions if isinstance(question, Scan)]
+    sizes = [query.rows_max for query in slave.queries if isinstance(query, Scan)]
     assert sizes == [min(4 ** (step + 1), SCANNED_ROWS_MAX) for step in range(len(sizes))]
 
 
-def test_the_first_row_takes_one_question_for_a_few_rows() -> None:
+def test_the_first_row_takes_one_query_for_a_few_rows() -> None:
     slave = Slave({b"1": b"one", b"2": b"two"})
     assert next(reader(slave, KnownRows()).scan(b"0", b"9")) == (b"1", b"one")
-    assert slave.questions == [Scan(b"0", b"9", 4)]
+    assert slave.queries == [Scan(b"0", b"9", 4)]
 
 
-def test_an_answer_to_another_question_is_refused() -> None:
+def test_an_answer_to_another_query_is_refused() -> None:
     confused = RemoteReader(
         SandboxTask(ReadLogs(0, 0, 0, 0, [], []), b"", b""), KnownRows(), lambda _: None
     )
@@ -98,4 +98,4 @@ def test_an_answer_to_another_question_is_refused() -> None:
     with pytest.raises(InvalidInput):
         next(confused.scan(b"a", b"b"))
     with pytest.raises(InvalidInput):
-        RemoteShards(4, b"", KnownRows(), lambda _: None).ask(Lend(WHO, ShardKey(1), Epoch(0)))
+        RemoteShards(4, b"", KnownRows(), lambda _: None).request(Lend(WHO, ShardKey(1), Epoch(0)))

@@ -18,7 +18,7 @@ from quarkparsec.runners.evm.world import MONEY, TRANSFER_TOPIC
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides, Overrides
-from quarkparsec.wire.queries import Surroundings
+from quarkparsec.wire.queries import BlockEnvironment
 from quarkparsec.wire.simulation import (
     BrokenRule,
     PlannedBlock,
@@ -73,16 +73,18 @@ def block(
 
 
 def simulation(*blocks: PlannedBlock, **options: bool) -> Simulate:
-    upon = Surroundings(PARENT.number, PARENT.timestamp, to_amount(BASE_FEE), ZERO_HASH, ZERO_HASH)
+    environment = BlockEnvironment(
+        PARENT.number, PARENT.timestamp, to_amount(BASE_FEE), ZERO_HASH, ZERO_HASH
+    )
     rest = {"validates": False, "traces_transfers": False} | options
     parent = PARENT.encode()
-    return Simulate(0, SHARD_COUNT, blocks, upon, "", parent, to_amount(BASE_FEE), **rest)
+    return Simulate(0, SHARD_COUNT, blocks, environment, "", parent, to_amount(BASE_FEE), **rest)
 
 
 def ask(cluster: ClusterInMemory, query: Simulate) -> Simulated:
     """The answer, which is the same in all shards."""
     first, *others = [
-        cluster.ask(msgspec.structs.replace(query, shard_id=ShardId(shard)))
+        cluster.request(msgspec.structs.replace(query, shard_id=ShardId(shard)))
         for shard in range(SHARD_COUNT)
     ]
     assert others == [first] * len(others)

@@ -19,7 +19,7 @@ from quarkparsec.chain.transaction import (
     typed_signing_hash,
 )
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.shard.pool.rules import AdmissionRules, check_admissible
+from quarkparsec.shard.txpool.rules import AdmissionRules, check_admissible
 from quarkparsec.types import Gas, Recipient, ShardKey, Slot
 from tests.chain.signed import CHAIN_ID, KEY, SENDER, TO, sign_legacy
 from tests.chain.signed import sign_dynamic_fee as wallet_sign

@@ -12,7 +12,7 @@ from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.queries import Ask, ReadOnlyCall, Surroundings, UnsignedCall
+from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall, UnsignedCall
 from tests.cluster.local.test_layout import DEVNET
 from tests.runners.assembler import assemble, returning
 
@@ -49,14 +49,14 @@ def creation(
     """A call that runs init code on shard 0."""
     call = UnsignedCall(SENDER, b"", 0, gas_limit, b"", b"", b"", init_code, [], [], None)
     return ReadOnlyCall(
-        0, GENESIS.shard_count, call, Surroundings(0, 1, b"", bytes(32), bytes(32)), client
+        0, GENESIS.shard_count, call, BlockEnvironment(0, 1, b"", bytes(32), bytes(32)), client
     )
 
 
-async def no_other_shard(question: object) -> Message:
+async def no_other_shard(query: object) -> Message:
     """For calls that need nothing of other shards."""
-    assert isinstance(question, Ask)
-    raise Unavailable(f"shard {question.shard_id} is away")
+    assert isinstance(query, QueryRequest)
+    raise Unavailable(f"shard {query.shard_id} is away")
 
 
 def sandbox_pids(parent: int) -> list[int]:

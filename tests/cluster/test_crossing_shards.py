@@ -13,8 +13,8 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.node import Acknowledged
-from quarkparsec.questions.accounts import ReadAccount, ReadCode, ReadStorage
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadStorage
+from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.types import Recipient, Slot
 from tests.attacks.forging import typed
 from tests.cluster.one_loop import (
@@ -71,7 +71,7 @@ async def _mined(node: ClusterNode, verdict: Acknowledged | QuarkparsecError) ->
 
 
 async def balance(node: ClusterNode, recipient: Recipient) -> int:
-    account = await node.ask(ReadAccount(recipient, node.head().number))
+    account = await node.request(ReadAccount(recipient, node.head().number))
     return account.balance if account else 0
 
 
@@ -89,7 +89,7 @@ def test_a_transfer_is_in_its_senders_shard_and_a_call_in_its_contracts(tmp_path
         assert await balance(node, CAROL_AT) == before + 1
         (called,) = await mined(node, typed(key=CAROL, to=bytes(PLACED), value=5, gas=100_000))
         assert (called.block.shard_id, called.receipt.status) == (2, 1)
-        assert await node.ask(ReadStorage(PLACED, node.head().number, (Slot(bytes(32)),))) == [
+        assert await node.request(ReadStorage(PLACED, node.head().number, (Slot(bytes(32)),))) == [
             int.from_bytes(CAROL_AT, "big")
         ]
         assert await balance(node, PLACED) == 4
@@ -111,7 +111,7 @@ def test_a_contract_created_next_to_another_can_be_called_before_it_is_in_a_bloc
         )
         assert (made.block.shard_id, made.receipt.status) == (2, 1)
         assert (called.block.shard_id, called.receipt.status) == (2, 1)
-        assert await node.ask(ReadCode(created, node.head().number)) == KEEPS_SENDER
+        assert await node.request(ReadCode(created, node.head().number)) == KEEPS_SENDER
         assert await balance(node, created) == 42 + 1 + 4  # these creations send one wei
 
     alloc = {PLACED: contract(KEEPS_SENDER), created: {"balance": "0x2a"}}

@@ -82,7 +82,7 @@ class Specification:
     def run(self, case: BlockCase) -> Ended:
         """The block's result according to the specification."""
         accounts = {_hex(at): _described(holding) for at, holding in case.holdings.items()}
-        question = {
+        query = {
             "state": {"fork": case.fork.capitalize(), "chainid": CHAIN_ID, "reward": -1},
             "input": {
                 "env": _environment(),
@@ -90,7 +90,7 @@ class Specification:
                 "txs": _hex(_listed(case.transactions)),
             },
         }
-        answer = self._ask(question)
+        answer = self._ask(query)
         result = answer["result"]
         assert "blockException" not in result, result["blockException"]
         return Ended(
@@ -103,10 +103,10 @@ class Specification:
             _octets(result["logsBloom"]),
         )
 
-    def _ask(self, question: Any) -> Any:
+    def _ask(self, query: Any) -> Any:
         connection = _Connection(self._socket)
         try:
-            connection.request("POST", "/", json.dumps(question))
+            connection.request("POST", "/", json.dumps(query))
             return json.loads(connection.getresponse().read())
         finally:
             connection.close()

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.evm.compiled.program import Program
+from quarkparsec.runners.evm.jit.program import Program
 from tests.conformance.test_random_programs import anything, batches, seeds, world
 from tests.conformance.worlds import Ours, Sending
-from tests.runners.evm.compiled.heating import AT_ONCE, NEVER, SOON, heat
+from tests.runners.evm.jit.heating import AT_ONCE, NEVER, SOON, heat
 from tests.runners.scene import KEY
 
 GAS_LIMITS = 4

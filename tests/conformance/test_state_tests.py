@@ -17,7 +17,7 @@ from tests.conformance.four_shards import run_on_four_shards
 from tests.conformance.spread import RUN_ALL, spread
 from tests.conformance.state_case import Result, StateCase, run
 from tests.conformance.vectors import json_files
-from tests.runners.evm.compiled.heating import AT_ONCE, heat
+from tests.runners.evm.jit.heating import AT_ONCE, heat
 
 pytestmark = ETHEREUM_TESTS.needed
 

@@ -75,16 +75,16 @@ class Rounds:
 
 def _is_healed(url: str) -> bool:
     """Whether every replica works, so that the audit checks all of them."""
-    shards = JsonRpc(url).ask("qp_getCluster")["shards"]
+    shards = JsonRpc(url).request("qp_getCluster")["shards"]
     states = {replica["state"] for shard in shards for replica in shard["replicas"]}
     return states == {"leading", "following"}
 
 
 def _is_at_rest(url: str) -> bool:
     """Whether the quick blocks after the last transaction are over. During those, replicas stop at different ones."""
-    before = JsonRpc(url).ask("eth_blockNumber")
+    before = JsonRpc(url).request("eth_blockNumber")
     time.sleep(2 * CONFIRMATION_MS / 1_000)
-    return bool(JsonRpc(url).ask("eth_blockNumber") == before)
+    return bool(JsonRpc(url).request("eth_blockNumber") == before)
 
 
 def _probe(url: str, prober: LocalAccount) -> None:

@@ -91,7 +91,7 @@ def ruin(table: Path) -> None:
 def read_everything(rpc: JsonRpc) -> None:
     """Read the damaged rows, so that the shard notices the damage."""
     for address in CROWD:
-        rpc.ask("eth_getBalance", address, "latest")
+        rpc.request("eth_getBalance", address, "latest")
 
 
 def notice(cluster: RunningCluster) -> None:
@@ -123,7 +123,7 @@ def check_repaired(cluster: RunningCluster, *arguments: str) -> None:
     assert code == 0, said
     wait_until(lambda: status(cluster)["available"])
     rpc = JsonRpc(cluster.url)
-    assert int(rpc.ask("eth_getTransactionCount", payer(UNLUCKY).address, "latest"), 16) >= 1
+    assert int(rpc.request("eth_getTransactionCount", payer(UNLUCKY).address, "latest"), 16) >= 1
     pay(rpc, payer(UNLUCKY), payer(UNLUCKY).address, 1)
     code, said = operator.run_script("audit")
     assert code == 0, said

@@ -74,11 +74,11 @@ def test_a_full_disk_only_stops_new_work(disk: Path) -> None:
         filler = fill(disk, DISK_RESERVE_BYTES // 2)
         wait_until(lambda: "nearly full" in trouble(cluster))
         with pytest.raises(Refused, match="nearly full"):
-            rpc.ask("eth_sendRawTransaction", sign(payer(0), payer(0).address, 1, 0))
-        head = rpc.ask("eth_blockNumber")
+            rpc.request("eth_sendRawTransaction", sign(payer(0), payer(0).address, 1, 0))
+        head = rpc.request("eth_blockNumber")
         time.sleep(HEARTBEATS_S)
-        assert rpc.ask("eth_blockNumber") == head
-        assert int(rpc.ask("eth_getBalance", payer(0).address, "latest"), 16) == ETHER
+        assert rpc.request("eth_blockNumber") == head
+        assert int(rpc.request("eth_getBalance", payer(0).address, "latest"), 16) == ETHER
         filler.unlink()
         wait_until(lambda: not trouble(cluster))
         for shard in range(SHARDS):
@@ -100,6 +100,6 @@ def test_processes_that_start_on_a_full_disk_begin_to_work_once_there_is_room(di
         cluster.wait_until_ready()
         wait_until(lambda: not trouble(cluster))
         for shard in range(SHARDS):
-            assert int(rpc.ask("eth_getBalance", payer(shard).address, "latest"), 16) == ETHER
+            assert int(rpc.request("eth_getBalance", payer(shard).address, "latest"), 16) == ETHER
             pay(rpc, payer(shard), payer(shard).address, 1)
         assert [cluster.pid(name) for name in cluster.names()] == processes

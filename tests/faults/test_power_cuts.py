@@ -73,7 +73,9 @@ class Client(threading.Thread):
     def run(self) -> None:
         while not self.is_over.wait(0.02):
             with contextlib.suppress(Refused, requests.RequestException):
-                first = self._rpc.ask("eth_getTransactionCount", self._account.address, "pending")
+                first = self._rpc.request(
+                    "eth_getTransactionCount", self._account.address, "pending"
+                )
                 for sent in [self._send(int(first, 16) + more) for more in range(AT_ONCE)]:
                     self._keep_receipt(sent)
 
@@ -81,10 +83,12 @@ class Client(threading.Thread):
         fields: Any = {"to": next(self._receivers).address, "value": 1, "data": self._data, **FEES}
         fields |= {"gas": BULK_GAS if self._data else 21_000, "nonce": nonce, "chainId": 20803}
         raw = self._account.sign_transaction(fields).raw_transaction
-        return self._rpc.ask("eth_sendRawTransaction", raw.to_0x_hex())
+        return self._rpc.request("eth_sendRawTransaction", raw.to_0x_hex())
 
     def _keep_receipt(self, transaction_hash: str) -> None:
-        while (receipt := self._rpc.ask("eth_getTransactionReceipt", transaction_hash)) is None:
+        while (
+            receipt := self._rpc.request("eth_getTransactionReceipt", transaction_hash)
+        ) is None:
             if self.is_over.wait(0.02):
                 return
         self._receipts.append(receipt)
@@ -120,8 +124,8 @@ class Outages:
         rpc = JsonRpc(self.cluster.url)
         wait_for(self._is_available, "a shard stays down")
         hashes = [receipt["transactionHash"] for receipt in self.acknowledged]
-        questions = [("eth_getTransactionReceipt", (each,)) for each in hashes]
-        assert wait_for(lambda: _answers(rpc, questions), "no answer")[0] == self.acknowledged
+        queries = [("eth_getTransactionReceipt", (each,)) for each in hashes]
+        assert wait_for(lambda: _answers(rpc, queries), "no answer")[0] == self.acknowledged
         for account in ACCOUNTS[8:]:  # on an even and an odd shard
             pay(rpc, account, account.address, 1)
 
@@ -225,10 +229,10 @@ class Outages:
         return all(shard["available"] for shard in self.cluster.rpc("qp_getCluster")["shards"])
 
 
-def _answers(rpc: JsonRpc, questions: list[Any]) -> list[list[Any]]:
+def _answers(rpc: JsonRpc, queries: list[Any]) -> list[list[Any]]:
     """A list with the list of all answers, or an empty one while a shard is catching up."""
     try:
-        return [rpc.ask_all(questions)]
+        return [rpc.request_all(queries)]
     except Refused as refusal:
         if refusal.is_passing:
             return []

@@ -24,8 +24,8 @@ from quarkparsec.types import Epoch, ShardId, ShardKey, Stage
 from quarkparsec.wire.queries import (
     FoundStatus,
     FoundTransaction,
-    StatusAnswer,
-    TransactionAnswer,
+    StatusResponse,
+    TransactionResponse,
 )
 
 SLAVES: Final = tuple(SlavePlace(f"slave-{n}", "127.0.0.1", 7001 + n) for n in range(2))
@@ -37,9 +37,9 @@ ADMITTED: Final = FoundStatus(2, Stage.ADMITTED, Epoch(5))
 ALL: Final = AskSlaves(("slave-0", "slave-1"), 0)
 
 
-def nothing(epoch: int, version: int = 1) -> TransactionAnswer:
+def nothing(epoch: int, version: int = 1) -> TransactionResponse:
     """The answer of a slave that found nothing and whose shards have applied root block `epoch`."""
-    return TransactionAnswer(None, epoch, epoch, version)
+    return TransactionResponse(None, epoch, epoch, version)
 
 
 def begun(*keys: int) -> tuple[Search[FoundTransaction], Any]:
@@ -51,7 +51,7 @@ def test_slower_slaves_are_asked_again_for_the_latest_epoch() -> None:
     search, effect = begun()
     assert effect == ALL
     assert search.step(Answered([nothing(7), nothing(5)])) == AskSlaves(("slave-1",), 7)
-    assert search.step(Answered([TransactionAnswer(MINED, 7, 7, 1)])) == Found(MINED)
+    assert search.step(Answered([TransactionResponse(MINED, 7, 7, 1)])) == Found(MINED)
 
 
 def test_a_transaction_is_unknown_if_slaves_at_the_same_epoch_lack_it() -> None:
@@ -94,7 +94,7 @@ def test_a_search_fails_if_shards_keep_moving() -> None:
 def test_an_absent_slave_only_matters_if_the_others_found_nothing() -> None:
     away = Unavailable("slave-0 can't be reached")
     search, _ = begun()
-    assert search.step(Answered([away, TransactionAnswer(MINED, 5, 5, 1)])) == Found(MINED)
+    assert search.step(Answered([away, TransactionResponse(MINED, 5, 5, 1)])) == Found(MINED)
     search, _ = begun()
     assert search.step(Answered([away, nothing(5)])) == SearchFailed(away)
 
@@ -106,7 +106,7 @@ def test_a_search_waits_until_another_slave_leads_the_shards_of_one_that_was_los
     assert search.step(Answered([away, nothing(5)])) == Pause(SUCCESSOR_POLL_MS)
     successor = replicated.led(ShardId(0), "slave-1").led(ShardId(2), "slave-1")
     assert search.step(Begin(successor)) == AskSlaves(("slave-1",), 0)
-    assert search.step(Answered([TransactionAnswer(MINED, 5, 5, 3)])) == Found(MINED)
+    assert search.step(Answered([TransactionResponse(MINED, 5, 5, 3)])) == Found(MINED)
 
 
 def test_a_search_does_not_wait_for_a_successor_for_ever() -> None:
@@ -137,7 +137,7 @@ def test_an_invalid_answer_ends_the_search() -> None:
 def test_the_senders_shard_is_enough_if_the_other_one_is_absent() -> None:
     search = Search(HOW_FAR, 5, [ShardKey(2), ShardKey(1)])
     assert search.step(Begin(TOPOLOGY)) == AskSlaves(("slave-0",), 5)
-    assert search.step(Answered([StatusAnswer(ADMITTED, 5, 5, 1)])) == AskSlaves(("slave-1",), 5)
+    assert search.step(Answered([StatusResponse(ADMITTED, 5, 5, 1)])) == AskSlaves(("slave-1",), 5)
     assert search.step(Answered([Unavailable()])) == Found(ADMITTED)
 
 

@@ -100,7 +100,7 @@ def url(host: int) -> str:
 def view(host: int) -> Any:
     """What a host's gateway says about the cluster; None if it doesn't answer."""
     try:
-        return JsonRpc(url(host)).ask("qp_getCluster")
+        return JsonRpc(url(host)).request("qp_getCluster")
     except (requests.RequestException, Refused):
         return None
 

@@ -24,11 +24,11 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
-from quarkparsec.gateway.notes import Notes
+from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.jsonrpc.fast_path import FastPath
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
-from quarkparsec.jsonrpc.news.bookmarks import Bookmarks
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -42,20 +42,20 @@ from quarkparsec.jsonrpc.node import (
     SlaveStatus,
     TransactionStatus,
 )
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.jsonrpc.service import Service
-from quarkparsec.jsonrpc.shortcuts import Shortcut
-from quarkparsec.questions.blocks import BlockId, MinedTransaction
-from quarkparsec.questions.question import Question, Result
-from quarkparsec.questions.table import (
-    decode_question,
-    encode_answer,
-    encode_question,
-    read_answer,
+from quarkparsec.queries.blocks import BlockId, MinedTransaction
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.queries.table import (
+    decode_query,
+    encode_query,
+    encode_response,
+    read_response,
 )
-from quarkparsec.root.attendance import NOBODY
+from quarkparsec.root.health import NOBODY
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
-from quarkparsec.shard.pool.arrivals import Arrivals
+from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.proof import Proof
@@ -75,7 +75,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
-from quarkparsec.wire.queries import Note, WriteNote
+from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 from tests.jsonrpc.headers import GWEI, SHARD_COUNT, root_block, shard_header
@@ -121,7 +121,7 @@ class MemoryCluster:
     chain_id = CHAIN_ID
     client_version = "QuarkParsec/v0.1.0/test"
     fork: Fork = "prague"
-    attendance = NOBODY
+    member_status = NOBODY
 
     def __init__(self) -> None:
         summaries = [
@@ -129,7 +129,7 @@ class MemoryCluster:
             for i in range(SHARD_COUNT)
         ]
         self.roots = [root_block(None, summaries, (), EMPTY_BLOOM)]
-        self.bookmarks = Bookmarks()
+        self.filter_positions = FilterPositions()
         self.blocks: dict[BlockId, ShardBlock] = {}
         self.block_receipts: dict[BlockId, list[Receipt]] = {}
         self.mined: dict[Hash32, MinedTransaction] = {}
@@ -157,7 +157,7 @@ class MemoryCluster:
         """Why the latest block isn't known."""
         self.trouble = ""
         self.shard_troubles: dict[int, str] = {}
-        self.notes = Notes()
+        self.filters = FilterStore()
         self.accepted = Arrivals()
         self.now_ms = 0
         self.written = 0
@@ -233,7 +233,7 @@ class MemoryCluster:
             raise self.fault
         return self.roots[-1]
 
-    def heard(self) -> RootBlock:
+    def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
 
     def cluster_view(self) -> ClusterView:
@@ -250,15 +250,15 @@ class MemoryCluster:
             for i in range(SHARD_COUNT)
         ]
         slaves = (SlaveStatus("slave-0", True), SlaveStatus("slave-1", False))
-        return ClusterView(tuple(shards), slaves, "master-0", self.attendance, 1, self.trouble)
+        return ClusterView(tuple(shards), slaves, "master-0", self.member_status, 1, self.trouble)
 
-    async def ask(self, question: Question[Any, Result]) -> Result:
-        shard: Any = _Shard(self, getattr(question, "shard_id", None))
-        asked = decode_question(encode_question(question))
-        return read_answer(question, encode_answer(asked, shard))
+    async def request(self, query: Query[Any, Result]) -> Result:
+        shard: Any = _Shard(self, getattr(query, "shard_id", None))
+        asked = decode_query(encode_query(query))
+        return read_response(query, encode_response(asked, shard))
 
-    async def ask_all(self, questions: Sequence[Question[Any, Result]]) -> Sequence[Result]:
-        return [await self.ask(question) for question in questions]
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        return [await self.request(query) for query in queries]
 
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
         return [self.roots[epoch] for epoch in epochs]
@@ -320,7 +320,7 @@ class MemoryCluster:
     def _home_of(self, transaction: Transaction) -> ShardId:
         return shard_of(home_key(transaction.sender), SHARD_COUNT)
 
-    async def make(self, items: int, view: Callable[[], Made]) -> Made:
+    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
         return view()
 
     async def logs(
@@ -340,12 +340,12 @@ class MemoryCluster:
         entries = [(each.raw, Recipient(each.sender)) for each in answer.arrivals]
         return NewArrivals(entries, {"slave-0": answer.last})
 
-    async def read_note(self, name: bytes) -> Note | None:
-        return self.notes.read(self.now_ms, name)
+    async def read_filter(self, name: bytes) -> StoredFilter | None:
+        return self.filters.read(self.now_ms, name)
 
-    async def write_note(self, order: WriteNote) -> bool:
+    async def write_filter(self, order: WriteFilter) -> bool:
         self.written += 1
-        return self.notes.write(self.now_ms, order)
+        return self.filters.write(self.now_ms, order)
 
     async def address(self, recipient: Recipient) -> Address:
         account = self.accounts.get(recipient)
@@ -394,7 +394,7 @@ class MemoryCluster:
 
 
 class _Shard:
-    """What a MemoryCluster's dicts have for a question; as `questions.shard.Shard`."""
+    """What a MemoryCluster's dicts have for a query; as `queries.shard.Shard`."""
 
     def __init__(self, cluster: MemoryCluster, shard_id: ShardId | None) -> None:
         self._cluster = cluster
@@ -429,7 +429,7 @@ class _Shard:
 
 
 class _Pool:
-    """As `shard.pool.pool.Pool`. Transactions after a gap in the nonces are queued."""
+    """As `shard.txpool.pool.Pool`. Transactions after a gap in the nonces are queued."""
 
     def __init__(self, cluster: MemoryCluster, shard_id: ShardId | None) -> None:
         self._cluster = cluster
@@ -457,7 +457,7 @@ class _Pool:
 
 
 class Waiting(NamedTuple):
-    """As `shard.pool.pooled.Pooled`."""
+    """As `shard.txpool.pooled.Pooled`."""
 
     transaction: Transaction
 
@@ -530,7 +530,7 @@ class Door:
         cluster: MemoryCluster,
         key: ShardKey | None = None,
         methods: Mapping[str, Method] = METHODS,
-        **shortcuts: Shortcut,
+        **fast_paths: FastPath,
     ) -> None:
         node = cluster if key is None else KeyNode(cluster, key)
         self.network_address = "192.0.2.1"
@@ -539,10 +539,14 @@ class Door:
         self.room_bytes = 10**9
         self.subscriber: Subscriber | None = None
         self.service = Service(
-            node, methods, together=_together, report_fault=self._report_fault, shortcuts=shortcuts
+            node,
+            methods,
+            together=_together,
+            report_fault=self._report_fault,
+            fast_paths=fast_paths,
         )
 
-    def answer(self, body: bytes) -> bytes:
+    def handle(self, body: bytes) -> bytes:
         """The answer to a body."""
         client = Client(
             self.network_address,
@@ -551,22 +555,22 @@ class Door:
             nullcontext(),
             subscriber=self.subscriber,
         )
-        return asyncio.run(self.service.answer(body, client))
+        return asyncio.run(self.service.handle(body, client))
 
-    def request(self, message: object) -> Any:
+    def exchange(self, message: object) -> Any:
         """The parsed answer to a message or batch; None for silence."""
-        answer = self.answer(orjson.dumps(message))
+        answer = self.handle(orjson.dumps(message))
         return orjson.loads(answer) if answer else None
 
-    def ask(self, method: str, *params: object) -> Any:
+    def request(self, method: str, *params: object) -> Any:
         """The result of one request; fails if it's an error."""
-        answer = self.request({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
+        answer = self.exchange({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
         assert "error" not in answer, answer
         return answer["result"]
 
     def refusal(self, method: str, *params: object) -> dict[str, Any]:
         """The error of one request; fails if it's a result."""
-        answer = self.request({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
+        answer = self.exchange({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
         assert "result" not in answer, answer
         error: dict[str, Any] = answer["error"]
         return error

@@ -14,7 +14,7 @@ from tests.jsonrpc.cluster import MemoryCluster
 
 
 class OwnedCluster(MemoryCluster):
-    """An Owner."""
+    """A DevApi."""
 
     def __init__(self) -> None:
         super().__init__()

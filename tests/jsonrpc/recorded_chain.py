@@ -28,7 +28,7 @@ from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import Door, MemoryCluster
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 CHAIN_ID: Final = 3503995874084926
 SHARD_COUNT: Final = 4
@@ -85,7 +85,7 @@ class _Router:
     async def by_number(self, number: Epoch) -> RootBlock | None:
         return self._blocks.get(number)
 
-    async def settled(self, attempt: Callable[[], Awaitable[Answer]]) -> Answer:
+    async def settled(self, attempt: Callable[[], Awaitable[Response]]) -> Response:
         return await attempt()
 
     async def keys_of_calls(self, calls: Sequence[CallRequest]) -> list[ShardKey]:
@@ -104,8 +104,8 @@ class _Router:
             for call in calls
         ]
 
-    async def ask_replica(self, _: ShardId, query: Any, kind: type[Answer]) -> Answer:
-        answer = self.cluster.ask(query)
+    async def request_replica(self, _: ShardId, query: Any, kind: type[Response]) -> Response:
+        answer = self.cluster.request(query)
         assert isinstance(answer, kind)
         return answer
 

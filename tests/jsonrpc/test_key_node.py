@@ -42,18 +42,18 @@ def other(placed: MemoryCluster) -> Door:
 
 
 def test_the_network_has_the_chain_id_of_its_key(door: Door) -> None:
-    assert door.ask("eth_chainId") == hex(NETWORK)
-    assert door.ask("net_version") == str(NETWORK)
-    assert door.ask("qp_getCluster")["chainId"] == hex(CHAIN_ID)
+    assert door.request("eth_chainId") == hex(NETWORK)
+    assert door.request("net_version") == str(NETWORK)
+    assert door.request("qp_getCluster")["chainId"] == hex(CHAIN_ID)
 
 
 def test_a_user_under_the_key_is_shown_and_one_under_another_is_without_money(
     door: Door, other: Door
 ) -> None:
     bob = "0x" + BOB.hex()
-    assert [one.ask("eth_getBalance", bob) for one in (door, other)] == ["0x7", "0x0"]
-    assert [one.ask("eth_getTransactionCount", bob) for one in (door, other)] == ["0x3", "0x3"]
-    assert door.ask("eth_getProof", bob, [])["balance"] == "0x7"
+    assert [one.request("eth_getBalance", bob) for one in (door, other)] == ["0x7", "0x0"]
+    assert [one.request("eth_getTransactionCount", bob) for one in (door, other)] == ["0x3", "0x3"]
+    assert door.request("eth_getProof", bob, [])["balance"] == "0x7"
     assert "nothing to prove under key" in other.refusal("eth_getProof", bob, [])["message"]
 
 
@@ -62,24 +62,24 @@ def test_a_contract_is_the_same_under_every_key(
 ) -> None:
     token = "0x" + TOKEN.hex()
     for one in (door, other):
-        assert one.ask("eth_getBalance", token) == "0x1"
-        assert int(one.ask("eth_getStorageAt", token, "0x2"), 16) == 7
-        assert one.ask("eth_getProof", token, [])["balance"] == "0x1"
-        assert one.ask("eth_getCode", token) == "0x6000"
+        assert one.request("eth_getBalance", token) == "0x1"
+        assert int(one.request("eth_getStorageAt", token, "0x2"), 16) == 7
+        assert one.request("eth_getProof", token, [])["balance"] == "0x1"
+        assert one.request("eth_getCode", token) == "0x6000"
     placed.any_key = False
-    assert door.ask("eth_getCode", token) == "0x6000"
-    assert other.ask("eth_getCode", token) == "0x600080fd", "the contract rule hides the code"
+    assert door.request("eth_getCode", token) == "0x6000"
+    assert other.request("eth_getCode", token) == "0x600080fd", "the contract rule hides the code"
 
 
 def test_an_address_may_still_be_of_any_key(other: Door) -> None:
     address = "0x" + BOB.hex() + KEY.to_bytes(4, "big").hex()
-    assert other.ask("qp_getBalance", address) == "0x7"
+    assert other.request("qp_getBalance", address) == "0x7"
 
 
 def test_calls_run_under_the_key(door: Door, placed: MemoryCluster) -> None:
     wanted = {"to": "0x" + TOKEN.hex(), "chainId": hex(NETWORK)}
-    door.ask("eth_call", wanted)
-    door.ask("eth_estimateGas", wanted)
+    door.request("eth_call", wanted)
+    door.request("eth_estimateGas", wanted)
     assert [request.key for request, _ in placed.calls] == [KEY, KEY]
     words = f"chainId does not match node's (have={CHAIN_ID}, want={NETWORK})"
     assert door.refusal("eth_call", {**wanted, "chainId": hex(CHAIN_ID)})["message"] == words
@@ -87,7 +87,7 @@ def test_calls_run_under_the_key(door: Door, placed: MemoryCluster) -> None:
 
 def test_a_transaction_of_the_network_is_taken(door: Door, placed: MemoryCluster) -> None:
     raw = sign(chainId=NETWORK)
-    assert door.ask("eth_sendRawTransaction", "0x" + raw.hex()) == "0x" + keccak(raw).hex()
+    assert door.request("eth_sendRawTransaction", "0x" + raw.hex()) == "0x" + keccak(raw).hex()
     assert placed.submitted == [[raw]]
 
 
@@ -116,7 +116,7 @@ def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(
     door: Door, placed: MemoryCluster
 ) -> None:
     raws = [sign(nonce=0), sign(chainId=NETWORK), b"\x02\xc0", sign(chainId=NETWORK, nonce=1)]
-    answers = door.request(
+    answers = door.exchange(
         [
             {"jsonrpc": "2.0", "id": index, "method": "eth_sendRawTransaction", "params": [text]}
             for index, text in enumerate("0x" + raw.hex() for raw in raws)
@@ -128,17 +128,17 @@ def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(
 
 
 def test_blocks_and_receipts_are_the_clusters(door: Door, placed: MemoryCluster) -> None:
-    block = door.ask("eth_getBlockByNumber", "0x1", False)
-    assert block == Door(placed).ask("eth_getBlockByNumber", "0x1", False)
-    assert door.ask("eth_getBlockByHash", block["hash"], False) == block
+    block = door.request("eth_getBlockByNumber", "0x1", False)
+    assert block == Door(placed).request("eth_getBlockByNumber", "0x1", False)
+    assert door.request("eth_getBlockByHash", block["hash"], False) == block
     first = block["transactions"][0]
-    assert door.ask("eth_getTransactionReceipt", first)["blockNumber"] == "0x1"
-    assert door.ask("eth_getTransactionByHash", first)["chainId"] == hex(CHAIN_ID)
-    assert len(door.ask("eth_getBlockReceipts", "0x1")) == len(block["transactions"])
-    assert len(door.ask("eth_getLogs", {"fromBlock": "0x0"})) == 5
-    assert door.ask("web3_clientVersion") == placed.client_version
-    assert door.ask("qp_getAddress", "0x" + BOB.hex())["shardKey"] == hex(KEY)
-    assert door.ask("qp_chooseKey", "random") == Door(placed).ask("qp_chooseKey", "random")
+    assert door.request("eth_getTransactionReceipt", first)["blockNumber"] == "0x1"
+    assert door.request("eth_getTransactionByHash", first)["chainId"] == hex(CHAIN_ID)
+    assert len(door.request("eth_getBlockReceipts", "0x1")) == len(block["transactions"])
+    assert len(door.request("eth_getLogs", {"fromBlock": "0x0"})) == 5
+    assert door.request("web3_clientVersion") == placed.client_version
+    assert door.request("qp_getAddress", "0x" + BOB.hex())["shardKey"] == hex(KEY)
+    assert door.request("qp_chooseKey", "random") == Door(placed).request("qp_chooseKey", "random")
 
 
 @pytest.mark.parametrize(
@@ -157,5 +157,5 @@ def test_a_wallet_signs_for_the_network_and_its_signature_is_read(fees: dict[str
 
 def test_no_storage_is_read_of_nobody(door: Door) -> None:
     nobody = "0x" + "99" * 20
-    assert door.ask("eth_getBalance", nobody) == "0x0"
-    assert door.ask("eth_getStorageAt", nobody, "0x0") == "0x" + bytes(Slot(bytes(32))).hex()
+    assert door.request("eth_getBalance", nobody) == "0x0"
+    assert door.request("eth_getStorageAt", nobody, "0x0") == "0x" + bytes(Slot(bytes(32))).hex()

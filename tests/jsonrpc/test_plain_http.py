@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.jsonrpc.plain_http import PlainHead, read_plain_head
-from quarkparsec.jsonrpc.policy import Door
+from quarkparsec.jsonrpc.policy import AccessPolicy
 
 HEAD = b"POST / HTTP/1.1\r\nHost: localhost:8545\r\ncontent-type: application/json\r\nContent-Length: 42"
 
@@ -15,7 +15,7 @@ HEAD = b"POST / HTTP/1.1\r\nHost: localhost:8545\r\ncontent-type: application/js
     [b"", b"\r\nConnection: Keep-Alive", b"\r\nAccept: */*", b"\r\nOrigin: https://a.example"],
 )
 def test_what_libraries_send_is_plain(more: bytes) -> None:
-    assert read_plain_head(HEAD + more, Door()) == PlainHead(42, b"")
+    assert read_plain_head(HEAD + more, AccessPolicy()) == PlainHead(42, b"")
 
 
 @pytest.mark.parametrize(
@@ -35,7 +35,7 @@ def test_what_libraries_send_is_plain(more: bytes) -> None:
     ],
 )
 def test_an_unusual_header_is_left_to_the_general_server(line: bytes) -> None:
-    assert read_plain_head(HEAD + b"\r\n" + line, Door()) is None
+    assert read_plain_head(HEAD + b"\r\n" + line, AccessPolicy()) is None
 
 
 @pytest.mark.parametrize(
@@ -51,4 +51,4 @@ def test_an_unusual_header_is_left_to_the_general_server(line: bytes) -> None:
     ],
 )
 def test_so_is_whatever_may_have_to_be_refused(usual: bytes, other: bytes) -> None:
-    assert read_plain_head(HEAD.replace(usual, other), Door()) is None
+    assert read_plain_head(HEAD.replace(usual, other), AccessPolicy()) is None

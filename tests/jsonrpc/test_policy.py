@@ -8,7 +8,7 @@ from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.policy import (
     ANY,
     LOCALHOST,
-    Door,
+    AccessPolicy,
     RequestHead,
     cors_headers,
     is_host_allowed,
@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.policy import (
     refuse_socket,
 )
 
-DOOR = Door()
+POLICY = AccessPolicy()
 HEAD = RequestHead("POST", "127.0.0.1:8545", "application/json", None, 100)
 PAGE = "https://wallet.example"
 
@@ -46,7 +46,7 @@ PAGE = "https://wallet.example"
     ],
 )
 def test_a_host_is_an_address_or_a_listed_name(host: str | None, allowed: bool) -> None:
-    assert is_host_allowed(host, DOOR.hosts) is allowed
+    assert is_host_allowed(host, POLICY.hosts) is allowed
 
 
 def test_names_can_be_listed_one_by_one_or_all_at_once() -> None:
@@ -55,7 +55,7 @@ def test_names_can_be_listed_one_by_one_or_all_at_once() -> None:
 
 
 def test_a_request_with_a_foreign_host_is_refused_before_anything_else() -> None:
-    refusal = refuse(HEAD._replace(method="GET", host="evil.example"), DOOR)
+    refusal = refuse(HEAD._replace(method="GET", host="evil.example"), POLICY)
     assert refusal is not None
     assert refusal.status == 403
 
@@ -77,7 +77,7 @@ def test_a_request_with_a_foreign_host_is_refused_before_anything_else() -> None
     ],
 )
 def test_only_json_is_read(content_type: str | None, status: int | None) -> None:
-    refusal = refuse(HEAD._replace(content_type=content_type), DOOR)
+    refusal = refuse(HEAD._replace(content_type=content_type), POLICY)
     assert (refusal and refusal.status) == status
 
 
@@ -97,25 +97,25 @@ def test_only_json_is_read(content_type: str | None, status: int | None) -> None
 def test_other_heads_are_judged_by_method_encoding_and_length(
     change: dict[str, object], status: int | None
 ) -> None:
-    refusal = refuse(HEAD._replace(**change), DOOR)  # type: ignore[arg-type]
+    refusal = refuse(HEAD._replace(**change), POLICY)  # type: ignore[arg-type]
     assert (refusal and refusal.status) == status
 
 
 def test_no_page_may_read_unless_it_is_listed() -> None:
-    assert cors_headers(PAGE, DOOR) == {}
-    assert preflight_headers(PAGE, DOOR) == {}
-    assert cors_headers("null", DOOR) == {}
+    assert cors_headers(PAGE, POLICY) == {}
+    assert preflight_headers(PAGE, POLICY) == {}
+    assert cors_headers("null", POLICY) == {}
 
 
 def test_a_listed_page_may_ask_and_read_but_never_with_credentials() -> None:
-    door = Door(origins=frozenset({PAGE}))
-    headers = preflight_headers(PAGE, door)
+    policy = AccessPolicy(origins=frozenset({PAGE}))
+    headers = preflight_headers(PAGE, policy)
     assert headers["Access-Control-Allow-Origin"] == PAGE
     assert headers["Access-Control-Allow-Methods"] == "POST"
     assert headers["Access-Control-Allow-Headers"] == "Content-Type"
     assert "Access-Control-Allow-Credentials" not in headers
-    assert cors_headers("https://evil.example", door) == {}
-    assert cors_headers(None, door) == {}
+    assert cors_headers("https://evil.example", policy) == {}
+    assert cors_headers(None, policy) == {}
 
 
 @pytest.mark.parametrize(
@@ -143,17 +143,18 @@ def test_localhost_stands_for_the_pages_of_this_machine(origin: str, is_local: b
 
 
 def test_a_refused_host_is_told_how_it_can_be_allowed_unless_it_is_no_name() -> None:
-    refusal = refuse(HEAD._replace(host="Node:8545"), DOOR)
+    refusal = refuse(HEAD._replace(host="Node:8545"), POLICY)
     assert refusal is not None
     assert "--http.vhosts node, " in refusal.words
-    refusal = refuse(HEAD._replace(host="<script>"), DOOR)
+    refusal = refuse(HEAD._replace(host="<script>"), POLICY)
     assert refusal is not None
     assert refusal.words == "invalid host specified"
 
 
 def test_every_page_may_read_if_the_operator_says_so() -> None:
     assert (
-        cors_headers(PAGE, Door(origins=frozenset({ANY})))["Access-Control-Allow-Origin"] == PAGE
+        cors_headers(PAGE, AccessPolicy(origins=frozenset({ANY})))["Access-Control-Allow-Origin"]
+        == PAGE
     )
 
 
@@ -174,5 +175,5 @@ def test_every_page_may_read_if_the_operator_says_so() -> None:
 def test_a_websocket_is_only_for_listed_pages_and_for_programs(
     host: str, origin: str | None, status: int | None
 ) -> None:
-    refusal = refuse_socket(host, origin, Door(origins=frozenset({PAGE})))
+    refusal = refuse_socket(host, origin, AccessPolicy(origins=frozenset({PAGE})))
     assert (None if refusal is None else refusal.status) == status

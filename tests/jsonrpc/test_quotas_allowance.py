@@ -7,51 +7,51 @@ from quarkparsec.jsonrpc.limits import (
     RPC_BUDGET_SECONDS,
     RPC_BYTES_PER_UNIT,
 )
-from quarkparsec.jsonrpc.quotas import Allowance
+from quarkparsec.jsonrpc.quotas import RateLimiter
 
 RATE = RPC_BUDGET_PER_SECOND
 SAVED = RATE * RPC_BUDGET_SECONDS
 
 
 def test_a_quiet_client_may_spend_what_it_saved_and_as_much_in_advance() -> None:
-    allowance = Allowance(now_ms=5_000)
-    assert allowance.spend(SAVED, 5_000)
-    assert allowance.debt_ms(5_000) == 0
-    assert allowance.spend(SAVED, 5_000)
-    assert not allowance.spend(1, 5_000)
+    rate_limiter = RateLimiter(now_ms=5_000)
+    assert rate_limiter.spend(SAVED, 5_000)
+    assert rate_limiter.debt_ms(5_000) == 0
+    assert rate_limiter.spend(SAVED, 5_000)
+    assert not rate_limiter.spend(1, 5_000)
 
 
 def test_a_debt_is_paid_with_time() -> None:
-    allowance = Allowance(now_ms=0)
-    allowance.spend(SAVED + RATE // 2, 0)
-    assert allowance.debt_ms(0) == 500
-    assert allowance.debt_ms(200) == 300
-    assert allowance.debt_ms(500) == 0
+    rate_limiter = RateLimiter(now_ms=0)
+    rate_limiter.spend(SAVED + RATE // 2, 0)
+    assert rate_limiter.debt_ms(0) == 500
+    assert rate_limiter.debt_ms(200) == 300
+    assert rate_limiter.debt_ms(500) == 0
 
 
 def test_nobody_saves_more_than_the_bucket_holds() -> None:
-    allowance = Allowance(now_ms=0)
-    assert not allowance.spend(2 * SAVED + 1, 10**9)
-    assert allowance.spend(2 * SAVED, 10**9)
+    rate_limiter = RateLimiter(now_ms=0)
+    assert not rate_limiter.spend(2 * SAVED + 1, 10**9)
+    assert rate_limiter.spend(2 * SAVED, 10**9)
 
 
 def test_a_refused_request_costs_nothing() -> None:
-    allowance = Allowance(now_ms=0)
-    assert not allowance.spend(2 * SAVED + 1, 0)
-    assert allowance.spend(2 * SAVED, 0)
+    rate_limiter = RateLimiter(now_ms=0)
+    assert not rate_limiter.spend(2 * SAVED + 1, 0)
+    assert rate_limiter.spend(2 * SAVED, 0)
 
 
 def test_bytes_are_paid_for_from_the_upper_half_only() -> None:
-    allowance = Allowance(now_ms=0)
+    rate_limiter = RateLimiter(now_ms=0)
     half_bytes = SAVED // 2 * RPC_BYTES_PER_UNIT
-    assert not allowance.spend_bytes(half_bytes + 1, 0)
-    assert allowance.spend_bytes(half_bytes, 0)
-    assert not allowance.spend_bytes(1, 0)
-    assert allowance.spend(SAVED // 2, 0)
+    assert not rate_limiter.spend_bytes(half_bytes + 1, 0)
+    assert rate_limiter.spend_bytes(half_bytes, 0)
+    assert not rate_limiter.spend_bytes(1, 0)
+    assert rate_limiter.spend(SAVED // 2, 0)
 
 
 def test_a_client_without_a_budget_pays_nothing() -> None:
-    allowance = Allowance(now_ms=0, per_second=0)
-    assert allowance.spend(10**12, 0)
-    assert allowance.spend_bytes(10**12, 0)
-    assert allowance.debt_ms(0) == 0
+    rate_limiter = RateLimiter(now_ms=0, per_second=0)
+    assert rate_limiter.spend(10**12, 0)
+    assert rate_limiter.spend_bytes(10**12, 0)
+    assert rate_limiter.debt_ms(0) == 0

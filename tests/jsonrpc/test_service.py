@@ -17,7 +17,7 @@ from quarkparsec.errors import (
     Unavailable,
 )
 from quarkparsec.jsonrpc import service
-from quarkparsec.jsonrpc.limits import RPC_BATCH_ANSWER_BYTES_MAX, RPC_BATCH_MAX
+from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX, RPC_BATCH_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted
 from tests.jsonrpc.cluster import Door, MemoryCluster, sign
 
@@ -34,18 +34,18 @@ def message(method: str, *params: object, **more: object) -> dict[str, object]:
 
 def test_a_request_is_answered_byte_for_byte_as_geth_does(door: Door) -> None:
     body = b'{"jsonrpc":"2.0","id":1,"method":"eth_chainId","params":[]}'
-    assert door.answer(body) == b'{"jsonrpc":"2.0","id":1,"result":"0x5143"}'
+    assert door.handle(body) == b'{"jsonrpc":"2.0","id":1,"result":"0x5143"}'
 
 
 @pytest.mark.parametrize("params", [b"", b',"params":null', b',"params":[]'])
 def test_params_may_be_left_out_or_null(door: Door, params: bytes) -> None:
-    answer = door.answer(b'{"jsonrpc":"2.0","id":1,"method":"eth_chainId"' + params + b"}")
+    answer = door.handle(b'{"jsonrpc":"2.0","id":1,"method":"eth_chainId"' + params + b"}")
     assert orjson.loads(answer)["result"] == "0x5143"
 
 
 @pytest.mark.parametrize("params", [{}, {"address": "0x"}, "0x", 1, True])
 def test_params_of_another_type_are_refused(door: Door, params: object) -> None:
-    error = door.request(message("eth_chainId", params=params))["error"]
+    error = door.exchange(message("eth_chainId", params=params))["error"]
     assert error == {"code": -32602, "message": "non-array args"}
 
 
@@ -71,19 +71,19 @@ def test_a_notification_runs_and_is_answered_with_silence(
 ) -> None:
     raw = "0x" + sign(nonce=6).hex()
     body = {"jsonrpc": "2.0", "method": "eth_sendRawTransaction", "params": [raw]}
-    assert door.answer(orjson.dumps(body)) == b""
+    assert door.handle(orjson.dumps(body)) == b""
     assert len(cluster.waiting) == 1
-    assert door.answer(b'{"jsonrpc":"2.0","method":"eth_noSuchMethod"}') == b""
+    assert door.handle(b'{"jsonrpc":"2.0","method":"eth_noSuchMethod"}') == b""
 
 
 def test_an_invalid_request_is_answered_with_the_id_it_has(door: Door) -> None:
     error = {"code": -32600, "message": "invalid request"}
-    assert door.request({"id": 9}) == {"jsonrpc": "2.0", "id": 9, "error": error}
-    assert door.request("hello") == {"jsonrpc": "2.0", "id": None, "error": error}
+    assert door.exchange({"id": 9}) == {"jsonrpc": "2.0", "id": 9, "error": error}
+    assert door.exchange("hello") == {"jsonrpc": "2.0", "id": None, "error": error}
 
 
 def test_a_body_that_is_not_json_is_a_parse_error_without_id(door: Door) -> None:
-    answer = orjson.loads(door.answer(b"{not json"))
+    answer = orjson.loads(door.handle(b"{not json"))
     assert (answer["id"], answer["error"]["code"]) == (None, -32700)
 
 
@@ -92,38 +92,38 @@ def test_a_body_that_is_not_json_is_a_parse_error_without_id(door: Door) -> None
 
 def test_a_batch_is_answered_in_its_order_with_every_id(door: Door) -> None:
     ids = [1, "x", None, 2.5, 1]
-    answers = door.request([message("eth_chainId", id=each) for each in ids])
+    answers = door.exchange([message("eth_chainId", id=each) for each in ids])
     assert [answer["id"] for answer in answers] == ids
 
 
 def test_a_bad_member_of_a_batch_does_not_disturb_the_others(door: Door) -> None:
     batch = [message("eth_chainId"), message("nope"), 7, message("eth_getBalance"), {"id": 5}]
-    answers = door.request(batch)
+    answers = door.exchange(batch)
     codes = [answer.get("error", {}).get("code") for answer in answers]
     assert codes == [None, -32601, -32600, -32602, -32600]
 
 
 def test_an_empty_batch_is_an_invalid_request(door: Door) -> None:
-    answer = door.request([])
+    answer = door.exchange([])
     assert answer["error"] == {"code": -32600, "message": "empty batch"}
 
 
 def test_a_batch_within_a_batch_is_an_invalid_request(door: Door) -> None:
-    (answer,) = door.request([[message("eth_chainId")]])
+    (answer,) = door.exchange([[message("eth_chainId")]])
     assert answer["error"]["code"] == -32600
 
 
 def test_a_batch_above_the_limit_is_refused_as_one(door: Door) -> None:
     whole = [message("eth_chainId")] * RPC_BATCH_MAX
-    assert len(door.request(whole)) == RPC_BATCH_MAX
-    answer = door.request([*whole, message("eth_chainId")])
+    assert len(door.exchange(whole)) == RPC_BATCH_MAX
+    answer = door.exchange([*whole, message("eth_chainId")])
     assert answer["error"] == {"code": -32600, "message": "batch too large"}
 
 
 def test_a_batch_of_notifications_is_answered_with_silence(door: Door) -> None:
     notification = {"jsonrpc": "2.0", "method": "eth_chainId"}
-    assert door.request([notification, notification]) is None
-    assert len(door.request([notification, message("eth_chainId")])) == 1
+    assert door.exchange([notification, notification]) is None
+    assert len(door.exchange([notification, message("eth_chainId")])) == 1
 
 
 def test_neighbouring_transactions_of_a_batch_reach_the_pool_together_and_in_order(
@@ -133,7 +133,7 @@ def test_neighbouring_transactions_of_a_batch_reach_the_pool_together_and_in_ord
     sends = [
         message("eth_sendRawTransaction", "0x" + raw.hex(), id=i) for i, raw in enumerate(raws)
     ]
-    answers = door.request([*sends[:3], message("eth_chainId", id=9), sends[3]])
+    answers = door.exchange([*sends[:3], message("eth_chainId", id=9), sends[3]])
     assert cluster.submitted == [raws[:3], raws[3:]]
     assert [answer["id"] for answer in answers] == [0, 1, 2, 9, 3]
     assert [answer["result"][:2] for answer in answers] == ["0x"] * 5
@@ -142,54 +142,54 @@ def test_neighbouring_transactions_of_a_batch_reach_the_pool_together_and_in_ord
 def test_a_refused_transaction_does_not_disturb_its_neighbours(door: Door) -> None:
     good, bad = "0x" + sign(nonce=6).hex(), "0x1234"
     sends = [message("eth_sendRawTransaction", raw) for raw in (good, bad, good)]
-    first, second, third = door.request(sends)
+    first, second, third = door.exchange(sends)
     assert "result" in first
     assert second["error"]["code"] == -32000
     assert third["error"] == {"code": -32000, "message": "already known"}
 
 
 def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: MemoryCluster) -> None:
-    cluster.outcome = bytes(RPC_BATCH_ANSWER_BYTES_MAX // 16)
-    answers = door.request([message("eth_call", CALL, id=i) for i in range(40)])
+    cluster.outcome = bytes(RPC_BATCH_RESPONSE_BYTES_MAX // 16)
+    answers = door.exchange([message("eth_call", CALL, id=i) for i in range(40)])
     refused = [each["id"] for each in answers if "error" in each]
     assert refused == list(range(16, 40))
     assert len(cluster.calls) == 16
     assert answers[-1]["error"] == {"code": -32003, "message": "response too large"}
 
 
-def test_answers_of_a_shortcut_count_towards_that_limit(cluster: MemoryCluster) -> None:
+def test_answers_of_a_fast_path_count_towards_that_limit(cluster: MemoryCluster) -> None:
     async def all_but_the_last(requests: Sequence[object]) -> list[str | None]:
-        return [*["0" * (RPC_BATCH_ANSWER_BYTES_MAX // 8)] * (len(requests) - 1), None]
+        return [*["0" * (RPC_BATCH_RESPONSE_BYTES_MAX // 8)] * (len(requests) - 1), None]
 
     door = Door(cluster, eth_call=all_but_the_last)
-    answers = door.request([message("eth_call", CALL, id=i) for i in range(9)])
+    answers = door.exchange([message("eth_call", CALL, id=i) for i in range(9)])
     assert [each["id"] for each in answers if "error" in each] == [8]
     assert not cluster.calls
 
 
-def test_a_batch_without_room_is_given_up_whole(door: Door, cluster: MemoryCluster) -> None:
+def test_a_batch_without_budget_is_given_up_whole(door: Door, cluster: MemoryCluster) -> None:
     cluster.outcome = bytes(1_000)
     door.room_bytes = 20 * 2_000
     with pytest.raises(Unavailable, match="too many large answers at once"):
-        door.request([message("eth_call", CALL, id=i) for i in range(40)])
+        door.exchange([message("eth_call", CALL, id=i) for i in range(40)])
     assert len(cluster.calls) == 32
     with pytest.raises(Unavailable):
-        door.request(message("eth_call", CALL))
+        door.exchange(message("eth_call", CALL))
 
 
 def test_an_answer_that_is_too_large_is_refused_alone(
     monkeypatch: pytest.MonkeyPatch, door: Door, cluster: MemoryCluster
 ) -> None:
-    monkeypatch.setattr(service, "RPC_ANSWER_BYTES_MAX", 1_000)
+    monkeypatch.setattr(service, "RPC_RESPONSE_BYTES_MAX", 1_000)
     cluster.outcome = bytes(1_000)
-    large, small = door.request([message("eth_call", CALL), message("eth_chainId")])
+    large, small = door.exchange([message("eth_call", CALL), message("eth_chainId")])
     assert large["error"] == {"code": -32003, "message": "response too large"}
     assert small["result"] == "0x5143"
 
 
 def test_a_spent_budget_refuses_what_is_left(door: Door) -> None:
     door.budget = 3
-    answers = door.request([message("eth_chainId", id=i) for i in range(5)])
+    answers = door.exchange([message("eth_chainId", id=i) for i in range(5)])
     refused = {"code": -32005, "message": "too many requests"}
     assert [answer.get("error") for answer in answers] == [None] * 3 + [refused] * 2
 
@@ -197,16 +197,16 @@ def test_a_spent_budget_refuses_what_is_left(door: Door) -> None:
 def test_a_body_without_a_valid_request_is_paid_for_and_takes_little_memory(door: Door) -> None:
     door.budget = 1_500
     tracemalloc.start()
-    door.answer(b"[" + b"1," * 999 + b"1]")
+    door.handle(b"[" + b"1," * 999 + b"1]")
     _, peak_bytes = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert peak_bytes < 2_000_000
-    assert door.request([1] * 1_000)["error"]["message"] == "too many requests"
+    assert door.exchange([1] * 1_000)["error"]["message"] == "too many requests"
 
 
 def test_a_proof_is_paid_for_slot_by_slot(door: Door) -> None:
     door.budget = 1_000
-    assert door.ask("eth_getProof", "0x" + "11" * 20, ["0x0"], "latest")
+    assert door.request("eth_getProof", "0x" + "11" * 20, ["0x0"], "latest")
     assert door.refusal("eth_getProof", "0x" + "11" * 20, ["0x0"] * 20, "latest")["code"] == -32005
 
 

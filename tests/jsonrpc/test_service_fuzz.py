@@ -70,7 +70,7 @@ def busy() -> Door:
 
 def check(door: Door, body: bytes) -> None:
     """The answer is empty or well-formed, and no bug was reported."""
-    answer = door.answer(body)
+    answer = door.handle(body)
     assert not door.faults
     parsed = orjson.loads(answer) if answer else []
     for each in parsed if isinstance(parsed, list) else [parsed]:

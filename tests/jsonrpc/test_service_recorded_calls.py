@@ -55,7 +55,7 @@ def comparable(answer: Any) -> Any:
 @pytest.mark.parametrize(("method", "name"), NAMES)
 def test_a_call_has_the_recorded_answer(method: str, name: str) -> None:
     request, recorded = execution_apis.conversation(method, name)
-    answer = recorded_door().request(request)
+    answer = recorded_door().exchange(request)
     assert comparable(answer) == comparable(recorded)
     if "result" in answer:
         assert execution_apis.complaint(method, answer["result"]) is None

@@ -63,31 +63,31 @@ SHAPES: list[tuple[str, tuple[object, ...]]] = [
 def test_results_have_the_published_shape(
     door: Door, method: str, params: tuple[object, ...]
 ) -> None:
-    assert execution_apis.complaint(method, door.ask(method, *params)) is None
+    assert execution_apis.complaint(method, door.request(method, *params)) is None
 
 
 @execution_apis.needed
 def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
     for block_number in ("0x0", "0x1", "0x2"):
-        block = door.ask("eth_getBlockByNumber", block_number, False)
+        block = door.request("eth_getBlockByNumber", block_number, False)
         by_hash = {
             "eth_getBlockByHash": (block["hash"], True),
             "eth_getBlockTransactionCountByHash": (block["hash"],),
             "eth_getTransactionByBlockHashAndIndex": (block["hash"], "0x0"),
         }
         for method, params in by_hash.items():
-            assert execution_apis.complaint(method, door.ask(method, *params)) is None
+            assert execution_apis.complaint(method, door.request(method, *params)) is None
         for transaction_hash in block["transactions"]:
             for method in ("eth_getTransactionByHash", "eth_getTransactionReceipt"):
-                result = door.ask(method, transaction_hash)
+                result = door.request(method, transaction_hash)
                 assert result is not None
                 assert execution_apis.complaint(method, result) is None
 
 
 @execution_apis.needed
 def test_the_checker_sees_a_missing_member_and_one_too_many(door: Door) -> None:
-    block = door.ask("eth_getBlockByNumber", "0x1", False)
-    receipt = door.ask("eth_getTransactionReceipt", block["transactions"][0])
+    block = door.request("eth_getBlockByNumber", "0x1", False)
+    receipt = door.request("eth_getTransactionReceipt", block["transactions"][0])
     check = execution_apis.complaint
     assert check("eth_getTransactionReceipt", receipt | {"shardId": "0x1"}) is not None
     del block["mixHash"]

@@ -25,7 +25,7 @@ class DoorProvider(JSONBaseProvider):
         self._door = door
 
     def make_request(self, method: RPCEndpoint, params: Any) -> RPCResponse:
-        answer = self._door.answer(self.encode_rpc_request(method, params))
+        answer = self._door.handle(self.encode_rpc_request(method, params))
         return self.decode_rpc_response(answer)
 
 

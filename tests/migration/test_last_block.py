@@ -12,7 +12,7 @@ from quarkparsec.migration.files import old_gas_limit
 from quarkparsec.migration.last_block import complete
 from quarkparsec.runners.block_context import STUB
 from quarkparsec.shard.blocks import rows
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place

@@ -28,7 +28,7 @@ from tests.ordering.places import Issued
 KEYS: Final = tuple(bytes([number]) for number in range(4))
 EMPTY: Final = 0
 
-Answer = tuple[str, Any]
+Response = tuple[str, Any]
 """A result to compare: its kind, and what was written or which label was missing."""
 
 
@@ -98,7 +98,7 @@ def random_candidate(name: int, random: Random) -> Issued:
 class SerialRun(NamedTuple):
     """The expected results at each position, and the final state."""
 
-    answers: list[tuple[Hash32, Answer]]
+    answers: list[tuple[Hash32, Response]]
     """The hash and the result of each transaction, in the order of execution."""
     state: dict[Key, Any]
 
@@ -137,7 +137,7 @@ def _run(program: Touching, label: Label, state: Mapping[Key, Any]) -> Outcome:
         return outcome
 
 
-def answer_of(ending: Any) -> Answer:
+def answer_of(ending: Any) -> Response:
     """The comparable part of a result. A failure's message doesn't count."""
     if isinstance(ending, Success):
         return "success", dict(ending.writes)

@@ -14,7 +14,7 @@ from web3 import Web3
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.contracts import KEEPS_LISTS
-from tests.processes.json_rpc import JsonRpc, Question, Refused
+from tests.processes.json_rpc import JsonRpc, Query, Refused
 from tests.processes.ledger import Ledger
 from tests.processes.recorder import Recorder
 from tests.processes.test_wallets import FEES, send
@@ -134,12 +134,12 @@ class Crowd:
     def _receipts(self, hashes: Sequence[str]) -> list[Any]:
         return self._ask([("eth_getTransactionReceipt", (each,)) for each in hashes])
 
-    def _ask(self, questions: Sequence[Question]) -> list[Any]:
-        """Repeat the questions while a shard is catching up. An error isn't the answer "no"."""
+    def _ask(self, queries: Sequence[Query]) -> list[Any]:
+        """Repeat the queries while a shard is catching up. An error isn't the answer "no"."""
         deadline = time.monotonic() + PATIENCE_S
         while True:
             try:
-                return self._rpc.ask_all(questions)
+                return self._rpc.request_all(queries)
             except (requests.RequestException, Refused):
                 if time.monotonic() > deadline:
                     raise

@@ -26,7 +26,7 @@ class Refused(Exception):
         return self.code == UNAVAILABLE
 
 
-Question = tuple[str, Sequence[Any]]
+Query = tuple[str, Sequence[Any]]
 """A method and its parameters."""
 
 
@@ -37,16 +37,16 @@ class JsonRpc:
         self._url: Final = url
         self._session: Final = requests.Session()
 
-    def ask(self, method: str, *arguments: Any) -> Any:
+    def request(self, method: str, *arguments: Any) -> Any:
         """The result of one request."""
         return _result(self._post(_call(0, method, arguments)))
 
-    def ask_all(self, questions: Sequence[Question]) -> list[Any]:
+    def request_all(self, queries: Sequence[Query]) -> list[Any]:
         """The results of many requests, in the same order, sent in as few batches as possible."""
         answers: list[Any] = []
-        for start in range(0, len(questions), BATCH_MAX):
-            part = questions[start : start + BATCH_MAX]
-            calls = [_call(index, *question) for index, question in enumerate(part)]
+        for start in range(0, len(queries), BATCH_MAX):
+            part = queries[start : start + BATCH_MAX]
+            calls = [_call(index, *query) for index, query in enumerate(part)]
             answers += map(_result, sorted(self._post(calls), key=lambda answer: answer["id"]))
         return answers
 

@@ -28,7 +28,7 @@ class Operator:
         self._url: Final = f"http://127.0.0.1:{cluster.admin_port}"
         self._data_dir: Final = cluster.data_dir
 
-    def ask(self, method: str, *params: Any) -> Any:
+    def request(self, method: str, *params: Any) -> Any:
         """The result of one request. Raises Refused, or requests.RequestException if the node can't be reached."""
         secret = (self._data_dir / "jwt.hex").read_text().strip()
         token = make_token(bytes.fromhex(secret), int(time.time()))
@@ -55,11 +55,11 @@ class Operator:
     # --- how many shards there are
 
     def shard_count(self) -> int:
-        return int(self.ask("admin_status")["shardCount"], 16)
+        return int(self.request("admin_status")["shardCount"], 16)
 
     def reshard(self, shard_count: int) -> int:
         """Double the shards. Returns the number of the root block that did it."""
-        answer = self.ask("admin_reshard", shard_count)
+        answer = self.request("admin_reshard", shard_count)
         assert int(answer["shardCount"], 16) == shard_count
         return int(answer["epoch"], 16)
 
@@ -71,7 +71,7 @@ class Operator:
 
     def holders(self) -> list[str]:
         """The slave of each shard."""
-        return [shard["slave"] for shard in self.ask("admin_status")["shards"]]
+        return [shard["slave"] for shard in self.request("admin_status")["shards"]]
 
     def begin_move(self, shard_id: int, slave: str) -> None:
         """Start to move a shard, as soon as both slaves are connected."""
@@ -87,17 +87,17 @@ class Operator:
     # --- internals
 
     def _status_if_swept(self) -> Any:
-        status = self.ask("admin_status")
+        status = self.request("admin_status")
         available = all(shard["available"] for shard in status["shards"])
         return status if status["sweptPercent"] == SWEPT and available else None
 
     def _last_move_if_over(self) -> Any:
-        last = self.ask("admin_status")["moves"][-1]
+        last = self.request("admin_status")["moves"][-1]
         return last if last["stage"] in ("done", "failed") else None
 
     def _may_move(self, shard_id: int, slave: str) -> bool:
         try:
-            self.ask("admin_moveShard", shard_id, slave)
+            self.request("admin_moveShard", shard_id, slave)
         except requests.RequestException:
             return False
         except Refused as refusal:

@@ -93,7 +93,7 @@ def _payer(shard: int) -> LocalAccount:
 def _fund(url: str, funder: LocalAccount) -> None:
     rpc = JsonRpc(url)
     for shard in range(SHARDS):
-        if int(rpc.ask("eth_getBalance", _payer(shard).address, "latest"), 16) < ETHER:
+        if int(rpc.request("eth_getBalance", _payer(shard).address, "latest"), 16) < ETHER:
             pay(rpc, funder, _payer(shard).address, 100 * ETHER)
 
 
@@ -123,7 +123,7 @@ def _ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
     deadline = time.monotonic() + PATIENCE_S
     while True:
         try:
-            return rpc.ask(method, *arguments)
+            return rpc.request(method, *arguments)
         except (Refused, requests.RequestException) as failure:
             if isinstance(failure, Refused) and failure.message.startswith(IT_ARRIVED):
                 return None  # the transaction had arrived, and only the answer was lost

@@ -19,7 +19,7 @@ from eth_account.signers.local import LocalAccount
 
 from tests.patience import PATIENCE_S
 from tests.processes.contracts import paying_at_birth
-from tests.processes.json_rpc import JsonRpc, Question, Refused
+from tests.processes.json_rpc import JsonRpc, Query, Refused
 from tests.processes.ledger import TRASH, Ledger, ListPlace, call_data, read_purse
 from tests.serializability.append_history import (
     EARLIEST,
@@ -85,7 +85,7 @@ class Recorder(threading.Thread):
         self.cuts: Final[list[Cut]] = []
         self.replaced: Final[list[str]] = []
         """Hashes of transactions that others replaced."""
-        self.setbacks: Final[list[str]] = []
+        self.failures: Final[list[str]] = []
         """Temporary errors: a node couldn't be reached, or a shard was unavailable."""
         self.error: BaseException | None = None
         """The error that ended the client."""
@@ -98,7 +98,7 @@ class Recorder(threading.Thread):
         self._used: Final[list[str]] = []
         """Transactions whose nonces are used."""
         self.next_nonce = int(
-            self._gateway().ask("eth_getTransactionCount", account.address, "latest"), 16
+            self._gateway().request("eth_getTransactionCount", account.address, "latest"), 16
         )
 
     def run(self) -> None:
@@ -128,7 +128,7 @@ class Recorder(threading.Thread):
         """Read all lists and purses."""
         start = time.monotonic()
         gateway = self._gateway()
-        block = int(gateway.ask("eth_blockNumber"), 16)
+        block = int(gateway.request("eth_blockNumber"), 16)
         self._look(gateway, start, block, self._ledger.all_lists())
 
     def _read(self) -> None:
@@ -137,19 +137,19 @@ class Recorder(threading.Thread):
         contract = self._chance.choice(self._ledger.contracts)
         places = self._chance.sample(self._ledger.open_lists(contract), 2)
         call = {"to": contract, "data": "0x" + call_data(places, TRASH, 0, ()).hex()}
-        output = bytes.fromhex(self._gateway().ask("eth_call", call, "latest")[2:])
+        output = bytes.fromhex(self._gateway().request("eth_call", call, "latest")[2:])
         self._record("read", start, _lists_in(places, output))
 
     def _cut(self) -> None:
         """Read lists and purses of all shards at the latest block."""
         start = time.monotonic()
         gateway = self._gateway()
-        self._look(gateway, start, int(gateway.ask("eth_blockNumber"), 16), self._open_lists())
+        self._look(gateway, start, int(gateway.request("eth_blockNumber"), 16), self._open_lists())
 
     def _read_past(self) -> None:
         """Read lists and purses of all shards at an older block."""
         gateway = self._gateway()
-        head = int(gateway.ask("eth_blockNumber"), 16)
+        head = int(gateway.request("eth_blockNumber"), 16)
         block = max(0, head - self._chance.randrange(PAST_BLOCKS))
         self._look(gateway, EARLIEST, block, self._open_lists())
 
@@ -157,13 +157,13 @@ class Recorder(threading.Thread):
         self, gateway: JsonRpc, start: float, block: int, places: Sequence[ListPlace]
     ) -> None:
         purses, at = self._ledger.purses(), hex(block)
-        balances: list[Question] = [
+        balances: list[Query] = [
             ("eth_getBalance", (address, at)) for address in (*purses, *self._everybody)
         ]
-        words: list[Question] = [
+        words: list[Query] = [
             ("eth_getStorageAt", (place.contract, hex(place.slot), at)) for place in places
         ]
-        answers = gateway.ask_all(balances + words)
+        answers = gateway.request_all(balances + words)
         money = [int(answer, 16) for answer in answers[: len(balances)]]
         lists = b"".join(bytes.fromhex(answer[2:]) for answer in answers[len(balances) :])
         seen = [*map(read_purse, purses, money), *_lists_in(places, lists)]
@@ -187,7 +187,7 @@ class Recorder(threading.Thread):
         if not self._used:
             return
         try:
-            self._gateway().ask("eth_sendRawTransaction", self._chance.choice(self._used))
+            self._gateway().request("eth_sendRawTransaction", self._chance.choice(self._used))
         except Refused as refusal:
             if refusal.is_passing or refusal.message.startswith(IS_USED):
                 return
@@ -252,7 +252,7 @@ class Recorder(threading.Thread):
 
     def _submit(self, attempt: Attempt) -> None:
         try:
-            self._gateway().ask("eth_sendRawTransaction", attempt.raw)
+            self._gateway().request("eth_sendRawTransaction", attempt.raw)
         except Refused as refusal:
             if not refusal.message.startswith(IS_KNOWN):
                 raise
@@ -271,9 +271,9 @@ class Recorder(threading.Thread):
 
     def _receipt(self, attempt: Attempt) -> Any:
         try:
-            return self._gateway().ask("eth_getTransactionReceipt", attempt.hash)
+            return self._gateway().request("eth_getTransactionReceipt", attempt.hash)
         except (requests.RequestException, Refused) as error:
-            self.setbacks.append(str(error))
+            self.failures.append(str(error))
             return None  # the caller asks again
 
     def _finish(self, attempts: Sequence[Attempt], chosen: Attempt, receipt: Any) -> None:
@@ -297,15 +297,15 @@ class Recorder(threading.Thread):
     # --- internals
 
     def _try(self, deed: Callable[[], object]) -> bool:
-        """Whether it succeeded. Temporary errors are recorded as setbacks."""
+        """Whether it succeeded. Temporary errors are recorded as failures."""
         try:
             deed()
         except requests.RequestException as error:
-            self.setbacks.append(str(error))
+            self.failures.append(str(error))
         except Refused as refusal:
             if not refusal.is_passing:
                 raise
-            self.setbacks.append(refusal.message)
+            self.failures.append(refusal.message)
         else:
             return True
         time.sleep(POLL_S)

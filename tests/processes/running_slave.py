@@ -28,4 +28,4 @@ def running_slave(cluster: RunningCluster, name: str) -> Iterator[subprocess.Pop
 
 def _wait_until_joined(cluster: RunningCluster, name: str) -> None:
     operator, joined = Operator(cluster), {"name": name, "connected": True}
-    wait_for(lambda: joined in operator.ask("admin_status")["slaves"], f"{name} doesn't join")
+    wait_for(lambda: joined in operator.request("admin_status")["slaves"], f"{name} doesn't join")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from tests.processes.json_rpc import JsonRpc, Question
+from tests.processes.json_rpc import JsonRpc, Query
 from tests.processes.running_cluster import RunningCluster
 
 DIFFERENCES_SHOWN: Final = 10
@@ -17,7 +17,7 @@ SLOTS: Final = ("0x0", "0x1")
 
 
 class Scrapbook:
-    """Questions about the past, whose answers must never change. They are first asked on creation."""
+    """Queries about the past, whose answers must never change. They are first asked on creation."""
 
     def __init__(
         self,
@@ -30,15 +30,15 @@ class Scrapbook:
         """`waiting` are hashes of transactions in the pools. `keys` are shard keys whose networks are asked, too."""
         self._rpc: Final = JsonRpc(cluster.url)
         self._networks: Final = [JsonRpc(f"{cluster.url}/key/{key:08x}") for key in keys]
-        head = int(self._rpc.ask("eth_blockNumber"), 16)
-        self._state: Final = _state_questions([*accounts, *contracts], range(head + 1))
-        self._calls: Final[list[Question]] = [
+        head = int(self._rpc.request("eth_blockNumber"), 16)
+        self._state: Final = _state_queries([*accounts, *contracts], range(head + 1))
+        self._calls: Final[list[Query]] = [
             ("eth_call", ({"to": contract}, hex(number)))
             for contract in contracts
             for number in (head - 1, head)
         ]
-        self._chain: Final = self._chain_questions(head)
-        self._pool: Final[list[Question]] = [
+        self._chain: Final = self._chain_queries(head)
+        self._pool: Final[list[Query]] = [
             *[("eth_getTransactionByHash", (each,)) for each in waiting],
             *[("eth_getTransactionCount", (each, "pending")) for each in accounts],
             *[("eth_getTransactionCount", (each, "latest")) for each in accounts],
@@ -46,14 +46,14 @@ class Scrapbook:
         self.answers: Final = self.look()
 
     def look(self) -> dict[str, Any]:
-        """Ask all questions. Returns the answers by question."""
-        questions = [*self._state, *self._calls, *self._chain, *self._pool]
-        answers = dict(zip(map(str, questions), self._rpc.ask_all(questions), strict=True))
+        """Ask all queries. Returns the answers by query."""
+        queries = [*self._state, *self._calls, *self._chain, *self._pool]
+        answers = dict(zip(map(str, queries), self._rpc.request_all(queries), strict=True))
         for number, network in enumerate(self._networks):
-            seen = network.ask_all(self._state)
+            seen = network.request_all(self._state)
             answers |= {
-                f"network {number}: {question}": answer
-                for question, answer in zip(self._state, seen, strict=True)
+                f"network {number}: {query}": answer
+                for query, answer in zip(self._state, seen, strict=True)
             }
         return answers
 
@@ -61,15 +61,17 @@ class Scrapbook:
         """All answers are still the same."""
         now = self.look()
         different = [
-            f"{question}: {before} → {now[question]}"
-            for question, before in self.answers.items()
-            if now[question] != before
+            f"{query}: {before} → {now[query]}"
+            for query, before in self.answers.items()
+            if now[query] != before
         ]
         assert not different, "\n".join(different[:DIFFERENCES_SHOWN])
 
-    def _chain_questions(self, head: int) -> list[Question]:
+    def _chain_queries(self, head: int) -> list[Query]:
         numbers = [hex(number) for number in range(head + 1)]
-        blocks = self._rpc.ask_all([("eth_getBlockByNumber", (each, True)) for each in numbers])
+        blocks = self._rpc.request_all(
+            [("eth_getBlockByNumber", (each, True)) for each in numbers]
+        )
         hashes = [each["hash"] for block in blocks for each in block["transactions"]]
         return [
             *[("eth_getBlockByNumber", (each, True)) for each in numbers],
@@ -95,7 +97,7 @@ class Scrapbook:
         ]
 
 
-def _state_questions(addresses: Sequence[str], numbers: range) -> list[Question]:
+def _state_queries(addresses: Sequence[str], numbers: range) -> list[Query]:
     tags = [hex(number) for number in numbers]
     return [
         (method, (address, *extra, tag))

@@ -70,7 +70,7 @@ def etcd_leader(cluster: RunningCluster) -> str:
 def _leader(url: str) -> str:
     """The leading master; "" if there is none, or not all shards take part yet."""
     try:
-        view = JsonRpc(url).ask("qp_getCluster")
+        view = JsonRpc(url).request("qp_getCluster")
     except (requests.RequestException, Refused):
         return ""
     is_whole = all(shard["available"] for shard in view["shards"]) and not view["trouble"]

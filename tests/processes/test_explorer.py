@@ -42,7 +42,7 @@ class Diary:
             self._lists.setdefault(address, []).insert(0, sent)
         return sent
 
-    def ask(self, method: str, *params: Any) -> Any:
+    def request(self, method: str, *params: Any) -> Any:
         """A result, which must match its schema."""
         result = self._cluster.rpc(method, *params)
         (entry,) = (each for each in self._document["methods"] if each["name"] == method)
@@ -56,9 +56,9 @@ class Diary:
             assert self._leaf(address, "After", "firstPage", -1) == expected[::-1]
         for address, hashes in self._sent.items():
             for nonce, sent in enumerate([*hashes, None]):
-                assert self.ask("ots_getTransactionBySenderAndNonce", address, nonce) == sent
+                assert self.request("ots_getTransactionBySenderAndNonce", address, nonce) == sent
         for address, (sent, creator) in self.creations.items():
-            assert self.ask("ots_getContractCreator", address) == {
+            assert self.request("ots_getContractCreator", address) == {
                 "hash": sent,
                 "creator": creator.lower(),
             }
@@ -67,7 +67,7 @@ class Diary:
         found: list[Any] = []
         for _ in range(20):
             block = int(found[-1]["blockNumber"], 16) if found else 0
-            page = self.ask(f"ots_searchTransactions{direction}", address, block, 2)
+            page = self.request(f"ots_searchTransactions{direction}", address, block, 2)
             found += page["txs"][::step]
             if page[end]:
                 return [each["hash"] for each in found]
@@ -104,16 +104,16 @@ def use_the_contracts(diary: Diary, factory_nonce: int) -> str:
 
 def ask_as_indexers_do(diary: Diary, sent: str) -> None:
     """The requests of graph-node, of Blockscout, and the other ones of Otterscan."""
-    block = diary.ask("eth_getTransactionReceipt", sent)["blockNumber"]
+    block = diary.request("eth_getTransactionReceipt", sent)["blockNumber"]
     wanted = {"fromBlock": "0x0", "toBlock": block, "fromAddress": [], "toAddress": [PAYER]}
-    assert diary.ask("trace_filter", wanted | {"mode": "union"})[-1]["transactionHash"] == sent
+    assert diary.request("trace_filter", wanted | {"mode": "union"})[-1]["transactionHash"] == sent
     options = {"tracer": "callTracer", "timeout": "5s"}
-    trace = diary.ask("debug_traceTransaction", sent, options)
-    assert diary.ask("debug_traceBlockByNumber", block, options) == [
+    trace = diary.request("debug_traceTransaction", sent, options)
+    assert diary.request("debug_traceBlockByNumber", block, options) == [
         {"txHash": sent, "result": trace}
     ]
-    assert len(diary.ask("ots_traceTransaction", sent)) == 3
-    assert len(diary.ask("ots_getInternalOperations", sent)) == 2
-    assert diary.ask("ots_getBlockDetails", block)["block"]["transactionCount"] == 1
-    assert len(diary.ask("ots_getBlockTransactions", block, 0, 25)["receipts"]) == 1
-    assert diary.ask("erigon_getHeaderByNumber", block)["number"] == block
+    assert len(diary.request("ots_traceTransaction", sent)) == 3
+    assert len(diary.request("ots_getInternalOperations", sent)) == 2
+    assert diary.request("ots_getBlockDetails", block)["block"]["transactionCount"] == 1
+    assert len(diary.request("ots_getBlockTransactions", block, 0, 25)["receipts"]) == 1
+    assert diary.request("erigon_getHeaderByNumber", block)["number"] == block

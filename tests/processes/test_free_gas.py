@@ -44,16 +44,16 @@ def test_a_thousand_accounts_without_money_send_transactions(
         fields = {"to": receiver.address, "value": 0, "gas": 21_000, "nonce": 0, "gasPrice": 0}
         signed = sender.sign_transaction({**fields, "chainId": 20803})
         hashes.append(signed.hash.to_0x_hex())
-        rpc.ask("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex())
+        rpc.request("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex())
         crossing[home_shard(recipient(sender)) == home_shard(recipient(receiver))] += 1
     assert min(crossing.values()) > COUNT / SHARDS / 2
     deadline = time.monotonic() + PATIENCE_S
     while hashes:
         assert time.monotonic() < deadline, f"{len(hashes)} receipts never came"
-        receipts = rpc.ask_all([("eth_getTransactionReceipt", (each,)) for each in hashes])
+        receipts = rpc.request_all([("eth_getTransactionReceipt", (each,)) for each in hashes])
         assert all(each["status"] == "0x1" for each in receipts if each is not None)
         hashes = [each for each, receipt in zip(hashes, receipts, strict=True) if receipt is None]
-    counts = rpc.ask_all(
+    counts = rpc.request_all(
         [("eth_getTransactionCount", (each.address, "latest")) for each in accounts]
     )
     assert set(counts) == {"0x1"}
@@ -61,6 +61,6 @@ def test_a_thousand_accounts_without_money_send_transactions(
 
 def test_wallets_are_told_that_gas_costs_nothing(cluster: RunningCluster) -> None:
     rpc = JsonRpc(cluster.url)
-    assert rpc.ask("eth_gasPrice") == "0x0"
-    assert rpc.ask("eth_maxPriorityFeePerGas") == "0x0"
-    assert rpc.ask("eth_getBlockByNumber", "latest", False)["baseFeePerGas"] == "0x0"
+    assert rpc.request("eth_gasPrice") == "0x0"
+    assert rpc.request("eth_maxPriorityFeePerGas") == "0x0"
+    assert rpc.request("eth_getBlockByNumber", "latest", False)["baseFeePerGas"] == "0x0"

@@ -44,7 +44,7 @@ def test_receipts_stay_when_the_leading_master_is_killed(cluster: RunningCluster
     for url in gateways(cluster):
         rpc = JsonRpc(url)
         pay(rpc, ALICE, BOB.address, 1)
-        found = rpc.ask("eth_getTransactionReceipt", receipt["transactionHash"].to_0x_hex())
+        found = rpc.request("eth_getTransactionReceipt", receipt["transactionHash"].to_0x_hex())
         assert int(found["blockNumber"], 16) == receipt["blockNumber"]
 
 
@@ -85,10 +85,10 @@ def test_a_gateway_that_hears_only_from_an_old_master_calls_no_block_the_latest(
             until_replaced(cluster, old)
             pay(JsonRpc(cluster.url), ALICE, BOB.address, 1)
             with pytest.raises(Refused, match="no master leads"):
-                cut_off.ask("eth_blockNumber")
+                cut_off.request("eth_blockNumber")
         with pytest.raises(Refused, match="no master leads"):
-            cut_off.ask("eth_blockNumber")
-        assert int(cut_off.ask("eth_chainId"), 16) == 20803
+            cut_off.request("eth_blockNumber")
+        assert int(cut_off.request("eth_chainId"), 16) == 20803
 
 
 def test_the_chain_stops_while_etcd_has_no_majority_and_then_goes_on(
@@ -98,13 +98,13 @@ def test_the_chain_stops_while_etcd_has_no_majority_and_then_goes_on(
     pay(rpc, ALICE, BOB.address, 1)
     with paused(cluster, "etcd-0"), paused(cluster, "etcd-1"):
         wait_for(lambda: refuses(rpc, "eth_blockNumber"), "the chain goes on without etcd")
-        assert rpc.ask("eth_getBlockByNumber", "0x1", False)["number"] == "0x1"
+        assert rpc.request("eth_getBlockByNumber", "0x1", False)["number"] == "0x1"
     pay(rpc, ALICE, BOB.address, 1)
 
 
 def refuses(rpc: JsonRpc, method: str) -> bool:
     try:
-        rpc.ask(method)
+        rpc.request(method)
     except Refused as refusal:
         return "no master leads" in refusal.message
     return False
@@ -113,14 +113,14 @@ def refuses(rpc: JsonRpc, method: str) -> bool:
 def test_a_master_with_an_emptied_disk_is_complete_before_it_leads(
     cluster: RunningCluster,
 ) -> None:
-    before = JsonRpc(cluster.url).ask("eth_getBlockByNumber", "0x1", False)
+    before = JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False)
     emptied = next(name for name in ("master-0", "master-1") if name != leader(cluster))
     shutil.rmtree(cluster.data_dir / emptied)
     cluster.kill(emptied)
     while leader(cluster) != emptied:
         replace_leader(cluster)
     pay(JsonRpc(cluster.url), ALICE, BOB.address, 1)
-    assert JsonRpc(cluster.url).ask("eth_getBlockByNumber", "0x1", False) == before
+    assert JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False) == before
 
 
 def test_one_master_becomes_three_and_then_one_again(tmp_path: Path) -> None:

@@ -38,7 +38,7 @@ def test_no_news_is_missed_or_doubled(tmp_path: Path) -> None:
             ("eth_subscribe", ["newPendingTransactions"]),
             ("qp_subscribe", ["cluster"]),
         )
-        filter_id = doors[0].ask("eth_newFilter", {"address": counter})
+        filter_id = doors[0].request("eth_newFilter", {"address": counter})
         polled: list[Any] = []
         sent = []
 
@@ -62,7 +62,7 @@ def test_no_news_is_missed_or_doubled(tmp_path: Path) -> None:
         cluster.kill("master-0")
         call_and_poll()
 
-        expected = doors[0].ask("eth_getLogs", {"fromBlock": "0x0", "address": counter})
+        expected = doors[0].request("eth_getLogs", {"fromBlock": "0x0", "address": counter})
         assert [log["transactionHash"] for log in expected] == sent
         polled.extend(poll(doors[1], filter_id))
         assert polled == expected
@@ -78,7 +78,7 @@ def poll(door: JsonRpc, filter_id: str) -> list[Any]:
 
     def changes() -> list[list[Any]]:
         try:
-            return [door.ask("eth_getFilterChanges", filter_id)]
+            return [door.request("eth_getFilterChanges", filter_id)]
         except Refused as refusal:
             if not refusal.is_passing:
                 raise
@@ -91,10 +91,10 @@ def poll(door: JsonRpc, filter_id: str) -> list[Any]:
 def test_a_filter_outlives_the_gateway_that_made_it(cluster: RunningCluster) -> None:
     door = JsonRpc(cluster.url)
     with running_gateway(cluster) as url:
-        filter_id = JsonRpc(url).ask("eth_newBlockFilter")
+        filter_id = JsonRpc(url).request("eth_newBlockFilter")
     send(cluster.web3(), ALICE, to=BOB.address, value=1, **FEES)
-    assert door.ask("eth_getFilterChanges", filter_id)
-    assert door.ask("eth_uninstallFilter", filter_id)
+    assert door.request("eth_getFilterChanges", filter_id)
+    assert door.request("eth_uninstallFilter", filter_id)
 
 
 def test_web3_subscribes_over_a_websocket(cluster: RunningCluster) -> None:

@@ -18,7 +18,7 @@ from quarkparsec.types import ShardKey, home_key
 from tests.cluster.commands.backups.test_backup import restored
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
-from tests.processes.json_rpc import BATCH_MAX, UNAVAILABLE, Question
+from tests.processes.json_rpc import BATCH_MAX, UNAVAILABLE, Query
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.succession import leader, replace_leader
@@ -48,7 +48,7 @@ NOT_ABOUT_OLD_BLOCKS: Final = {
 }
 
 
-def about_transaction(receipt: Any) -> Iterator[Question]:
+def about_transaction(receipt: Any) -> Iterator[Query]:
     known, index = receipt["transactionHash"], receipt["transactionIndex"]
     plain = """eth_getTransactionByHash eth_getTransactionReceipt trace_transaction ots_traceTransaction
         ots_getInternalOperations ots_getTransactionError qp_getTransactionStatus qp_getTicket
@@ -59,7 +59,7 @@ def about_transaction(receipt: Any) -> Iterator[Question]:
     yield "eth_getTransactionByBlockNumberAndIndex", [receipt["blockNumber"], index]
 
 
-def about_block(number: str, known: str) -> Iterator[Question]:
+def about_block(number: str, known: str) -> Iterator[Query]:
     by_number = """eth_getBlockReceipts eth_getBlockTransactionCountByNumber eth_getUncleCountByBlockNumber
         trace_block ots_getBlockDetails erigon_getHeaderByNumber debug_getRawHeader debug_getRawBlock
         debug_getRawReceipts"""
@@ -83,7 +83,7 @@ def about_block(number: str, known: str) -> Iterator[Question]:
         yield "qp_getLogsByFingerprint", [{"epoch": number, "lane": "0x1", "n": "0x0"}, shard]
 
 
-def about_account(address: str, number: str, sender: str) -> Iterator[Question]:
+def about_account(address: str, number: str, sender: str) -> Iterator[Query]:
     for method in ("eth_getBalance", "eth_getTransactionCount", "eth_getCode", "ots_hasCode"):
         yield method, [address, number]
     for method in ("qp_getBalance", "qp_getTransactionCount"):
@@ -99,8 +99,8 @@ def about_account(address: str, number: str, sender: str) -> Iterator[Question]:
     yield "ots_searchTransactionsBefore", [address, int(number, 16), 2]
 
 
-def make_history(cluster: RunningCluster) -> list[Question]:
-    """Fill some blocks. Returns the questions about them."""
+def make_history(cluster: RunningCluster) -> list[Query]:
+    """Fill some blocks. Returns the queries about them."""
     w3, hashes = cluster.web3(), []
     accounts = [one for one in ACCOUNTS if home_key(recipient(one)) % 8 >= 4][:2]
     visitor = somebody("visitor", 1)
@@ -126,24 +126,24 @@ def make_history(cluster: RunningCluster) -> list[Question]:
         hashes.append(cluster.rpc("eth_sendRawTransaction", "0x" + raw.hex()))
         w3.eth.wait_for_transaction_receipt(hashes[-1], poll_latency=0.01)
     receipts = [cluster.rpc("eth_getTransactionReceipt", each) for each in hashes]
-    questions = [one for each in receipts for one in about_transaction(each)]
+    queries = [one for each in receipts for one in about_transaction(each)]
     for each in (receipts[0], receipts[4], receipts[-1]):
-        questions += about_block(each["blockNumber"], each["blockHash"])
+        queries += about_block(each["blockNumber"], each["blockHash"])
     for each in (receipts[0], receipts[-1]):
         for address in addresses:
-            questions += about_account(address, each["blockNumber"], ACCOUNTS[1].address)
+            queries += about_account(address, each["blockNumber"], ACCOUNTS[1].address)
     return [
-        *questions,
+        *queries,
         *(("ots_getContractCreator", [each]) for each in addresses[3:]),
         ("ots_getTransactionBySenderAndNonce", [payer.address, 1]),
         ("ots_searchTransactionsAfter", [payer.address, 0, 2]),
     ]
 
 
-def answers(cluster: RunningCluster, questions: Sequence[Question]) -> list[Any]:
+def answers(cluster: RunningCluster, queries: Sequence[Query]) -> list[Any]:
     """The results and errors at the cluster's URL, and then at that of a key."""
 
-    def ask(url: str, part: Sequence[Question]) -> list[Any] | None:
+    def ask(url: str, part: Sequence[Query]) -> list[Any] | None:
         body: Any = [{"jsonrpc": "2.0", "id": 0, "method": m, "params": p} for m, p in part]
         found = requests.post(url, json=body, timeout=120).json()
         is_passing = any(each.get("error", {}).get("code") == UNAVAILABLE for each in found)
@@ -152,17 +152,17 @@ def answers(cluster: RunningCluster, questions: Sequence[Question]) -> list[Any]
     return [
         each
         for url in (cluster.url, f"{cluster.url}/key/{KEY:08x}")
-        for at in range(0, len(questions), BATCH_MAX)
+        for at in range(0, len(queries), BATCH_MAX)
         for each in wait_for(
-            lambda url=url, at=at: ask(url, questions[at : at + BATCH_MAX]),  # type: ignore[misc]
+            lambda url=url, at=at: ask(url, queries[at : at + BATCH_MAX]),  # type: ignore[misc]
             "a shard stays away",
         )
     ]
 
 
-def check(cluster: RunningCluster, questions: list[Question], before: list[Any]) -> None:
-    compared = zip(2 * questions, before, answers(cluster, questions), strict=True)
-    assert [(question, was, now) for question, was, now in compared if was != now] == []
+def check(cluster: RunningCluster, queries: list[Query], before: list[Any]) -> None:
+    compared = zip(2 * queries, before, answers(cluster, queries), strict=True)
+    assert [(query, was, now) for query, was, now in compared if was != now] == []
 
 
 def test_every_method_is_asked_or_has_a_reason_not_to_be() -> None:
@@ -179,26 +179,26 @@ def test_every_method_is_asked_or_has_a_reason_not_to_be() -> None:
 def test_answers_about_old_blocks_never_change(tmp_path: Path) -> None:
     with RunningCluster(tmp_path / "data", "--replicas", "3") as cluster:
         leader(cluster)
-        operator, questions = Operator(cluster), make_history(cluster)
-        before = answers(cluster, questions)
-        answered = {m for (m, _), each in zip(questions, before, strict=False) if "result" in each}
-        assert answered == {method for method, _ in questions}
+        operator, queries = Operator(cluster), make_history(cluster)
+        before = answers(cluster, queries)
+        answered = {m for (m, _), each in zip(queries, before, strict=False) if "result" in each}
+        assert answered == {method for method, _ in queries}
         operator.reshard(8)
-        check(cluster, questions, before)
+        check(cluster, queries, before)
         operator.wait_until_swept()
         operator.reshard(16)
         operator.wait_until_swept()
-        check(cluster, questions, before)
+        check(cluster, queries, before)
         cluster.kill(operator.holders()[0])
         replace_leader(cluster)
-        check(cluster, questions, before)
+        check(cluster, queries, before)
         path, _ = back_up(cluster.data_dir, tmp_path, 30, lambda _, steps: iter(steps))
     with restored(path, tmp_path / "restored", "--replicas", "1") as cluster:
         leader(cluster)
         operator = Operator(cluster)  # only a slave without a replica copies a shard
         other = next(each for each in ("slave-0", "slave-1") if each != operator.holders()[4])
         assert operator.move(4, other)["stage"] == "done"
-        check(cluster, questions, before)
+        check(cluster, queries, before)
 
 
 def test_an_old_block_keeps_its_hashes_and_the_balance_of_a_future_contract(

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.processes
 GAS: Final = 2**24
 """The transaction gas limit."""
 
-ANSWER_S: Final = 3.0
+RESPONSE_S: Final = 3.0
 DAWDLING: Final = deploying(b"\x5b" * 24_000 + assemble("0 JUMP"))
 """An endless loop of JUMPDEST, the cheapest instruction."""
 
@@ -99,7 +99,7 @@ def test_a_process_answers_while_its_evm_is_busy(cluster: RunningCluster) -> Non
         slowest_s = max(slowest_s, time.monotonic() - began)
         if cluster.rpc("eth_getTransactionReceipt", "0x" + poison.hex()) is not None:
             break
-    assert slowest_s < ANSWER_S
+    assert slowest_s < RESPONSE_S
 
 
 def said_by_master(cluster: RunningCluster) -> str:

@@ -36,7 +36,7 @@ def test_another_slave_takes_the_replicas_of_one_that_is_lost(tmp_path: Path) ->
                     "slave-2",
                     "slave-3",
                 }
-            operator.ask("admin_moveShard", 2, "slave-3")  # it has a replica, so it only leads
+            operator.request("admin_moveShard", 2, "slave-3")  # it has a replica, so it only leads
             wait_for(lambda: operator.holders()[2] == "slave-3", "slave-3 doesn't lead shard 2")
             before = len(crowd.receipts)
             crowd.work_until(lambda: len(crowd.receipts) >= before + 3 * CLIENTS)
@@ -51,5 +51,5 @@ def test_another_slave_takes_the_replicas_of_one_that_is_lost(tmp_path: Path) ->
 
 def replicas(operator: Operator) -> list[list[str]]:
     """The slaves that have each shard."""
-    shards: list[Any] = operator.ask("admin_status")["shards"]
+    shards: list[Any] = operator.request("admin_status")["shards"]
     return [[each["name"] for each in shard["replicas"]] for shard in shards]

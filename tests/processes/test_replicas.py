@@ -13,7 +13,7 @@ import pytest
 
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.replication.standing import read_standing
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.types import ShardId
 from tests.cluster.commands.auditing.test_command import a_wei_more, audit, with_store
 from tests.faults.test_kill import check_books
@@ -140,6 +140,6 @@ def contents(path: Path) -> tuple[int, bytes]:
     store = LevelDBStore(path)
     try:
         rows = [each for each in store.scan(b"", b"\xff") if not each[0].startswith(OWN_ROWS)]
-        return read_standing(store).epoch, keccak(repr(rows).encode())
+        return read_applied_position(store).epoch, keccak(repr(rows).encode())
     finally:
         store.close()

@@ -150,7 +150,7 @@ def test_many_clients_read_and_write_during_splits(tmp_path: Path) -> None:
         crowd.check_nonces()
         crowd.check_money({})
         crowd.check_order()
-        refused = [words for recorder in crowd.recorders for words in recorder.setbacks]
+        refused = [words for recorder in crowd.recorders for words in recorder.failures]
         assert refused == []  # no client had to retry
 
 
@@ -201,10 +201,10 @@ def test_invalid_input_gets_a_clear_error_and_changes_nothing(
     cluster: RunningCluster, shard_count: Any, words: str
 ) -> None:
     operator = Operator(cluster)
-    before = operator.ask("admin_status")["slaves"], operator.shard_count()
+    before = operator.request("admin_status")["slaves"], operator.shard_count()
     with pytest.raises(Refused, match=words):
-        operator.ask("admin_reshard", shard_count)
-    assert (operator.ask("admin_status")["slaves"], operator.shard_count()) == before
+        operator.request("admin_reshard", shard_count)
+    assert (operator.request("admin_status")["slaves"], operator.shard_count()) == before
 
 
 def test_the_script_doubles_the_shards_until_there_are_enough(tmp_path: Path) -> None:

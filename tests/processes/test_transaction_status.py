@@ -37,7 +37,7 @@ def committed(door: JsonRpc, transaction_hash: str) -> Any:
     """Wait until the transaction is committed. Returns its status."""
 
     def status_if_committed() -> Any:
-        status = door.ask("qp_getTransactionStatus", transaction_hash)
+        status = door.request("qp_getTransactionStatus", transaction_hash)
         assert status is not None, "an acknowledged transaction must never be unknown"
         return status if status["stage"] == "committed" else None
 
@@ -52,7 +52,7 @@ def test_any_gateway_can_follow_an_acknowledged_transaction_into_its_block(
     with running_gateway(cluster) as url:
         other = JsonRpc(url)
         gapped = signed_payment(w3, ALICE, ahead=1)
-        ack = door.ask("qp_sendRawTransaction", gapped)
+        ack = door.request("qp_sendRawTransaction", gapped)
         assert (ack["stage"], ack["shardId"]) == ("admitted", "0x2")
         waiting = {
             "stage": "admitted",
@@ -65,30 +65,30 @@ def test_any_gateway_can_follow_an_acknowledged_transaction_into_its_block(
             "transactionIndex": None,
         }
         for each in (door, other):
-            assert each.ask("qp_getTransactionStatus", ack["transactionHash"]) == waiting
+            assert each.request("qp_getTransactionStatus", ack["transactionHash"]) == waiting
             with pytest.raises(Refused, match="already known"):
-                each.ask("eth_sendRawTransaction", gapped)
-        first = door.ask("eth_sendRawTransaction", signed_payment(w3, ALICE))
+                each.request("eth_sendRawTransaction", gapped)
+        first = door.request("eth_sendRawTransaction", signed_payment(w3, ALICE))
         before, after = (committed(other, each) for each in (first, ack["transactionHash"]))
         places = [status["fingerprint"] for status in (before, after)]
         assert places[1] == {**places[0], "n": hex(int(places[0]["n"], 16) + 1)}
         assert int(after["epoch"], 16) >= int(ack["epoch"], 16)
-        receipt = door.ask("eth_getTransactionReceipt", ack["transactionHash"])
+        receipt = door.request("eth_getTransactionReceipt", ack["transactionHash"])
         assert after == committed(door, ack["transactionHash"])
         for name in ("blockHash", "transactionIndex"):
             assert after[name] == receipt[name]
 
 
-def test_the_first_question_about_a_receipt_is_answered_with_it(cluster: RunningCluster) -> None:
+def test_the_first_query_about_a_receipt_is_answered_with_it(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     door = JsonRpc(cluster.url)
-    sent = door.ask("eth_sendRawTransaction", signed_payment(w3, ALICE))
-    assert door.ask("eth_getTransactionReceipt", sent)["transactionHash"] == sent
-    receipt = door.ask("eth_sendRawTransactionSync", signed_payment(w3, ALICE), "0x2710")
-    assert receipt == door.ask("eth_getTransactionReceipt", receipt["transactionHash"])
+    sent = door.request("eth_sendRawTransaction", signed_payment(w3, ALICE))
+    assert door.request("eth_getTransactionReceipt", sent)["transactionHash"] == sent
+    receipt = door.request("eth_sendRawTransactionSync", signed_payment(w3, ALICE), "0x2710")
+    assert receipt == door.request("eth_getTransactionReceipt", receipt["transactionHash"])
     with pytest.raises(Refused, match="waits for an earlier nonce"):
-        door.ask("eth_sendRawTransactionSync", signed_payment(w3, CAROL, ahead=1), 100)
-    door.ask("eth_sendRawTransactionSync", signed_payment(w3, CAROL), 10_000)
+        door.request("eth_sendRawTransactionSync", signed_payment(w3, CAROL, ahead=1), 100)
+    door.request("eth_sendRawTransactionSync", signed_payment(w3, CAROL), 10_000)
 
 
 def test_transactions_of_all_lanes_are_found_by_position_before_and_after_a_restart(
@@ -116,11 +116,11 @@ def check_executions(door: JsonRpc, hashes: list[str], statuses: list[Any]) -> N
     """Each transaction is the same by hash and by position."""
     for transaction_hash, status in zip(hashes, statuses, strict=True):
         assert committed(door, transaction_hash) == status
-        receipt = door.ask("eth_getTransactionReceipt", transaction_hash)
+        receipt = door.request("eth_getTransactionReceipt", transaction_hash)
         place = (status["fingerprint"], status["shardId"])
-        found = door.ask("qp_getLogsByFingerprint", *place)
+        found = door.request("qp_getLogsByFingerprint", *place)
         assert (found["transactionHash"], found["logs"]) == (transaction_hash, receipt["logs"])
         assert found["summary"]["success"]
         assert found["summary"]["gasUsed"] == receipt["gasUsed"]
         beyond = {**status["fingerprint"], "n": "0xffffffffffffffff"}
-        assert door.ask("qp_getLogsByFingerprint", beyond, status["shardId"]) is None
+        assert door.request("qp_getLogsByFingerprint", beyond, status["shardId"]) is None

@@ -46,12 +46,12 @@ CHANGES: Final = {
         f'"{RELEASE}"': f'"{NEXT}"',
         f"PROTOCOL: Final = {PROTOCOL}": f"PROTOCOL: Final = {PROTOCOL + 1}",
     },
-    "quarkparsec/wire/attendance.py": {
+    "quarkparsec/wire/member_status.py": {
         "\n\nclass Condition(": '    mood: str = "fine"\n\nclass Condition(',
         "AttendanceMessage = ": "class Greet(Query, frozen=True): ...\nAttendanceMessage = Greet | ",
     },
     "cluster/bus/connection.py": {
-        "log = ": "from quarkparsec.wire.attendance import Greet\nlog = ",
+        "log = ": "from quarkparsec.wire.member_status import Greet\nlog = ",
         "            await self._handler.opened(self)\n": """\
             await self._handler.opened(self)
             self.notify(Greet())
@@ -109,7 +109,7 @@ class MixedCluster:
 
     def view(self) -> Any:
         try:
-            return JsonRpc(self.urls[0]).ask("qp_getCluster")
+            return JsonRpc(self.urls[0]).request("qp_getCluster")
         except (requests.RequestException, Refused):
             return {"processes": [], "shards": []}
 

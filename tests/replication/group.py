@@ -8,9 +8,9 @@ from typing import Any, Final
 
 from quarkparsec.effects import Persist, Persisted, Send, Tick, WakeAt
 from quarkparsec.errors import Unavailable
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.follower import FellBehind, Follower
 from quarkparsec.replication.leader import FollowerSaid, Leader
-from quarkparsec.replication.standing import read_standing
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.place import Place
@@ -96,8 +96,8 @@ class Group:
         else:
             self.deliver()
         for name, replica in self.replicas.items():
-            has_news = replica.term != self.term
-            if (replica.machine is None or has_news) and self.random.random() < 0.02:
+            has_changed = replica.term != self.term
+            if (replica.machine is None or has_changed) and self.random.random() < 0.02:
                 self.start(name)
 
     def run(self) -> None:
@@ -108,8 +108,10 @@ class Group:
         require(self.head[0] > before + 5, "the group is stuck")
         self.has_work = False
         self._take_steps()
-        standings = {read_standing(replica.disk) for replica in self.replicas.values()}
-        require(len(standings) == 1, "a follower is left behind")
+        applied_positions = {
+            read_applied_position(replica.disk) for replica in self.replicas.values()
+        }
+        require(len(applied_positions) == 1, "a follower is left behind")
 
     def _take_steps(self) -> None:
         for _ in range(STEPS):
@@ -130,8 +132,10 @@ class Group:
         self.waited += 1
         able = [name for name in NAMES if self.can_lead(name)]
         if self.waited > 2 and able:
-            standings = {name: committed(self.replicas[name].disk)[0] for name in able}
-            best = [name for name in able if standings[name] == max(standings.values())]
+            applied_positions = {name: committed(self.replicas[name].disk)[0] for name in able}
+            best = [
+                name for name in able if applied_positions[name] == max(applied_positions.values())
+            ]
             self.appoint(self.random.choice(best))
 
     def can_lead(self, name: str) -> bool:
@@ -188,14 +192,14 @@ class Group:
         self.finish_writes(replica)
         replica.life += 1
         replica.term, replica.leader = self.term, self.leader
-        standing = read_standing(replica.disk)
+        applied_position = read_applied_position(replica.disk)
         if name == self.leader:
             self.is_ready = False
             replica.scribe = Scribe(replica.disk)
             kept = {rows.SEALED: replica.disk.get(rows.SEALED)}
             stream = StreamId(self.term, replica.life)
             replica.machine = Leader(
-                replica.scribe, SHARD, stream, standing, kept, frozenset(NAMES)
+                replica.scribe, SHARD, stream, applied_position, kept, frozenset(NAMES)
             )
         else:
             replica.machine, replica.scribe = Follower(SHARD, replica.disk, self.term), None

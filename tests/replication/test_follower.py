@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from quarkparsec.effects import Persist, Persisted, Send
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.follower import Follower
-from quarkparsec.replication.standing import read_standing
-from quarkparsec.shard.events import Divided
+from quarkparsec.shard.events import DatabaseSplit
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.replication import Attached, Division, StreamId, Write, pack_batch
+from quarkparsec.wire.replication import Attached, SplitWrite, StreamId, Write, pack_batch
 
 SHARD, CHILD = ShardId(0), ShardId(1)
 STREAM = StreamId(1, 1)
@@ -20,14 +20,14 @@ def test_a_write_that_waits_for_a_division_is_not_confirmed_with_it() -> None:
     store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
     follower = Follower(SHARD, store, 1)
     follower.start(0)
-    follower.step(0, Attached(SHARD, STREAM, 0, read_standing(store)))
-    follower.step(0, Division(SHARD, STREAM, 0, CHILD, Epoch(1)))
+    follower.step(0, Attached(SHARD, STREAM, 0, read_applied_position(store)))
+    follower.step(0, SplitWrite(SHARD, STREAM, 0, CHILD, Epoch(1)))
     packed = pack_batch({b"key": b"value"})
     (waiting,) = follower.step(
         0, Write(SHARD, STREAM, 1, part=0, is_last=True, packed=packed, sync=True)
     )
     assert isinstance(waiting, Persist)
-    assert confirmed(follower.step(0, Divided(CHILD))) == 1
+    assert confirmed(follower.step(0, DatabaseSplit(CHILD))) == 1
     assert confirmed(follower.step(0, Persisted(waiting.token))) == 2
 
 

@@ -7,8 +7,8 @@ import pytest
 from quarkparsec.effects import Tick
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import MAJORITY_TIMEOUT_MS
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.leader import FollowerSaid, Leader
-from quarkparsec.replication.standing import read_standing
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
@@ -18,15 +18,17 @@ from tests.replication.group import NAMES, SHARD
 from tests.replication.scribe import Scribe
 
 STORE = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
-REPORT = FollowerReport(SHARD, Reached(None, 0), read_standing(STORE))
+REPORT = FollowerReport(SHARD, Reached(None, 0), read_applied_position(STORE))
 POLL_MS = 100
 
 
 @pytest.fixture
 def leader() -> Leader:
     """A leader that has just started."""
-    stream, standing = StreamId(1, 1), read_standing(STORE)
-    found = Leader(Scribe(STORE), SHARD, stream, standing, {SEALED: None}, frozenset(NAMES))
+    stream, applied_position = StreamId(1, 1), read_applied_position(STORE)
+    found = Leader(
+        Scribe(STORE), SHARD, stream, applied_position, {SEALED: None}, frozenset(NAMES)
+    )
     found.start(0)
     return found
 

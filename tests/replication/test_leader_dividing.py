@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.effects import Effects, Tick
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.leader import FollowerSaid, Leader
-from quarkparsec.replication.standing import read_standing
 from quarkparsec.shard.blocks.rows import SEALED
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import FollowerReport, Reached, StreamId
 from tests.replication.group import NAMES, SHARD
@@ -24,7 +24,7 @@ class Splitting:
 
     def __init__(self) -> None:
         self.is_divided = False
-        self._effects = Effects[Divide]()
+        self._effects = Effects[SplitDatabase]()
 
     def start(self, now_ms: int) -> list[Any]:
         self._effects.persist({}, sync=True)
@@ -32,25 +32,27 @@ class Splitting:
 
     def step(self, now_ms: int, event: Any) -> list[Any]:
         if isinstance(event, Tick):
-            self._effects.announce(Divide(CHILD, Epoch(1)))
-        self.is_divided |= isinstance(event, Divided)
+            self._effects.announce(SplitDatabase(CHILD, Epoch(1)))
+        self.is_divided |= isinstance(event, DatabaseSplit)
         return self._effects.take()
 
 
 def report(number: int) -> FollowerSaid:
     """A follower has written everything below this number."""
     return FollowerSaid(
-        "bob", FollowerReport(SHARD, Reached(STREAM, number), read_standing(STORE))
+        "bob", FollowerReport(SHARD, Reached(STREAM, number), read_applied_position(STORE))
     )
 
 
 def test_a_split_goes_on_once_a_majority_has_divided() -> None:
     machine = Splitting()
-    leader = Leader(machine, SHARD, STREAM, read_standing(STORE), {SEALED: None}, frozenset(NAMES))
+    leader = Leader(
+        machine, SHARD, STREAM, read_applied_position(STORE), {SEALED: None}, frozenset(NAMES)
+    )
     leader.start(0)
     leader.step(0, report(0))
     leader.step(0, Tick())
-    leader.step(0, Divided(CHILD))
+    leader.step(0, DatabaseSplit(CHILD))
     leader.step(0, report(DIVISION))
     assert not machine.is_divided
     leader.step(0, report(DIVISION + 1))

@@ -28,14 +28,14 @@ def a_new_leader_keeps_its_sealed_record_to_itself(monkeypatch: pytest.MonkeyPat
     plain = Leader.__init__
 
     def forgetful(self: Leader, *arguments: Any) -> None:
-        machine, shard_id, stream, standing, _, *others = arguments
-        plain(self, machine, shard_id, stream, standing, Batch(), *others)
+        machine, shard_id, stream, applied_position, _, *others = arguments
+        plain(self, machine, shard_id, stream, applied_position, Batch(), *others)
 
     monkeypatch.setattr(Leader, "__init__", forgetful)
 
 
 def a_follower_attaches_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
-    def attach(self: WriteStream, now_ms: int, slave: str, standing: object) -> None:
+    def attach(self: WriteStream, now_ms: int, slave: str, applied_position: object) -> None:
         self._follow(now_ms, slave, self.next)
 
     monkeypatch.setattr(WriteStream, "_attach", attach)
@@ -45,7 +45,7 @@ def a_follower_confirms_what_it_has_not_written(monkeypatch: pytest.MonkeyPatch)
     def report(self: Follower) -> None:
         self._effects.send(
             FollowerReport(
-                self._shard_id, Reached(self._written.stream, self._next), self._standing
+                self._shard_id, Reached(self._written.stream, self._next), self._applied_position
             )
         )
 

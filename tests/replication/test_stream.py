@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from quarkparsec.replication.standing import ZERO_HASH
+from quarkparsec.replication.applied_position import ZERO_HASH
 from quarkparsec.replication.stream import ToFollower, WriteStream
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.replication import (
+    AppliedPosition,
     Attached,
     Behind,
     FollowerReport,
     Reached,
-    Standing,
     StreamId,
     Write,
 )
@@ -18,10 +18,10 @@ from quarkparsec.wire.replication import (
 SHARD = ShardId(0)
 STREAM = StreamId(1, 1)
 ROOT = Hash32(b"r" * 32)
-LEADER = Standing(Epoch(4), ROOT, 2)
+LEADER = AppliedPosition(Epoch(4), ROOT, 2)
 
 
-def answer(leader: Standing, follower: Standing) -> type | None:
+def answer(leader: AppliedPosition, follower: AppliedPosition) -> type | None:
     """The first message that a new follower gets."""
     stream = WriteStream(SHARD, STREAM, leader)
     stream.hear(0, "ann", FollowerReport(SHARD, Reached(None, 0), follower))
@@ -34,16 +34,19 @@ def test_a_follower_attaches_where_it_stands() -> None:
 
 
 def test_a_follower_that_missed_a_block_or_a_split_is_behind() -> None:
-    assert answer(LEADER, Standing(Epoch(3), ROOT, 2)) is Behind
-    assert answer(LEADER, Standing(Epoch(4), ROOT, 1)) is Behind
+    assert answer(LEADER, AppliedPosition(Epoch(3), ROOT, 2)) is Behind
+    assert answer(LEADER, AppliedPosition(Epoch(4), ROOT, 1)) is Behind
 
 
 def test_a_follower_that_was_never_on_the_root_chain_is_behind_a_leader_at_block_0() -> None:
-    assert answer(Standing(Epoch(0), ROOT, 2), Standing(Epoch(0), ZERO_HASH, 2)) is Behind
+    assert (
+        answer(AppliedPosition(Epoch(0), ROOT, 2), AppliedPosition(Epoch(0), ZERO_HASH, 2))
+        is Behind
+    )
 
 
 def test_a_leader_waits_until_it_has_what_a_follower_has() -> None:
-    assert answer(LEADER, Standing(Epoch(5), ROOT, 2)) is None
+    assert answer(LEADER, AppliedPosition(Epoch(5), ROOT, 2)) is None
 
 
 def test_a_follower_gets_a_write_again_that_a_power_cut_has_cost_it() -> None:

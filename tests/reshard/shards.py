@@ -12,32 +12,32 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from quarkparsec.calls.dry_run import dry_run
 from quarkparsec.calls.messages import ChainParameters
-from quarkparsec.calls.rehearsal import rehearse
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
-from quarkparsec.questions.accounts import Lend
+from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.replay import replay
-from quarkparsec.shard.candidate import Candidate, Rehearsal
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
+from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
 from quarkparsec.shard.lanes.in_shard import run_in_shard
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
-from quarkparsec.shard.pool.pooled import Pooled
-from quarkparsec.shard.pool.rules import AdmissionRules
 from quarkparsec.shard.shard_chain import commit_batch
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
@@ -61,7 +61,7 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.epoch import Tickets
-from quarkparsec.wire.queries import RehearseTransaction, Surroundings
+from quarkparsec.wire.queries import BlockEnvironment, DryRunTransaction
 from tests.reshard.signing import CHAIN_ID, Wish
 from tests.shard.shuffling import Lane, Shuffling
 
@@ -120,8 +120,8 @@ class Shards:
         self._waiting: Candidate | None = None
         """What the last round has learned about its transaction, if that has to wait for another one."""
         self.epoch = 0
-        self.rehearses = True
-        """Whether rehearsals succeed."""
+        self.dry_runs = True
+        """Whether dry runs succeed."""
         self.stores: dict[ShardId, MemoryStore] = {}
         self.states: dict[ShardId, ShardState] = {}
         for shard_id in map(ShardId, range(count)):
@@ -237,20 +237,22 @@ class Shards:
     def learned(self) -> Candidate | None:
         """The last round's transaction with everything that is known now, if it has to wait for another round."""
         candidate, self._waiting = self._waiting, None
-        if candidate is not None and candidate.rehearsal is Rehearsal.WANTED:
-            return self._rehearsed(candidate)
+        if candidate is not None and candidate.dry_run is DryRun.WANTED:
+            return self._dry_run_ended(candidate)
         return candidate
 
-    def _rehearsed(self, candidate: Candidate) -> Candidate:
+    def _dry_run_ended(self, candidate: Candidate) -> Candidate:
         """The candidate with its needs, as a slave finds them out."""
-        if not self.rehearses:
-            return replace(candidate, rehearsal=Rehearsal.DONE)
+        if not self.dry_runs:
+            return replace(candidate, dry_run=DryRun.DONE)
         transaction, context = candidate.transaction, self.context()
         origin = shard_of(transaction.origin_key, self.count)
         base_fee = context.base_fee.to_bytes(32, "big")
-        upon = Surroundings(self.epoch, context.timestamp, base_fee, context.prevrandao, b"")
+        environment = BlockEnvironment(
+            self.epoch, context.timestamp, base_fee, context.prevrandao, b""
+        )
         raw, sender, key = transaction.raw, transaction.sender, candidate.frame_key
-        query = RehearseTransaction(origin, self.count, raw, sender, key, upon, "")
+        query = DryRunTransaction(origin, self.count, raw, sender, key, environment, "")
         chain = ChainParameters(
             context.chain_id,
             context.gas_limit,
@@ -260,31 +262,33 @@ class Shards:
             context.any_key,
             context.everywhere,
         )
-        answer = rehearse(chain, self.stores[origin], self._lend, query, lambda: False)
-        return replace(candidate, needs=answer.needs, rehearsal=Rehearsal.DONE)
+        answer = dry_run(chain, self.stores[origin], self._lend, query, lambda: False)
+        return replace(candidate, needs=answer.needs, dry_run=DryRun.DONE)
 
-    def _lend(self, question: Lend) -> EntryCopy:
-        store = self.stores[shard_of(question.shard_key, self.count)]
-        return question.lent_by(StateView(store, Epoch(self.epoch)))
+    def _lend(self, query: Lend) -> EntryCopy:
+        store = self.stores[shard_of(query.shard_key, self.count)]
+        return query.lent_by(StateView(store, Epoch(self.epoch)))
 
     def round(self, candidate: Candidate | None) -> Ending | None:
         """Make one block on every shard."""
         self.epoch += 1
         here = frozenset(self.states)
-        neighbours = {each: Neighbourhood(each, self.count, here) for each in here}
+        neighbours = {each: LaneRouter(each, self.count, here) for each in here}
         drafts = {each: _Draft(self.states[each].journal(), self.context()) for each in here}
         for shard_id, draft in drafts.items():
             sweep(draft, self.states[shard_id])
         if candidate is not None:
             origin = shard_of(candidate.transaction.origin_key, self.count)
             request = Pooled.of(candidate, self._rules, 0, 0, Epoch(1))
-            run_in_shard(drafts[origin], [request], neighbours[origin], BlockTime(), Forecasts())
+            run_in_shard(
+                drafts[origin], [request], neighbours[origin], BlockTime(), AccessPredictor()
+            )
         self._cross(drafts, neighbours)
         self._commit(drafts)
         return next((end for draft in drafts.values() for end in draft.endings), None)
 
     def _cross(
-        self, drafts: Mapping[ShardId, _Draft], neighbours: Mapping[ShardId, Neighbourhood]
+        self, drafts: Mapping[ShardId, _Draft], neighbours: Mapping[ShardId, LaneRouter]
     ) -> None:
         network = Shuffling(Random(0))
         lanes: dict[ShardId, Lane] = {
@@ -294,7 +298,7 @@ class Shards:
                 Tickets(1 + each, self.count, 1_000),
                 NO_DEADLINE_MS,
                 BlockTime(),
-                Forecasts(),
+                AccessPredictor(),
             )
             for each, draft in drafts.items()
         }

@@ -25,7 +25,7 @@ from tests.simulation.sabotage_lanes import PATCHES
 ROUNDS = int(os.environ.get("QUARKPARSEC_RESHARD_ROUNDS", "60"))
 
 UNREHEARSED_RUNS_MAX = 8 * ABANDONED_RUNS_MAX
-"""Without rehearsals, a deep program may need more runs than usual. But each run must find something new."""
+"""Without dry runs, a deep program may need more runs than usual. But each run must find something new."""
 
 FAR_CALL = (
     [Wish(RICH[0], CONTRACTS[0])],
@@ -46,13 +46,13 @@ def compare(
     codes: dict[Recipient, bytes],
     vault: bytes,
     shift: int,
-    rehearses: bool,
+    dry_runs: bool,
 ) -> None:
     """Send the transactions to one shard and to many. Raises Violation if a result differs."""
     genesis = entries(codes, vault, has_abroad=False, shift=shift)
     one, many = Shards(1, genesis), Shards(count, genesis)
-    many.rehearses = rehearses
-    runs_max = ABANDONED_RUNS_MAX if rehearses else UNREHEARSED_RUNS_MAX
+    many.dry_runs = dry_runs
+    runs_max = ABANDONED_RUNS_MAX if dry_runs else UNREHEARSED_RUNS_MAX
     for index, wish in enumerate(wanted):
         if index == split:
             many.split()

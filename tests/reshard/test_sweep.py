@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quarkparsec.limits import GARBAGE_ROWS_MAX
-from quarkparsec.shard.blocks import garbage
+from quarkparsec.shard.blocks import pruning
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.shard_chain import commit_batch
@@ -94,7 +94,7 @@ def test_a_swept_half_looks_as_if_it_had_never_held_other_entries(
     with (
         patch.object(sweeping, "SWEEP_ENTRIES_MAX", most),
         patch.object(sweeping, "SWEEP_SCANNED_MAX", scanned),
-        patch.object(garbage, "GARBAGE_ROWS_MAX", rows_most),
+        patch.object(pruning, "GARBAGE_ROWS_MAX", rows_most),
     ):
         shards.clean()
     for shard_id, store in shards.stores.items():
@@ -187,7 +187,7 @@ def test_new_storage_is_not_mixed_with_garbage_at_the_same_address() -> None:
     shards.split()
     store, state = shards.stores[ShardId(0)], shards.states[ShardId(0)]
     assert len(rows(store, storage_prefix(who))) == 2
-    with patch.object(garbage, "GARBAGE_ROWS_MAX", 1):
+    with patch.object(pruning, "GARBAGE_ROWS_MAX", 1):
         journal = state.journal()
         journal.credit(Address(who, ShardKey(2)), 9)
         journal.begin_transaction(ShardKey(2), (Address(who, ShardKey(2)),))

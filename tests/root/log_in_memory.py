@@ -2,6 +2,14 @@
 
 from __future__ import annotations
 
+from quarkparsec.root.failover.master_failover import (
+    BeginLog,
+    CatchUp,
+    JoinLog,
+    LogState,
+    Step,
+    next_step,
+)
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.root_log import (
     FIRST,
@@ -15,7 +23,6 @@ from quarkparsec.root.root_log import (
     read_entry,
     read_position,
 )
-from quarkparsec.root.succession import BeginLog, CatchUp, JoinLog, LogState, Step, next_step
 from quarkparsec.store import Batch, MemoryStore
 from tests.root.two_shards import GENESIS, SLAVES
 

@@ -9,7 +9,7 @@ import pytest
 from quarkparsec.chain.block import SWEEP_BEGINS
 from quarkparsec.effects import Tick
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import ANSWER_TIMEOUT_MS, RESEND_MS, WORKING_TIMEOUT_MS
+from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS, WORKING_TIMEOUT_MS
 from quarkparsec.root import states
 from quarkparsec.root.machine import TRANSITIONS
 from quarkparsec.root.states import ClockRead, Event, Excluded, LinkDown, LinkUp
@@ -183,7 +183,7 @@ def test_a_shard_that_does_not_answer_in_time_is_excluded() -> None:
     driven.work(OTHER, after_ms=0)
     home = driven.said[-2]
     driven.lane_ended(home)
-    said = driven.give(Tick(), after_ms=ANSWER_TIMEOUT_MS)
+    said = driven.give(Tick(), after_ms=RESPONSE_TIMEOUT_MS)
     assert [each.shard_id for each in said if isinstance(each, wire.Abort)] == [HOME, OTHER]
     assert [each.shard_id for each in driven.excluded] == [OTHER]
     (opened,) = driven.work(HOME)
@@ -195,7 +195,7 @@ def test_a_working_shard_is_only_excluded_once_it_is_silent() -> None:
     driven = joined()
     driven.work(HOME, after_ms=0)
     driven.give(working(HOME), after_ms=1_000)
-    driven.give(Tick(), after_ms=ANSWER_TIMEOUT_MS - 1)
+    driven.give(Tick(), after_ms=RESPONSE_TIMEOUT_MS - 1)
     assert driven.excluded == []
     driven.give(Tick(), after_ms=1)
     assert [each.shard_id for each in driven.excluded] == [HOME]
@@ -204,8 +204,8 @@ def test_a_working_shard_is_only_excluded_once_it_is_silent() -> None:
 def test_no_shard_is_excluded_while_another_participant_reports_work() -> None:
     driven = joined()
     driven.work(OTHER, after_ms=0)
-    driven.give(working(OTHER), after_ms=ANSWER_TIMEOUT_MS - 1)
-    driven.give(Tick(), after_ms=ANSWER_TIMEOUT_MS - 1)
+    driven.give(working(OTHER), after_ms=RESPONSE_TIMEOUT_MS - 1)
+    driven.give(Tick(), after_ms=RESPONSE_TIMEOUT_MS - 1)
     assert driven.excluded == []
 
 
@@ -222,7 +222,7 @@ def test_a_shard_cannot_report_work_forever() -> None:
 def test_reports_of_work_only_count_from_participants_in_the_current_term() -> None:
     driven = joined()
     driven.work(HOME, after_ms=0)
-    driven.give(wire.Working(HOME, driven.machine.term - 1), after_ms=ANSWER_TIMEOUT_MS - 1)
+    driven.give(wire.Working(HOME, driven.machine.term - 1), after_ms=RESPONSE_TIMEOUT_MS - 1)
     driven.give(working(OTHER))
     driven.give(Tick(), after_ms=1)
     assert [each.shard_id for each in driven.excluded] == [HOME]
@@ -321,17 +321,17 @@ def test_a_shard_that_has_not_joined_is_only_invited() -> None:
 
 def test_a_shard_of_another_chain_is_ignored() -> None:
     driven = Driven()
-    join = wire.Join(HOME, wire.Visit(1, 1), bytes(32), Epoch(0), bytes(32), None)
+    join = wire.Join(HOME, wire.JoinAttempt(1, 1), bytes(32), Epoch(0), bytes(32), None)
     assert driven.give(join) == []
 
 
 def test_a_master_whose_chain_has_lost_its_end_stops() -> None:
-    join = wire.Join(HOME, wire.Visit(1, 1), GENESIS.hash, Epoch(7), bytes(32), None)
+    join = wire.Join(HOME, wire.JoinAttempt(1, 1), GENESIS.hash, Epoch(7), bytes(32), None)
     with pytest.raises(Corrupt, match="applied block 7, but the root chain ends at block 0"):
         Driven().give(join)
 
 
-def test_an_older_visit_is_ignored() -> None:
+def test_an_older_join_attempt_is_ignored() -> None:
     driven = joined()
     assert driven.join(HOME, number=0) == []
 

@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.broker.ticket_machine import numbers
 from quarkparsec.effects import Tick
-from quarkparsec.limits import ANSWER_TIMEOUT_MS, RESEND_MS, TICKETS_PER_ROUND, TICKETS_RESERVED
+from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS, TICKETS_PER_ROUND, TICKETS_RESERVED
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId
 from quarkparsec.wire import epoch as wire
@@ -122,7 +122,7 @@ def test_a_shard_that_hangs_in_a_lane_is_excluded_and_the_others_restart(lane: i
     if lane == 3:
         said = [message for order in said for message in driven.lane_ended(order)]
     driven.lane_ended(said[0])
-    again = driven.give(Tick(), after_ms=ANSWER_TIMEOUT_MS)[-1]
+    again = driven.give(Tick(), after_ms=RESPONSE_TIMEOUT_MS)[-1]
     assert [each.shard_id for each in driven.excluded] == [OTHER]
     assert isinstance(again, wire.Open)
     assert (again.round.attempt, again.present) == (1, (HOME,))
@@ -197,7 +197,7 @@ def test_a_shard_that_has_finished_lane_2_must_still_respond() -> None:
     driven.lane_ended(second[1])
     assert driven.give(Tick(), after_ms=RESEND_MS) == second
     driven.give(wire.Working(OTHER, driven.machine.term))
-    driven.give(Tick(), after_ms=ANSWER_TIMEOUT_MS - 1)
+    driven.give(Tick(), after_ms=RESPONSE_TIMEOUT_MS - 1)
     assert driven.excluded == []
     driven.lane_ended(second[1])
     driven.give(Tick(), after_ms=1)

@@ -15,7 +15,7 @@ from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import Pace, participants
 from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.epoch import Visit, Work
+from quarkparsec.wire.epoch import JoinAttempt, Work
 from tests.root.two_shards import GENESIS
 from tests.simulation.scenery import genesis_of
 
@@ -25,7 +25,7 @@ HEAD = Epoch(3)
 
 def member(shard_id: int, work: Work = Work.NONE, applied: int | None = HEAD) -> Member:
     made = Member(ShardId(shard_id))
-    made.begin_visit(Visit(1, 1))
+    made.begin_join_attempt(JoinAttempt(1, 1))
     made.joined = True
     if applied is not None:
         made.follow(Epoch(applied), work)

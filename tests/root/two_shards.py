@@ -84,7 +84,9 @@ class Driven:
     ) -> list[wire.FromMaster]:
         block_hash = self.machine.head.summaries[shard_id].block_hash
         return self.give(
-            wire.Join(shard_id, wire.Visit(1, number), GENESIS.hash, Epoch(0), block_hash, sealed)
+            wire.Join(
+                shard_id, wire.JoinAttempt(1, number), GENESIS.hash, Epoch(0), block_hash, sealed
+            )
         )
 
     def catch_up(

@@ -20,12 +20,12 @@ def _answer(host: Host) -> None:
     host.output = b"answer"
 
 
-ANSWER = program(_answer)
+RESPONSE = program(_answer)
 
 
 def test_the_first_bytes_of_the_code_choose_the_machine() -> None:
     stage = Scene()
-    stage.contract(CONTRACT, ANSWER)
+    stage.contract(CONTRACT, RESPONSE)
     assert stage.execute(CONTRACT).output == b"answer"
     assert machine_of(assemble("STOP")) is None
 
@@ -40,14 +40,14 @@ def test_every_prefix_is_reserved_by_ethereum_and_not_used_by_it() -> None:
 
 def test_a_machine_creates_its_own_contracts() -> None:
     stage = Scene()
-    created = stage.execute(None, data=initcode(ANSWER))
-    assert (created.status, created.output) == (1, ANSWER)
+    created = stage.execute(None, data=initcode(RESPONSE))
+    assert (created.status, created.output) == (1, RESPONSE)
     assert created.contract is not None
     assert stage.execute(created.contract).output == b"answer"
 
 
 def test_a_contract_of_the_evm_can_create_contracts_of_other_machines() -> None:
-    code = initcode(ANSWER)
+    code = initcode(RESPONSE)
     put = f"{hex(int.from_bytes(code, 'big'))} 0 MSTORE"
     stage = Scene()
     stage.contract(CONTRACT, assemble(f"{put} {len(code)} {32 - len(code)} 0 CREATE STOP"))
@@ -56,10 +56,10 @@ def test_a_contract_of_the_evm_can_create_contracts_of_other_machines() -> None:
 
 
 def _deploy_the_answer(host: Host) -> None:
-    host.output = ANSWER
+    host.output = RESPONSE
 
 
-@pytest.mark.parametrize("code", [deploying(ANSWER), OTHER_PREFIX], ids=["evm", "machine"])
+@pytest.mark.parametrize("code", [deploying(RESPONSE), OTHER_PREFIX], ids=["evm", "machine"])
 def test_nobody_else_creates_contracts_for_a_machine(
     code: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -8,9 +8,9 @@ from typing import Final
 from quarkparsec.audit.loans import Loans
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.shard.blocks.division import child_batch, parent_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import Watch
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import BlockHash, open_block_again
 from quarkparsec.state.account import Account

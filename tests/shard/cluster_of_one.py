@@ -14,7 +14,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import BlockCommitted, Divide, HandOver, Rehearse
+from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase, StartDryRun
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardId, ShardKey
@@ -45,9 +45,9 @@ class Driven:
         self.machine = ShardMachine(genesis, ShardId(0), self.store, state)
         self.said: list[Said] = []
         self.announced: list[BlockCommitted] = []
-        self.divides: list[Divide] = []
+        self.divides: list[SplitDatabase] = []
         self.handed_over: list[HandOver] = []
-        self.rehearsals: list[Rehearse] = []
+        self.dry_runs: list[StartDryRun] = []
         self.held: list[Any] = []
         """Effects that the test hasn't carried out yet."""
         self.hold: type | None = None
@@ -80,12 +80,12 @@ class Driven:
             self.carry_out(self.machine.step(self.now_ms, JobDone(effect.job_id, result)))
         elif isinstance(effect, BlockCommitted):
             self.announced.append(effect)
-        elif isinstance(effect, Divide):
+        elif isinstance(effect, SplitDatabase):
             self.divides.append(effect)
         elif isinstance(effect, HandOver):
             self.handed_over.append(effect)
-        elif isinstance(effect, Rehearse):
-            self.rehearsals.append(effect)
+        elif isinstance(effect, StartDryRun):
+            self.dry_runs.append(effect)
 
     def admit(self, wallet: Wallet, nonce: int, value: int = 1) -> Hash32:
         transaction = wallet.sign(nonce, CAROL.recipient, value)
@@ -108,7 +108,7 @@ class Driven:
         return self.give(
             wire.Welcome(
                 ShardId(0),
-                join.visit,
+                join.join_attempt,
                 TERM,
                 Epoch(epoch),
                 (self.root_hash,),

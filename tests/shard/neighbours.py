@@ -19,17 +19,17 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import replay
-from quarkparsec.shard.candidate import Candidate, Invalid, Rehearsal
+from quarkparsec.shard.candidate import Candidate, DryRun, Invalid
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
 from quarkparsec.shard.lanes.in_shard import run_in_shard
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
-from quarkparsec.shard.pool.pooled import Pooled
-from quarkparsec.shard.pool.rules import AdmissionRules
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
@@ -177,7 +177,7 @@ class Neighbours:
         self.any_key = any_key
         self.everywhere = frozenset({DEPLOYER} if deployer else ())
         self.epoch = 0
-        self.forecasts = {shard_id: Forecasts() for shard_id in SHARDS}
+        self.predictor = {shard_id: AccessPredictor() for shard_id in SHARDS}
         entries: dict[ShardId, dict[Recipient, GenesisEntry]] = {shard: {} for shard in SHARDS}
         for group in PEOPLE:
             for wallet in group:
@@ -230,7 +230,7 @@ class Neighbours:
     def candidate(self, transaction: Transaction, key: int | None = None) -> Candidate:
         """A transaction with its frames' key, as a gateway sends it.
 
-        It counts as rehearsed, so the lanes themselves must find out what it needs.
+        It counts as dry-run, so the lanes themselves must find out what it needs.
         """
         to, known = transaction.to, None
         runs_code = to in self.everywhere or to in self.contracts
@@ -240,7 +240,7 @@ class Neighbours:
             known = self.contracts.get(to)
         at_home = home_key(to) if key is None else ShardKey(key)
         frame_key = at_home if known is None else known
-        return Candidate(transaction, frame_key, runs_code, rehearsal=Rehearsal.DONE)
+        return Candidate(transaction, frame_key, runs_code, dry_run=DryRun.DONE)
 
     # --- rounds
 
@@ -258,7 +258,7 @@ class Neighbours:
         here = tuple(map(ShardId, present))
         drafts = self._run_in_shard(transactions, here)
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
-        neighbourhoods = {each: Neighbourhood(each, SHARD_COUNT, frozenset(here)) for each in here}
+        neighbourhoods = {each: LaneRouter(each, SHARD_COUNT, frozenset(here)) for each in here}
         tickets: dict[ShardId, Lane] = {
             each: TicketLane(
                 drafts[each],
@@ -266,7 +266,7 @@ class Neighbours:
                 Tickets(1 + each, SHARD_COUNT, 1_000),
                 deadline_ms,
                 BlockTime(),
-                self.forecasts[each],
+                self.predictor[each],
             )
             for each in here
         }
@@ -289,9 +289,9 @@ class Neighbours:
         drafts = {}
         for shard_id in here:
             draft = BlockDraft(self.states[shard_id].journal(), self.context())
-            neighbourhood = Neighbourhood(shard_id, SHARD_COUNT, frozenset(here))
-            forecasts = self.forecasts[shard_id]
-            run_in_shard(draft, pools[shard_id], neighbourhood, BlockTime(), forecasts)
+            lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here))
+            predictor = self.predictor[shard_id]
+            run_in_shard(draft, pools[shard_id], lane_router, BlockTime(), predictor)
             drafts[shard_id] = draft
         return drafts
 

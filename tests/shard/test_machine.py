@@ -33,7 +33,7 @@ STATES = {
     states.Storing,
     states.InDoubt,
     states.Committing,
-    states.Dividing,
+    states.Splitting,
     states.Settling,
 }
 
@@ -84,7 +84,7 @@ def test_a_shard_sends_nothing_before_its_incarnation_is_durable() -> None:
 def test_each_start_has_a_new_incarnation() -> None:
     first = Driven()
     second = Driven(first.store)
-    incarnations = [each.visit.incarnation for d in (first, second) for each in d.said]  # type: ignore[union-attr]
+    incarnations = [each.join_attempt.incarnation for d in (first, second) for each in d.said]  # type: ignore[union-attr]
     assert incarnations == [1, 2]
 
 
@@ -272,23 +272,25 @@ def test_an_uncommitted_sealed_block_is_dropped_after_a_crash() -> None:
     assert again.state_name() == "Idle"
 
 
-def test_a_welcome_for_another_visit_is_ignored() -> None:
+def test_a_welcome_for_another_join_attempt_is_ignored() -> None:
     driven = Driven()
     (join,) = driven.said
     assert isinstance(join, wire.Join)
-    driven.give(wire.Invite(ShardId(0), 2, wire.Visit(0, 0)))
-    visit = wire.Visit(join.visit.incarnation, join.visit.number + 1)
+    driven.give(wire.Invite(ShardId(0), 2, wire.JoinAttempt(0, 0)))
+    join_attempt = wire.JoinAttempt(join.join_attempt.incarnation, join.join_attempt.number + 1)
     hashes = (bytes(32),)
     fee = to_amount(1)
-    late = wire.Welcome(ShardId(0), visit, 2, Epoch(0), hashes, join.block_hash, Epoch(0), fee, 1)
+    late = wire.Welcome(
+        ShardId(0), join_attempt, 2, Epoch(0), hashes, join.block_hash, Epoch(0), fee, 1
+    )
     driven.give(late)
     assert driven.state_name() == "Joining"
 
 
 def test_an_old_invitation_does_not_make_a_member_join_again() -> None:
     driven = joined()
-    assert driven.give(wire.Invite(ShardId(0), TERM, wire.Visit(0, 0))) == []
-    (join,) = driven.give(wire.Invite(ShardId(0), TERM, wire.Visit(1, 1)))
+    assert driven.give(wire.Invite(ShardId(0), TERM, wire.JoinAttempt(0, 0))) == []
+    (join,) = driven.give(wire.Invite(ShardId(0), TERM, wire.JoinAttempt(1, 1)))
     assert isinstance(join, wire.Join)
 
 
@@ -296,7 +298,7 @@ def test_a_new_master_learns_of_the_sealed_block() -> None:
     driven = joined()
     driven.open()
     (sealed,) = driven.seal()
-    (join,) = driven.give(wire.Invite(ShardId(0), TERM + 1, wire.Visit(0, 0)))
+    (join,) = driven.give(wire.Invite(ShardId(0), TERM + 1, wire.JoinAttempt(0, 0)))
     assert isinstance(join, wire.Join)
     assert join.sealed == sealed
 

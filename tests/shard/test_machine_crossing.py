@@ -29,7 +29,7 @@ NEW = Recipient(b"\xcc" * 16 + bytes(4))
 """Its home is this shard."""
 LOCK = lanes.TryLock(7, 1, write(NEW))
 LOCKED = lanes.Locked(7, 1, (EntryCopy(NEW, b""),))
-TAKEN = lanes.CreditsAnswer(1, ())
+TAKEN = lanes.CreditsResponse(1, ())
 
 
 def opened(*candidates: Candidate) -> Driven:
@@ -182,9 +182,11 @@ def test_a_sealed_block_with_legs_is_restored_after_a_crash() -> None:
 def test_a_refused_transfer_stays_in_the_pool_as_a_call() -> None:
     driven = opened(transfer())
     driven.open_lane(3)
-    said = hear(driven, lanes.CreditsAnswer(1, (lanes.RefusedCredit(0, ShardKey(0x33)),)), lane=3)
+    said = hear(
+        driven, lanes.CreditsResponse(1, (lanes.RefusedCredit(0, ShardKey(0x33)),)), lane=3
+    )
     assert said_to_shard(said) == [lanes.Credits(2, ())]
-    hear(driven, lanes.CreditsAnswer(2, ()), lane=3)
+    hear(driven, lanes.CreditsResponse(2, ()), lane=3)
     (sealed,) = driven.seal()
     driven.commit(summary_of(sealed).block_hash)
     (request,) = driven.machine.pool.candidates(Wei(1), 10)
@@ -290,7 +292,7 @@ def test_a_shard_also_reports_work_that_it_does_for_another() -> None:
     assert driven.open_lane(2) == [over]
 
 
-def test_a_call_that_lacked_too_much_is_rehearsed_once_its_block_is_committed() -> None:
+def test_a_call_that_lacked_too_much_is_dry_run_once_its_block_is_committed() -> None:
     driven = opened(call())
     said = said_to_shard(driven.open_lane(2))
     found = read(*[NEW + number.to_bytes(32, "big") for number in range(MISSED_RUNS_MAX + 1)])
@@ -302,15 +304,15 @@ def test_a_call_that_lacked_too_much_is_rehearsed_once_its_block_is_committed() 
     assert said == []
     driven.open_lane(3)
     (sealed,) = driven.seal()
-    assert driven.rehearsals == []
+    assert driven.dry_runs == []
     (committed,) = driven.commit(summary_of(sealed).block_hash)
     assert committed == wire.Committed(HERE, TERM, Epoch(1), wire.Work.STUCK)
-    (rehearsal,) = driven.rehearsals
-    assert rehearsal.header == driven.announced[0].block.header
-    transaction = rehearsal.candidate.transaction
+    (dry_run,) = driven.dry_runs
+    assert dry_run.header == driven.announced[0].block.header
+    transaction = dry_run.candidate.transaction
     assert transaction == call().transaction
     before = len(driven.said)
-    driven.carry_out(driven.machine.rehearsed(0, transaction.hash, write(NEW)))
+    driven.carry_out(driven.machine.dry_run_ended(0, transaction.hash, write(NEW)))
     assert driven.said[before:] == [wire.HasWork(HERE, TERM, wire.Work.READY)]
     (waiting,) = driven.machine.pool.candidates(Wei(1), 10)
     assert waiting.candidate.needs == write(NEW)

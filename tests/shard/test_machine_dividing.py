@@ -7,9 +7,9 @@ import pytest
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
 from quarkparsec.effects import Persist
 from quarkparsec.errors import Corrupt, InvariantBroken
-from quarkparsec.shard.blocks.division import child_batch
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.blocks.splitting import child_batch
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore
@@ -52,7 +52,7 @@ def dividing() -> Driven:
 
 def divided() -> Driven:
     driven = dividing()
-    driven.give(Divided(CHILD))
+    driven.give(DatabaseSplit(CHILD))
     return driven
 
 
@@ -66,7 +66,7 @@ def child_of(driven: Driven) -> MemoryStore:
 
 def test_the_block_is_announced_before_the_new_half_is_requested() -> None:
     driven = dividing()
-    assert driven.divides == [Divide(CHILD, Epoch(1))]
+    assert driven.divides == [SplitDatabase(CHILD, Epoch(1))]
     assert [each.block.number for each in driven.announced] == [1]
     assert driven.state_name() == "Dividing"
     assert not isinstance(driven.said[-1], wire.Committed)
@@ -77,15 +77,15 @@ def test_the_shard_waits_until_the_new_half_exists() -> None:
     driven.store.write = pytest.fail  # type: ignore[assignment,method-assign]
     driven.root_hash = driven.machine.root_head.root_hash
     assert driven.open(epoch=2) == []
-    assert driven.give(wire.Invite(ShardId(0), TERM + 1, wire.Visit(9, 9))) == []
-    assert driven.give(Divided(ShardId(2))) == []
+    assert driven.give(wire.Invite(ShardId(0), TERM + 1, wire.JoinAttempt(9, 9))) == []
+    assert driven.give(DatabaseSplit(ShardId(2))) == []
     assert driven.machine.shard_state.shard_count == 1
 
 
 def test_the_shard_reports_the_commit_once_it_is_durably_one_half() -> None:
     driven = dividing()
     driven.hold = Persist
-    assert driven.give(Divided(CHILD)) == []
+    assert driven.give(DatabaseSplit(CHILD)) == []
     (write,) = driven.held
     assert write.sync
     assert driven.state_name() == "Settling"
@@ -140,8 +140,8 @@ def test_a_shard_that_crashed_before_it_was_one_half_divides_again() -> None:
     again = Driven(driven.store, GENESIS)
     again.shard_count = 2
     again.welcome(1)
-    assert again.divides == [Divide(CHILD, Epoch(1))]
-    again.give(Divided(CHILD))
+    assert again.divides == [SplitDatabase(CHILD, Epoch(1))]
+    again.give(DatabaseSplit(CHILD))
     assert again.state_name() == "Idle"
 
 
@@ -156,10 +156,10 @@ def test_a_shard_that_crashed_afterwards_only_joins() -> None:
 
 def test_a_shard_that_missed_the_split_divides_when_it_returns() -> None:
     driven = joined()
-    driven.give(wire.Invite(ShardId(0), TERM, wire.Visit(1, 1)))
+    driven.give(wire.Invite(ShardId(0), TERM, wire.JoinAttempt(1, 1)))
     driven.shard_count = 2
     driven.welcome(5)
-    assert driven.divides == [Divide(CHILD, Epoch(5))]
+    assert driven.divides == [SplitDatabase(CHILD, Epoch(5))]
     assert driven.machine.shard_state.head == 0
 
 
@@ -171,7 +171,7 @@ def test_the_splitting_block_is_replayed_before_the_shard_divides() -> None:
     again.shard_count = 2
     again.welcome(1, block_hash)
     assert [each.block.hash for each in again.announced] == [block_hash]
-    assert again.divides == [Divide(CHILD, Epoch(1))]
+    assert again.divides == [SplitDatabase(CHILD, Epoch(1))]
 
 
 @pytest.mark.parametrize("shard_count", [0, 3, 4])

@@ -247,7 +247,7 @@ def test_the_next_transfer_gets_the_position_of_a_refused_one() -> None:
     first, other = take(driven, leaving(ALICE), leaving(CAROL))
     driven.open()
     driven.open_lane(3)
-    hear(driven, lanes.CreditsAnswer(1, (lanes.RefusedCredit(0, ShardKey(0x33)),)), lane=3)
+    hear(driven, lanes.CreditsResponse(1, (lanes.RefusedCredit(0, ShardKey(0x33)),)), lane=3)
     assert seen(driven, first) == (Stage.ADMITTED, None)
     assert seen(driven, other) == (Stage.ORDERED, (1, 3, 0))
 

@@ -34,7 +34,7 @@ LATE: Final = 0.3
 CUT_OFF: Final = 0.1
 """The probability that it hears only of the last block."""
 
-ANSWER_MS_MAX: Final = (5, 500)
+RESPONSE_MS_MAX: Final = (5, 500)
 """The longest time that the master takes to answer. Each run draws one of the two."""
 
 
@@ -62,7 +62,7 @@ class Gateway:
         self._directory: Final = directory
         self._head = world.checker.roots[0]
         self._random: Final = random
-        self._answer_ms_max: Final = random.choice(ANSWER_MS_MAX)
+        self._answer_ms_max: Final = random.choice(RESPONSE_MS_MAX)
 
     def hear(self) -> None:
         """Perhaps read the new root blocks."""

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
 
 from quarkparsec.errors import Rejected
-from quarkparsec.shard.blocks import garbage
-from quarkparsec.shard.blocks.division import half_batch
+from quarkparsec.shard.blocks import pruning
+from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import Divide, Divided, HandOver
+from quarkparsec.shard.events import DatabaseSplit, HandOver, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.state import sweeping
 from tests.serializability.violation import require
@@ -33,16 +33,16 @@ class Halves:
     def __init__(self, world: World) -> None:
         self._world: Final = world
 
-    def divide(self, process: Process, effect: Divide) -> None:
+    def divide(self, process: Process, effect: SplitDatabase) -> None:
         """Create the new half unless it exists. The old half writes nothing in the meantime."""
         process.beside(partial(self._copy, process, effect))
 
-    def _copy(self, process: Process, effect: Divide) -> Divided:
+    def _copy(self, process: Process, effect: SplitDatabase) -> DatabaseSplit:
         if effect.shard_id not in self._world.shards:
             contents = process.disk.snapshot()
             contents.write(half_batch(contents, effect.born), sync=True)
             self._world.add_shard(effect.shard_id, Disk(contents))
-        return Divided(effect.shard_id)
+        return DatabaseSplit(effect.shard_id)
 
     def hand_over(self, process: Process, effect: HandOver) -> None:
         """Move waiting transactions to the new half's pool. Each must end up in exactly one of the two pools."""
@@ -66,5 +66,5 @@ def small_pieces(size: int) -> Iterator[None]:
     with ExitStack() as patches:
         patches.enter_context(patch.object(sweeping, "SWEEP_ENTRIES_MAX", size))
         patches.enter_context(patch.object(sweeping, "SWEEP_SCANNED_MAX", 2 * size))
-        patches.enter_context(patch.object(garbage, "GARBAGE_ROWS_MAX", 2 * size))
+        patches.enter_context(patch.object(pruning, "GARBAGE_ROWS_MAX", 2 * size))
         yield

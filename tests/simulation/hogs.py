@@ -31,14 +31,14 @@ def with_hogs(traffic: Traffic, random: Random, for_each: int) -> Traffic:
     """In some runs, add a greedy client to each shard."""
     if random.random() < 0.7:
         return traffic
-    wishes = dict(traffic.wishes)
+    block_options = dict(traffic.block_options)
     for shard, group in wallets(traffic.groups, for_each).items():
         hog = random.choice(group)
-        row = wishes[hog.recipient]
-        wishes[hog.recipient] = row + [
+        row = block_options[hog.recipient]
+        block_options[hog.recipient] = row + [
             _greedy(random, hog, len(row) + number, shard) for number in range(ROW)
         ]
-    return traffic._replace(wishes=wishes, has_hogs=True)
+    return traffic._replace(block_options=block_options, has_hogs=True)
 
 
 def _greedy(random: Random, hog: Wallet, nonce: int, shard: int) -> Transaction:
@@ -50,13 +50,13 @@ def _greedy(random: Random, hog: Wallet, nonce: int, shard: int) -> Transaction:
 
 def with_beggars(traffic: Traffic, random: Random) -> Traffic:
     """Add transfers of nothing, at no fee, from accounts that don't exist."""
-    wishes, beggars = dict(traffic.wishes), _beggars(traffic.groups)
-    everybody = [*wishes, *(beggar.recipient for beggar in beggars)]
+    block_options, beggars = dict(traffic.block_options), _beggars(traffic.groups)
+    everybody = [*block_options, *(beggar.recipient for beggar in beggars)]
     for beggar in beggars:
-        wishes[beggar.recipient] = [
+        block_options[beggar.recipient] = [
             beggar.sign(nonce, random.choice(everybody), fee_cap=0, tip=0) for nonce in range(ROW)
         ]
-    return traffic._replace(wishes=wishes)
+    return traffic._replace(block_options=block_options)
 
 
 @cache

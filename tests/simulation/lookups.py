@@ -25,7 +25,7 @@ from quarkparsec.gateway.search import (
     Pause,
     Search,
     SearchKind,
-    SlaveAnswer,
+    SlaveResponse,
 )
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.root.topology import Move, SlavePlace, Topology, first_topology
@@ -49,7 +49,7 @@ LOOK_MS: Final = 50
 STEP_MS_MAX: Final = 10
 """The longest pause between two shards of a slave, or between two slaves."""
 
-NEWS_MS_MAX: Final = 300
+WATCH_MS_MAX: Final = 300
 """The longest time until a slave or the gateway learns of a move."""
 
 
@@ -105,7 +105,7 @@ class Lookups:
                 self._go_on(self._hear(name, self._topology))
 
     def _hear(self, name: str, topology: Topology) -> Generator[int, None, None]:
-        yield self._random.randint(0, NEWS_MS_MAX)
+        yield self._random.randint(0, WATCH_MS_MAX)
         if topology.version > self._heard[name].version:
             self._heard[name] = topology
 
@@ -120,22 +120,22 @@ class Lookups:
     def _look_for(self, transaction_hash: Hash32) -> Generator[int, None, None]:
         """Search as the gateway's `find` and `find_status` do."""
         self._follow_splits()
-        question: Any = self._random.choice((WHERE, HOW_FAR))
+        query: Any = self._random.choice((WHERE, HOW_FAR))
         checker = self._world.checker
-        head = 0 if question is WHERE else checker.roots[-1].number
+        head = 0 if query is WHERE else checker.roots[-1].number
         was_committed = transaction_hash in checker.committed
-        end = yield from self._search(question, transaction_hash, head)
+        end = yield from self._search(query, transaction_hash, head)
         if was_committed:
             require(not isinstance(end, Nowhere), "a committed transaction is unknown")
 
     def _search(
-        self, question: SearchKind[Any], transaction_hash: Hash32, epoch: int
+        self, query: SearchKind[Any], transaction_hash: Hash32, epoch: int
     ) -> Generator[int, None, Effect[Any]]:
-        search = Search(question, epoch, self._world.clients.keys_of(transaction_hash))
+        search = Search(query, epoch, self._world.clients.keys_of(transaction_hash))
         effect = search.step(Begin(self._heard[GATEWAY]))
         while isinstance(effect, AskSlaves | Pause):
             if isinstance(effect, AskSlaves):
-                outcomes = yield from self._ask(question, transaction_hash, effect)
+                outcomes = yield from self._ask(query, transaction_hash, effect)
                 effect = search.step(Answered(outcomes))
             else:
                 yield effect.duration_ms
@@ -143,16 +143,14 @@ class Lookups:
         return effect
 
     def _ask(
-        self, question: SearchKind[Any], transaction_hash: Hash32, ask: AskSlaves
-    ) -> Generator[int, None, list[SlaveAnswer[Any] | QuarkparsecError]]:
+        self, query: SearchKind[Any], transaction_hash: Hash32, ask: AskSlaves
+    ) -> Generator[int, None, list[SlaveResponse[Any] | QuarkparsecError]]:
         """Ask the slaves one after another, in random order."""
-        outcomes: dict[str, SlaveAnswer[Any] | QuarkparsecError] = {}
+        outcomes: dict[str, SlaveResponse[Any] | QuarkparsecError] = {}
         for name in self._random.sample(ask.slaves, len(ask.slaves)):
             yield self._random.randint(0, STEP_MS_MAX)
             try:
-                outcomes[name] = yield from self._answer(
-                    name, question, transaction_hash, ask.epoch
-                )
+                outcomes[name] = yield from self._answer(name, query, transaction_hash, ask.epoch)
             except Unavailable as error:
                 outcomes[name] = error
         return [outcomes[name] for name in ask.slaves]
@@ -160,8 +158,8 @@ class Lookups:
     # --- a slave
 
     def _answer(
-        self, name: str, question: SearchKind[Any], transaction_hash: Hash32, epoch: int
-    ) -> Generator[int, None, SlaveAnswer[Any]]:
+        self, name: str, query: SearchKind[Any], transaction_hash: Hash32, epoch: int
+    ) -> Generator[int, None, SlaveResponse[Any]]:
         version, heads, seen, found = (
             self._heard[name].version,
             list[int](),
@@ -177,10 +175,10 @@ class Lookups:
                 is_away = True
                 continue
             blocks = BlockStore(self._world.shards[shard_id].disk)
-            look = _find if question is WHERE else status_of
-            found = question.best((found, look(machine, blocks, transaction_hash)))
+            look = _find if query is WHERE else status_of
+            found = query.best((found, look(machine, blocks, transaction_hash)))
             heads.append(machine.root_head.epoch)
-            if found is not None and question.is_final(found):
+            if found is not None and query.is_final(found):
                 break
             yield self._random.randint(0, STEP_MS_MAX)
         else:
@@ -189,7 +187,7 @@ class Lookups:
         if found is None and self._heard[name].version != version:
             raise Elsewhere("shards have moved during the search")
         lowest, highest = min(heads, default=epoch), max(heads, default=epoch)
-        return question.answer(found, lowest, highest, version)  # type: ignore[call-arg]
+        return query.response(found, lowest, highest, version)  # type: ignore[call-arg]
 
     def _ready(self, shard_id: ShardId, epoch: int) -> Generator[int, None, ShardMachine | None]:
         """The shard, once it has applied the epoch and sees all its blocks; None if that takes too long."""

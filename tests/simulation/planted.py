@@ -76,7 +76,7 @@ PLANTED: Final[dict[str, Planted]] = {
     "commits before persisting": Planted(Machines(root=machines.CommitsBeforePersisting)),
     "never syncs root blocks": Planted(Machines(root=machines.NeverSyncsRootBlocks)),
     "welcomes too early": Planted(Machines(root=machines.WelcomesTooEarly), HARSH, only=("near",)),
-    "continues without answers": Planted(Machines(root=machines.ContinuesWithoutAnswers)),
+    "continues without answers": Planted(Machines(root=machines.ContinuesWithoutResponses)),
     "follows the clock backwards": Planted(Machines(root=machines.FollowsTheClockBackwards)),
     "shows sealed blocks": Planted(Machines(shard=machines.ShowsSealedBlocks)),
     "never syncs sealed blocks": Planted(Machines(shard=machines.NeverSyncsSealedBlocks)),

@@ -1,7 +1,7 @@
 """A contract that hardly ever finishes: nearly every run discovers that it needs more of another shard's state.
 
 It walks through the slots of an oracle on another shard. Each step follows from the epoch's seed and from the value
-that the step before has found. So a run finds one step at a time, and no rehearsal on the last state says anything
+that the step before has found. So a run finds one step at a time, and no dry run on the last state says anything
 about the next epoch.
 """
 

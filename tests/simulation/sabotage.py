@@ -74,13 +74,13 @@ class WelcomesTooEarly(Root):
 
     def _join(self, now: root_states.State, event: wire.Join) -> root_states.State:
         member = self._members[event.shard_id]
-        if event.visit > member.visit:
-            member.begin_visit(event.visit)
+        if event.join_attempt > member.join_attempt:
+            member.begin_join_attempt(event.join_attempt)
         self._welcome(member)
         return now
 
 
-class ContinuesWithoutAnswers(Root):
+class ContinuesWithoutResponses(Root):
     """Closes the epoch when one participant hasn't answered yet."""
 
     def _store_if_sealed(self, now: root_states.AwaitingSeals) -> root_states.State:
@@ -129,18 +129,18 @@ class SkipsReplay(Shard):
     ) -> shard_states.State:
         if joining.record is None or joining.built is not None:
             return super()._be_welcomed(joining, event)
-        if event.visit != joining.visit:
+        if event.join_attempt != joining.join_attempt:
             return joining
         return self._commit(RootHead.of(event), tuple(map(Hash32, event.root_hashes)), None)
 
 
 class AcceptsOldWelcomes(Shard):
-    """Accepts a Welcome that answers an earlier visit."""
+    """Accepts a Welcome that answers an earlier join attempt."""
 
     def _be_welcomed(
         self, joining: shard_states.Joining, event: wire.Welcome
     ) -> shard_states.State:
-        return super()._be_welcomed(joining, replace(event, visit=joining.visit))
+        return super()._be_welcomed(joining, replace(event, join_attempt=joining.join_attempt))
 
 
 class LosesMoney(Shard):

@@ -32,7 +32,7 @@ def _ignores_missed_blocks(self: Placement, block: RootBlock) -> None:
 def _remembers_late_answers(
     self: Placement, locations: Mapping[Recipient, Location], asked_at: Epoch
 ) -> None:
-    """Ignores the blocks that arrived after the question."""
+    """Ignores the blocks that arrived after the query."""
     _LEARN(self, locations, self._head)
 
 

@@ -24,8 +24,8 @@ from quarkparsec.shard.lanes.legs import apply_write_set, run_call
 from quarkparsec.shard.lanes.participant import Participant, copies
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.account import Account
+from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
-from quarkparsec.state.guests import Guests
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import LockType, Recipient, ShardId, home_key
 from quarkparsec.wire import lanes
@@ -123,7 +123,7 @@ def _knows_contracts_too_early(self: Journal, copy: EntryCopy) -> None:
         self.source._accounts.put(copy.recipient, Account.decode(copy.account))  # type: ignore[attr-defined]
 
 
-def _gives_stand_ins_the_home_key(self: Guests, entry: Entry) -> None:
+def _gives_stand_ins_the_home_key(self: BorrowedAccounts, entry: Entry) -> None:
     """Gives a stand-in the home key, although a borrowed reference says where the contract lives."""
     if entry.recipient in self.references:
         entry.shard_key = home_key(entry.recipient)
@@ -235,7 +235,7 @@ def _debits_twice(self: TransferLane, now_ms: int) -> list[Outgoing]:
 def _accepts_old_answers(
     self: TransferLane, now_ms: int, source: ShardId, item: Any
 ) -> list[Outgoing]:
-    if isinstance(item, lanes.CreditsAnswer):
+    if isinstance(item, lanes.CreditsResponse):
         item = replace(item, version=self._version, refused=())
     return _HEAR(self, now_ms, source, item)
 
@@ -262,7 +262,7 @@ _APPLY_WRITE_SET: Final = apply_write_set
 _COPIES: Final = copies
 _ADD: Final = agents._add
 _TAKE_BACK: Final = Journal.take_back
-_STAND_IN: Final = Guests.stand_in
+_STAND_IN: Final = BorrowedAccounts.stand_in
 _JUDGE: Final = Decider._judge
 _RUN_CALL: Final = run_call
 _LOCKING: Final = agents.AgentStage.LOCKING
@@ -291,7 +291,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "grants every lock": Patch(Participant, "hear", _grants_every_lock),
     "leaves no references": Patch(participants, "apply_write_set", _leaves_no_references),
     "omits legs": Patch(participants, "apply_write_set", _omits_legs),
-    "forgets answers": Patch(Decider, "_answer", _forgets_answers),
+    "forgets answers": Patch(Decider, "_respond", _forgets_answers),
     "never rolls back": Patch(Decider, "_judge", _never_rolls_back),
     "asks no homes": Patch(deciders, "run_call", _asks_no_homes),
     "prepares too early": Patch(agents.TRANSITIONS, (_LOCKING, lanes.Locked), _prepares_too_early),
@@ -305,5 +305,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "accepts old credits": Patch(TransferLane, "_take_credits", _accepts_old_credits),
     "accepts everything": Patch(TransferLane, "_is_refused", _accepts_everything),
     "ends without answers": Patch(TransferLane, "_end_if_taken", _ends_without_answers),
-    "gives stand-ins the home key": Patch(Guests, "stand_in", _gives_stand_ins_the_home_key),
+    "gives stand-ins the home key": Patch(
+        BorrowedAccounts, "stand_in", _gives_stand_ins_the_home_key
+    ),
 }

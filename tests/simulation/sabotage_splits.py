@@ -14,14 +14,14 @@ from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.shard import machine as shard_machine
 from quarkparsec.shard import states as shard_states
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
-from quarkparsec.shard.blocks.division import half_batch
+from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.lanes import run as lane_run
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.pool.pool import Pool
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
+from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state import shard_state, sweeping
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
@@ -73,7 +73,7 @@ class ContinuesAlone(Shard):
     def _divide(self) -> shard_states.State:
         super()._divide()
         child = self._chain.child_id
-        return self._be_divided(shard_states.Dividing(child), Divided(child))
+        return self._be_divided(shard_states.Splitting(child), DatabaseSplit(child))
 
 
 class DividesTooEarly(Shard):
@@ -81,7 +81,7 @@ class DividesTooEarly(Shard):
 
     def _commit(self, head: RootHead, hashes: Any, built: Any) -> shard_states.State:
         if head.shard_count != self.shard_state.shard_count:
-            self._effects.announce(Divide(self._chain.child_id, head.epoch))
+            self._effects.announce(SplitDatabase(self._chain.child_id, head.epoch))
         return super()._commit(head, hashes, built)
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.shard.pool.pool import Pool
-from quarkparsec.shard.pool.pooled import Pooled
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Wei
 from tests.simulation.sabotage_lanes import Patch
 

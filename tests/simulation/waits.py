@@ -19,7 +19,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.shard.pool.pooled import Pooled
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Hash32, ShardId, shard_of
 from tests.serializability.violation import require
 

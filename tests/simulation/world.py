@@ -24,7 +24,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.shard import events as shard_events
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.shard.states import Dividing, InDoubt, Settling, Storing
+from quarkparsec.shard.states import InDoubt, Settling, Splitting, Storing
 from quarkparsec.types import ShardId
 from tests.serializability.audit import Audit
 from tests.serializability.violation import Violation, require
@@ -38,7 +38,7 @@ from tests.simulation.lookups import Lookups
 from tests.simulation.network import Network
 from tests.simulation.operator import Operator
 from tests.simulation.process import Process
-from tests.simulation.rehearsals import Rehearsals
+from tests.simulation.rehearsals import DryRuns
 from tests.simulation.restless import restless_of
 from tests.simulation.scenery import WALLETS_PER_SHARD, contents_of, genesis_of
 from tests.simulation.traffic import (
@@ -143,7 +143,7 @@ class World:
         self._greed: Final = greed if traffic.has_hogs else None
         self._machines: Final = machines
         self._build(traffic)
-        self.clients: Final = Clients(self, traffic.wishes, Random(f"gateways {seed}"))
+        self.clients: Final = Clients(self, traffic.block_options, Random(f"gateways {seed}"))
         apart = Random(f"operator {seed}")
         piece = apart.choice((2, 5, 1_000))
         self.piece: Final = max(piece, 10) if traffic.has_hogs else piece
@@ -152,7 +152,7 @@ class World:
         self._halves: Final = Halves(self)
         self._clock: Final = WallClock(self, Random(f"clock {seed}"))
         self._lookups: Final = Lookups(self, Random(f"lookups {seed}"))
-        self._rehearsals: Final = Rehearsals(self, Random(f"rehearsals {seed}"))
+        self._dry_runs: Final = DryRuns(self, Random(f"rehearsals {seed}"))
         self._safety_events = SAFETY_EVENTS * (1 + traffic.splits)
 
     def _build(self, traffic: Traffic) -> None:
@@ -302,9 +302,9 @@ class World:
             self.checker.shard_announced(self._shard_id(process), effect.block)
         elif isinstance(effect, root_states.Excluded):
             require(not self._is_calm, f"a shard that is there is left out: {effect.reason}")
-        elif isinstance(effect, shard_events.Rehearse):
-            self._rehearsals.begin(process, effect)
-        elif isinstance(effect, shard_events.Divide):
+        elif isinstance(effect, shard_events.StartDryRun):
+            self._dry_runs.begin(process, effect)
+        elif isinstance(effect, shard_events.SplitDatabase):
             self._halves.divide(process, effect)
         elif isinstance(effect, shard_events.HandOver):
             self._halves.hand_over(process, effect)
@@ -316,7 +316,7 @@ class World:
             return
         if isinstance(machine.state, Storing | InDoubt):
             self.checker.shard_sealed(machine.state)
-        if machine.root_head.epoch == 0 or isinstance(machine.state, Dividing | Settling):
+        if machine.root_head.epoch == 0 or isinstance(machine.state, Splitting | Settling):
             return
         shard_id = self._shard_id(process)
         known_machine, known_epoch = self._applied.get(process.name, (None, 0))
@@ -365,7 +365,7 @@ class World:
         return len(machines) == last.shard_count and all(
             isinstance(machine, ShardMachine)
             and machine.root_head.epoch == last.number
-            and not isinstance(machine.state, Dividing | Settling)
+            and not isinstance(machine.state, Splitting | Settling)
             for machine in machines
         )
 

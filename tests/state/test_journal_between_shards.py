@@ -193,7 +193,7 @@ def test_a_copy_shows_the_epoch_as_it_is_now(shards: Shards) -> None:
 
 
 def test_what_was_borrowed_before_is_not_lent_on(shards: Shards) -> None:
-    """The last transaction's guests are still there, but they don't live here."""
+    """The last transaction's borrowed accounts are still there, but they don't live here."""
     shards.run(home_key(MOVED), lambda journal: journal.add_balance(MOVED, 5))
     assert lent(shards, MOVED).is_reference
     shards.run(FRAME_KEY, lambda journal: journal.add_balance(VISITOR, 5))

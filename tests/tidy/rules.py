@@ -29,11 +29,11 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/runners/evm/runner.py",  # a transaction must never stop the shard
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
     "cluster/driver.py",  # a broken machine stops alone
-    "cluster/slave/holdings.py",  # a shard that can't be opened doesn't stop the others
+    "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
 }
 
 EXEC_FILES: Final = {
-    "quarkparsec/runners/evm/compiled/program.py",  # compiled contracts: an attacker could stall an interpreter
+    "quarkparsec/runners/evm/jit/program.py",  # compiled contracts: an attacker could stall an interpreter
 }
 
 DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}
@@ -173,10 +173,17 @@ def crowded_folders(paths: Iterable[PurePath]) -> list[str]:
 
 
 def shared_class_names(sources: Iterable[Source]) -> dict[str, list[PurePath]]:
-    """Class names that several modules define, with their paths."""
-    found: dict[str, list[PurePath]] = {}
+    """Class names that several modules of one package define, with their paths."""
+    found: dict[tuple[PurePath, str], list[PurePath]] = {}
     for source in sources:
         for node in ast.parse(source.text).body:
             if isinstance(node, ast.ClassDef):
-                found.setdefault(node.name, []).append(source.path)
-    return {name: paths for name, paths in found.items() if len(paths) > 1}
+                found.setdefault((source.path.parent, node.name), []).append(source.path)
+    return {name: paths for (_, name), paths in found.items() if len(paths) > 1}
+
+
+def listed_modules(package: Source) -> list[str]:
+    """The modules and folders that the docstring of a package lists, each before its description."""
+    text = ast.get_docstring(ast.parse(package.text)) or ""
+    rows = re.findall(r"^ *([a-z_]+/?(?:, [a-z_]+)*)  +\S", text, re.MULTILINE)
+    return [name for row in rows for name in row.split(", ")]

@@ -7,7 +7,13 @@ from pathlib import Path, PurePath
 
 import pytest
 
-from tests.tidy.rules import Source, complaints, crowded_folders, shared_class_names
+from tests.tidy.rules import (
+    Source,
+    complaints,
+    crowded_folders,
+    listed_modules,
+    shared_class_names,
+)
 
 ROOT = Path(__file__).parent.parent.parent
 FILES = sorted(
@@ -31,10 +37,26 @@ def test_no_folder_has_too_many_modules() -> None:
     assert crowded_folders(crowd) == ["cluster: 21 modules"]
 
 
-def test_no_two_modules_define_the_same_class_name() -> None:
+def test_no_two_modules_of_a_package_define_the_same_class_name() -> None:
     assert shared_class_names(Source(path, (ROOT / path).read_text()) for path in PRODUCT) == {}
     twice = [Source(PurePath(name), "class Stage: ...") for name in ("a.py", "b.py")]
     assert list(shared_class_names(twice)) == ["Stage"]
+    assert not shared_class_names(
+        Source(PurePath(name), "class Stage: ...") for name in ("a/x.py", "b/x.py")
+    )
+
+
+def test_the_modules_that_a_package_lists_exist() -> None:
+    listed = [
+        ROOT / path.parent / name
+        for path in PRODUCT
+        if path.name == "__init__.py"
+        for name in listed_modules(Source(path, (ROOT / path).read_text()))
+    ]
+    assert ROOT / "quarkparsec/state/journal" in listed
+    assert [
+        each for each in listed if not (each.is_dir() or each.with_suffix(".py").exists())
+    ] == []
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,8 @@ from typing import Any, Final, get_args, get_type_hints
 
 from msgspec import inspect, structs
 
-from quarkparsec.jsonrpc.news.filters import Filter
-from quarkparsec.questions.table import QUESTIONS
+from quarkparsec.jsonrpc.pubsub.filters import Filter
+from quarkparsec.queries.table import QUERIES
 from quarkparsec.root.topology import Topology
 from quarkparsec.versions import PROTOCOL, PROTOCOL_MIN, RELEASE
 from quarkparsec.wire.envelope import Message
@@ -26,9 +26,10 @@ RELEASES: Final = Path(__file__).with_name("releases")
 def present_shapes() -> dict[str, Any]:
     """The shape of everything that processes send each other, by name."""
     kinds: dict[str, Any] = {"topology": Topology, "filter": Filter}
-    kinds |= {kind.__name__: kind for kind in (*get_args(Message), *QUESTIONS)}
+    kinds |= {kind.__struct_config__.tag: kind for kind in (*get_args(Message), *QUERIES)}
     kinds |= {
-        f"{one.__name__}'s answer": get_type_hints(one.answer)["return"] for one in QUESTIONS
+        f"{one.__struct_config__.tag}'s answer": get_type_hints(one.handle)["return"]
+        for one in QUERIES
     }
     return {name: shape_of(kinds[name]) for name in sorted(kinds)}
 

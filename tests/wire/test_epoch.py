@@ -15,10 +15,10 @@ from quarkparsec.wire.epoch import (
     FromMaster,
     FromShard,
     Join,
+    JoinAttempt,
     Round,
     Seal,
     Sealed,
-    Visit,
 )
 
 ROUND = Round(Epoch(7), 2, 1)
@@ -34,7 +34,7 @@ def test_every_amount_of_wei_can_be_encoded(wei: int) -> None:
 
 def test_a_join_can_contain_a_sealed_block() -> None:
     sealed = Sealed(ShardId(3), ROUND, b"summary")
-    join = Join(ShardId(3), Visit(4, 5), bytes(32), Epoch(6), bytes(32), sealed)
+    join = Join(ShardId(3), JoinAttempt(4, 5), bytes(32), Epoch(6), bytes(32), sealed)
     assert msgspec.msgpack.decode(msgspec.msgpack.encode(join), type=FromShard) == join
 
 

@@ -43,7 +43,7 @@ ITEMS = (
     lanes.Rollback(1, 2),
     lanes.RolledBack(1, 2),
     lanes.Credits(1, (lanes.SentCredit(WHO, ShardKey(5), MOST),)),
-    lanes.CreditsAnswer(1, (lanes.RefusedCredit(0, ShardKey(5)),)),
+    lanes.CreditsResponse(1, (lanes.RefusedCredit(0, ShardKey(5)),)),
 )
 
 

@@ -1,4 +1,4 @@
-"""Questions to the leading master and to the slaves, from a command that waits for each answer.
+"""Queries to the leading master and to the slaves, from a command that waits for each answer.
 
 The connections live in a thread of their own. So they keep showing that they are alive while the command executes
 blocks or waits for its disk.
@@ -16,18 +16,18 @@ from cluster.identity import Identity
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.types import ShardId
-from quarkparsec.wire.copies import CopyQuestion
+from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.root_queries import ReadRootChain, RootChain
 from quarkparsec.wire.session import Role
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 NAME: Final = "backup"
 
 
 class BusClient:
-    """Connects when it first asks; a `PeerHandler` of the bus, whose deadlines bound every question."""
+    """Connects when it first asks; a `PeerHandler` of the bus, whose deadlines bound every query."""
 
     def __init__(self, identity: Identity) -> None:
         self._identity: Final = identity
@@ -56,15 +56,17 @@ class BusClient:
                 self._masters.append(self._masters.pop(0))
         raise Unavailable(f"no master answers: {reasons[0]}")
 
-    def ask_leader(self, topology: Topology, question: CopyQuestion, kind: type[Answer]) -> Answer:
+    def request_leader(
+        self, topology: Topology, query: CopyQuery, kind: type[Response]
+    ) -> Response:
         """Ask the slave that leads a shard. Raises Unavailable, Rejected."""
-        name = topology.holder(ShardId(question.shard_id))
+        name = topology.holder(ShardId(query.shard_id))
         (slave,) = (each for each in topology.slaves if each.name == name)
         try:
-            return self._ask(slave, Role.GATEWAY, question, kind)
+            return self._ask(slave, Role.GATEWAY, query, kind)
         except (Unavailable, InvalidInput) as error:  # the latter from one that only follows now
             raise Unavailable(
-                f"shard {question.shard_id} can't be read from {name}: {error}"
+                f"shard {query.shard_id} can't be read from {name}: {error}"
             ) from error
 
     # --- what the bus calls
@@ -72,35 +74,35 @@ class BusClient:
     async def opened(self, connection: Connection) -> None:
         """Whoever knows the secret may answer."""
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         raise InvalidInput(f"a backup answers no requests, but got {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
         """A master announces its term. That doesn't matter here, because it answers only while it leads."""
 
     def closed(self, connection: Connection) -> None:
-        """The next question connects again."""
+        """The next query connects again."""
 
     # --- within
 
     def _ask(
-        self, place: MasterConfig | SlavePlace, role: Role, question: Message, kind: type[Answer]
-    ) -> Answer:
-        asking = self._request(place, role, question)
+        self, place: MasterConfig | SlavePlace, role: Role, query: Message, kind: type[Response]
+    ) -> Response:
+        asking = self._request(place, role, query)
         answer = asyncio.run_coroutine_threadsafe(asking, self._loop).result()
         if not isinstance(answer, kind):
             raise Unavailable(f"{place.name} answered with {type(answer).__name__}")
         return answer
 
     async def _request(
-        self, place: MasterConfig | SlavePlace, role: Role, question: Message
+        self, place: MasterConfig | SlavePlace, role: Role, query: Message
     ) -> Message:
         connection = self._connections.get(place.name)
         if connection is None or connection.lost.is_set():
             credentials = self._identity.credentials(role, NAME)
             connection = await connect(place.host, place.port, credentials, self)
             self._connections[place.name] = connection
-        return await connection.request(question)
+        return await connection.request(query)
 
     def _run(self) -> None:
         with self._runner:

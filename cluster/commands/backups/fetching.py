@@ -5,7 +5,8 @@ A running cluster is read over the bus, and pauses for nothing:
 1. Each shard's leader sends a snapshot, as it does for a move. A slave keeps few snapshots, so if it has many shards,
    they are copied in waves.
 2. As soon as the last snapshot is taken, the root chain's head becomes the block of the backup. No snapshot is later.
-3. The root chain is copied up to there, and each copy executes the blocks that it lacks (quarkparsec/audit/cut.py).
+3. The root chain is copied up to there, and each copy executes the blocks that it lacks
+   (quarkparsec/sync/consistent_cut.py).
 
 A split before step 2, or a leader that is lost or moves while it sends, raises Unavailable: the caller starts again.
 
@@ -36,7 +37,6 @@ from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
 from quarkparsec.audit.auditor import Databases, Track
 from quarkparsec.audit.catching_up import catch_up
-from quarkparsec.audit.cut import advance
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
@@ -44,6 +44,7 @@ from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.store import MemoryStore, Reader
+from quarkparsec.sync.consistent_cut import advance
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import BlocksAfter, ReadBlocksAfter, ReadRows, Rows, unpack_rows
 from quarkparsec.wire.moves import MoveId
@@ -136,7 +137,7 @@ def _fetch_snapshots(
         """One more piece of each, so that no snapshot is idle for long. Returns those that aren't complete."""
         left = {}
         for shard_id, after in last_keys.items():
-            piece = client.ask_leader(topology, ReadRows(shard_id, copy_id, after), Rows)
+            piece = client.request_leader(topology, ReadRows(shard_id, copy_id, after), Rows)
             put(shards[shard_id], dict(unpack_rows(piece.packed)))
             if piece.last:
                 left[shard_id] = piece.last
@@ -190,8 +191,8 @@ def _blocks_after(client: BusClient, shard_id: ShardId, epoch: Epoch) -> Iterato
     """A shard's next blocks, from whoever leads it now. It may not have applied the last one yet."""
     waited_ms = 0
     while waited_ms < CATCH_UP_TIMEOUT_MS:
-        question = ReadBlocksAfter(shard_id, epoch)
-        blocks = client.ask_leader(_topology(client), question, BlocksAfter).blocks
+        query = ReadBlocksAfter(shard_id, epoch)
+        blocks = client.request_leader(_topology(client), query, BlocksAfter).blocks
         for block in map(ShardBlock.decode, blocks):
             epoch = block.header.number
             yield block

@@ -33,7 +33,7 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from cluster.identity import load_identity
 from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
-from cluster.local.shape import SLAVES, Doors, Replicas, new_config
+from cluster.local.shape import SLAVES, Replicas, RpcPorts, new_config
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.auditor import Track
@@ -137,7 +137,7 @@ def restore(
 def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
     replicas, port = shape.replicas or 1, shape.rpc_port or RPC_PORT
     slaves = shape.slaves or max(replicas, min(SLAVES, genesis.shard_count))
-    return new_config(genesis, replicas, slaves, Doors(port, port + 1))
+    return new_config(genesis, replicas, slaves, RpcPorts(port, port + 1))
 
 
 def _host_config(

@@ -12,13 +12,13 @@ from cluster.commands.backups.backup_file import BackupReader, Description, open
 from cluster.commands.backups.workspace import new_databases, put
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.audit.auditor import Auditor, Databases, Track
-from quarkparsec.audit.cut import detach
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.root.development.record import read_record
 from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.store import MemoryStore
+from quarkparsec.sync.consistent_cut import detach
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.versions import DATA_FORMAT, FORMAT_MARK, FORMAT_ROW
 

@@ -87,10 +87,10 @@ def _absence(view: View, process: View, now_s: float) -> str:
         meaning = "Its clients need another gateway."
     elif process["kind"] == "slave" and (alone := _only_here(view, name)):
         meaning = f"{_shards(alone)} can't work without it."
-    cure = "Start it again, unless the launcher does."
+    remedy = "Start it again, unless the launcher does."
     if process["kind"] == "etcd":
-        cure += f" If its data is damaged, delete the folder {name}: it gets a copy."
-    return f"{name} has been away for {away}. {meaning} {cure}"
+        remedy += f" If its data is damaged, delete the folder {name}: it gets a copy."
+    return f"{name} has been away for {away}. {meaning} {remedy}"
 
 
 def _only_here(view: View, slave: str) -> list[int]:

@@ -17,7 +17,7 @@ from cluster.genesis_file import read_genesis
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.layout import DataDirectory
-from cluster.local.shape import Doors
+from cluster.local.shape import RpcPorts
 from cluster.options import GenesisPath, data_dir_option
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -63,8 +63,8 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     directory = DataDirectory(data_dir)
     if directory.path.exists():
         raise InvalidInput(f"{directory.path} already exists; choose another --data-dir")
-    doors = Doors(options["rpc_port"], options["admin_port"])
-    config = config_of_hosts(hosts, options["replicas"], doors)
+    rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
+    config = config_of_hosts(hosts, options["replicas"], rpc_ports)
     text = read_genesis(genesis)
     directory.create(text, parse_genesis(text))
     if config.etcd is not None:

@@ -95,6 +95,6 @@ def _propose(
     console.print(f"Shards per slave afterwards (recent transactions): {', '.join(parts)}")
 
 
-def _is_wanted(question: str, *, is_sure: bool) -> bool:
+def _is_wanted(query: str, *, is_sure: bool) -> bool:
     """Whether the user agrees. Without a terminal to ask on, the answer is no."""
-    return is_sure or (sys.stdin.isatty() and click.confirm(question))
+    return is_sure or (sys.stdin.isatty() and click.confirm(query))

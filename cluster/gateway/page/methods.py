@@ -32,7 +32,7 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_text
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.questions.accounts import ReadCode
+from quarkparsec.queries.accounts import ReadCode
 from quarkparsec.types import Recipient
 
 SOURCES_FOLDER: Final = "sources"
@@ -121,7 +121,7 @@ def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
 
 
 async def _named_by(node: Node, contract: Recipient) -> bytes:
-    named = metadata_hash(await node.ask(ReadCode(contract, node.head().number)))
+    named = metadata_hash(await node.request(ReadCode(contract, node.head().number)))
     if named is None:
         raise Rejected(
             "the code doesn't end with a hash of solc's metadata, so it names no sources"

@@ -4,6 +4,7 @@ http_server      one port, and the limits that its clients share
 http_connection  one connection, and its plain requests
 admin            the token for the operators' port
 websocket        requests over a WebSocket
-news, log_feeds  what subscribers are told
+publisher        notifications for subscribers
+log_feeds        those of logs
 outbox           what is on its way to one of them
 """

@@ -17,18 +17,18 @@ from contextlib import contextmanager
 from typing import Final, Protocol, cast
 
 from cluster.limits import (
-    HTTP_ANSWER_TIMEOUT_MS,
     HTTP_BODY_TIMEOUT_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
+    HTTP_RESPONSE_TIMEOUT_MS,
     HTTP_SILENCE_TIMEOUT_MS,
     PLAIN_HEAD_BYTES_MAX,
 )
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
+from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, unavailable
-from quarkparsec.wire.seats import network_of
+from quarkparsec.wire.connection_limiter import network_of
 
 TIMED_OUT: Final = "request timed out"
 
@@ -115,7 +115,7 @@ class HttpConnection(asyncio.Protocol):
         self._received.extend(data)
         if self._work is None:
             self._read_request()
-        if self._work is not None and len(self._received) > SMALL_ANSWER_BYTES_MAX:
+        if self._work is not None and len(self._received) > SMALL_RESPONSE_BYTES_MAX:
             self.transport.pause_reading()
 
     def pause_writing(self) -> None:
@@ -156,8 +156,8 @@ class HttpConnection(asyncio.Protocol):
         if len(received) >= head.body_bytes:
             body = bytes(received[: head.body_bytes])
             del received[: head.body_bytes]
-            self._allow(HTTP_ANSWER_TIMEOUT_MS)
-            self._work = self._loop.create_task(self._answer(head, body))
+            self._allow(HTTP_RESPONSE_TIMEOUT_MS)
+            self._work = self._loop.create_task(self._handle(head, body))
 
     def _hand_over(self) -> None:
         self.transport.resume_reading()
@@ -166,7 +166,7 @@ class HttpConnection(asyncio.Protocol):
         self._general.data_received(bytes(self._received))
         self._received.clear()
 
-    async def _answer(self, head: PlainHead, body: bytes) -> None:
+    async def _handle(self, head: PlainHead, body: bytes) -> None:
         try:
             await self._port.serve(self, head, body)
         except Unavailable as error:
@@ -176,7 +176,7 @@ class HttpConnection(asyncio.Protocol):
         if self.ending.is_set():
             self.transport.close()
         if self._received and not self.transport.is_closing():
-            if len(self._received) <= SMALL_ANSWER_BYTES_MAX + PLAIN_HEAD_BYTES_MAX:
+            if len(self._received) <= SMALL_RESPONSE_BYTES_MAX + PLAIN_HEAD_BYTES_MAX:
                 self.transport.resume_reading()
             self._read_request()
 

@@ -5,7 +5,7 @@ read each piece of the answer. If a client disconnects, the work on its request 
 plain requests without aiohttp (cluster/gateway/port/http_connection.py), under the same rules. Other modules decide
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
-- which connection is closed when there are too many (quarkparsec.wire.seats),
+- which connection is closed when there are too many (quarkparsec.wire.connection_limiter),
 - how much memory answers may take (quarkparsec.jsonrpc.quotas).
 """
 
@@ -25,17 +25,17 @@ from aiohttp.http_exceptions import HttpProcessingError
 
 from cluster.driver import now_ms
 from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection
-from cluster.gateway.port.news import News
 from cluster.gateway.port.outbox import Outbox
+from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.port.websocket import Conversation, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
-    HTTP_ANSWER_TIMEOUT_MS,
     HTTP_BODY_TIMEOUT_MS,
     HTTP_CONNECTIONS_MAX,
     HTTP_DRAIN_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_LINGER_MS,
+    HTTP_RESPONSE_TIMEOUT_MS,
     PLAIN_HEADS_MAX,
     UNCOLLECTED_CONNECTIONS_MAX,
 )
@@ -51,24 +51,24 @@ from quarkparsec.jsonrpc.method import Client, Subscriber
 from quarkparsec.jsonrpc.pages import Page
 from quarkparsec.jsonrpc.plain_http import PlainHead, read_plain_head
 from quarkparsec.jsonrpc.policy import (
-    Door,
+    AccessPolicy,
     RequestHead,
     cors_headers,
     preflight_headers,
     refuse,
     refuse_socket,
 )
-from quarkparsec.jsonrpc.quotas import Allowance, AnswerBytes, AnswerRoom
+from quarkparsec.jsonrpc.quotas import MemoryBudget, RateLimiter, ResponseBytes
 from quarkparsec.types import ShardKey
-from quarkparsec.wire.seats import Seats
+from quarkparsec.wire.connection_limiter import ConnectionLimiter
 
 log = logging.getLogger("http")
 
-Answer = Callable[[bytes, Client], Awaitable[bytes]]
+Response = Callable[[bytes, Client], Awaitable[bytes]]
 """Answers the body of a client's request."""
 
-AtKey = Callable[[ShardKey], Answer]
-"""Returns the `Answer` for the URL of a shard key."""
+AtKey = Callable[[ShardKey], Response]
+"""Returns the `Response` for the URL of a shard key."""
 
 Guard = Callable[[web.BaseRequest], str | None]
 """Returns why a request is refused in addition to the policy, or None if it is accepted."""
@@ -91,36 +91,38 @@ class HttpServer:
 
     def __init__(
         self,
-        answer: Answer,
-        door: Door,
+        answer: Response,
+        policy: AccessPolicy,
         guard: Guard | None = None,
         at_key: AtKey | None = None,
         connections_max: int = HTTP_CONNECTIONS_MAX,
         show_page: ShowPage | None = None,
         budget: int = RPC_BUDGET_PER_SECOND,
-        news: News | None = None,
+        publisher: Publisher | None = None,
         find_file: FindFile = lambda _: None,
-        at_path: Mapping[str, Answer] | None = None,
-        scrape: Answer | None = None,
+        at_path: Mapping[str, Response] | None = None,
+        scrape: Response | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
-        Without `show_page`, there are no pages; without `news`, no WebSockets; without `scrape`, no `/metrics`.
+        Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         """
         self._answer: Final = answer
         self._at_key: Final = at_key
         self._at_path: Final = at_path or {}
         self._find_file: Final = find_file
-        self._door: Final = door
+        self._policy: Final = policy
         self._guard: Final = guard
         self._show_page: Final = show_page
-        self._budget: Final = budget
-        self._news: Final = news
+        self._units_per_second: Final = budget
+        self._publisher: Final = publisher
         self._scrape: Final = scrape
-        self._room: Final = AnswerRoom()
+        self._budget: Final = MemoryBudget()
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
         self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
-        self._seats: Final[Seats[HttpConnection]] = Seats(connections_max)
+        self._limiter: Final[ConnectionLimiter[HttpConnection]] = ConnectionLimiter(
+            connections_max
+        )
         self._somebody_left: Final = asyncio.Event()
         self._handed_over = 0
         """Connections that aiohttp has taken over."""
@@ -151,30 +153,36 @@ class HttpServer:
             self._listener.close()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(HTTP_DRAIN_MS / 1000):
-                await asyncio.sleep(0)  # those that were just accepted take their seats
-                for connection in list(self._seats):
+                await asyncio.sleep(
+                    0
+                )  # those that were just accepted reach the connection limiter
+                for connection in list(self._limiter):
                     connection.end()
-                while self._seats:
+                while self._limiter:
                     self._somebody_left.clear()
                     await self._somebody_left.wait()
-        for connection in list(self._seats):
+        for connection in list(self._limiter):
             connection.transport.abort()
         await asyncio.sleep(0)  # they hear of it, and end their work
 
     # --- what connections call
 
     def welcome(self, connection: HttpConnection) -> None:
-        leaving = self._seats.sit(connection, connection.network, now_ms())
+        leaving = self._limiter.admit(connection, connection.network, now_ms())
         if leaving is not None:
             leaving.transport.abort()
 
     def forget(self, connection: HttpConnection) -> None:
-        self._seats.leave(connection)
+        self._limiter.leave(connection)
         self._somebody_left.set()
 
     def recognise(self, head: bytes) -> PlainHead | None:
         known = self._heads.get(head)
-        if known is None and self._guard is None and (known := read_plain_head(head, self._door)):
+        if (
+            known is None
+            and self._guard is None
+            and (known := read_plain_head(head, self._policy))
+        ):
             self._heads.put(head, known)
         return known
 
@@ -204,14 +212,17 @@ class HttpServer:
     async def _route(
         self, request: web.BaseRequest, connection: HttpConnection
     ) -> web.StreamResponse:
-        if self._news is not None and request.headers.get("Upgrade", "").lower() == "websocket":
-            return await self._converse(request, self._news)
-        refusal = refuse(_head(request), self._door)
+        if (
+            self._publisher is not None
+            and request.headers.get("Upgrade", "").lower() == "websocket"
+        ):
+            return await self._converse(request, self._publisher)
+        refusal = refuse(_head(request), self._policy)
         if refusal is not None:
             return web.Response(status=refusal.status, text=refusal.words)
         if request.method == "OPTIONS":
             origin = request.headers.get("Origin")
-            return web.Response(headers=preflight_headers(origin, self._door))
+            return web.Response(headers=preflight_headers(origin, self._policy))
         if self._scrape is not None and request.method != "POST" and request.path == "/metrics":
             with self._holding(connection) as held:
                 return await self._respond(request, self._scrape, held, _METRICS_TYPE)
@@ -219,7 +230,7 @@ class HttpServer:
             file = self._find_file(request)
             return self._page(request) if file is None else file
         if self._guard is not None and (words := self._guard(request)) is not None:
-            headers = cors_headers(request.headers.get("Origin"), self._door)
+            headers = cors_headers(request.headers.get("Origin"), self._policy)
             return web.Response(status=401, text=words, headers=headers)
         try:
             answer_at = self._find(request.path)
@@ -231,8 +242,8 @@ class HttpServer:
     async def _respond(
         self,
         request: web.BaseRequest,
-        answer_at: Answer,
-        held: AnswerBytes,
+        answer_at: Response,
+        held: ResponseBytes,
         content_type: str = "application/json",
     ) -> web.StreamResponse:
         """Read a body, answer it, and send the answer. `held` counts the bytes of both."""
@@ -246,20 +257,22 @@ class HttpServer:
             return web.Response(status=503, text=str(error))
         except (web.HTTPBadRequest, web.HTTPRequestEntityTooLarge) as error:
             return web.Response(status=error.status, text=error.text)
-        headers = cors_headers(request.headers.get("Origin"), self._door)
+        headers = cors_headers(request.headers.get("Origin"), self._policy)
         return await _send(request, answer, {**headers, "Content-Type": content_type})
 
     def _page(self, request: web.BaseRequest) -> web.Response:
         if self._show_page is None:
             return web.Response(status=405, text="method not allowed")
         status, text = self._show_page(request.path, request.headers.get("Host", ""))
-        headers = cors_headers(request.headers.get("Origin"), self._door)
+        headers = cors_headers(request.headers.get("Origin"), self._policy)
         return web.Response(status=status, text=text, headers=headers)
 
-    async def _converse(self, request: web.BaseRequest, news: News) -> web.StreamResponse:
+    async def _converse(
+        self, request: web.BaseRequest, publisher: Publisher
+    ) -> web.StreamResponse:
         """Open a WebSocket, and serve it until the client leaves."""
         headers = request.headers
-        refusal = refuse_socket(headers.get("Host"), headers.get("Origin"), self._door)
+        refusal = refuse_socket(headers.get("Host"), headers.get("Origin"), self._policy)
         if refusal is not None:
             return web.Response(status=refusal.status, text=refusal.words)
         try:
@@ -271,10 +284,10 @@ class HttpServer:
             await socket.prepare(request)
         except ValueError:  # aiohttp expects ASCII in these headers
             return web.Response(status=400, text="malformed WebSocket handshake")
-        outbox = Outbox(connection.transport, self._room, connection.network)
+        outbox = Outbox(connection.transport, self._budget, connection.network)
         ask = partial(self._work_in_time, connection, answer_at)
         hold = partial(self._holding, connection)
-        await Conversation(outbox, news, ask, hold, connection.ending).hold_with(socket)
+        await Conversation(outbox, publisher, ask, hold, connection.ending).hold_with(socket)
         return socket
 
     # --- within
@@ -282,21 +295,21 @@ class HttpServer:
     async def _work_in_time(
         self,
         connection: HttpConnection,
-        answer_at: Answer,
+        answer_at: Response,
         body: bytes,
-        held: AnswerBytes,
+        held: ResponseBytes,
         subscriber: Subscriber | None = None,
     ) -> bytes:
         """Answer a body for which the connection has no deadline. Raises TimeoutError, Unavailable."""
-        async with asyncio.timeout(HTTP_ANSWER_TIMEOUT_MS / 1000):
+        async with asyncio.timeout(HTTP_RESPONSE_TIMEOUT_MS / 1000):
             return await self._work(connection, answer_at, body, held, subscriber)
 
     async def _work(
         self,
         connection: HttpConnection,
-        answer_at: Answer,
+        answer_at: Response,
         body: bytes,
-        held: AnswerBytes,
+        held: ResponseBytes,
         subscriber: Subscriber | None = None,
     ) -> bytes:
         """Answer a body. Raises Unavailable."""
@@ -308,21 +321,21 @@ class HttpServer:
             network.batch_turns,
             subscriber=subscriber,
         )
-        self._seats.begin_work(connection, now_ms())
+        self._limiter.begin_work(connection, now_ms())
         try:
             if debt_ms := network.debt_ms():
                 await asyncio.sleep(debt_ms / 1000)
             return await answer_at(body, client)
         finally:
-            self._seats.end_work(connection, now_ms())
+            self._limiter.end_work(connection, now_ms())
 
-    def _holding(self, connection: HttpConnection) -> AnswerBytes:
+    def _holding(self, connection: HttpConnection) -> ResponseBytes:
         """Counts the bytes of a request and its answer while its context lasts."""
         network = self._network(connection.network)
-        return _TrimmingBytes(self._room, network.name, network.pay_bytes)
+        return _TrimmingBytes(self._budget, network.name, network.pay_bytes)
 
-    def _find(self, path: str) -> Answer:
-        """The `Answer` for a path. Raises InvalidInput if there is none."""
+    def _find(self, path: str) -> Response:
+        """The `Response` for a path. Raises InvalidInput if there is none."""
         if path in self._at_path:
             return self._at_path[path]
         key = parse_path(path)
@@ -335,38 +348,38 @@ class HttpServer:
     def _network(self, name: str) -> _Network:
         network = self._networks.get(name)
         if network is None:
-            network = _Network(name, self._budget)
+            network = _Network(name, self._units_per_second)
             self._networks.put(name, network)
         return network
 
 
-class _TrimmingBytes(AnswerBytes):
+class _TrimmingBytes(ResponseBytes):
     """The last one of a crowd of large answers returns their memory to the system."""
 
     def __exit__(self, *_: object) -> None:
         super().__exit__()
-        if self._room.was_cleared() and _malloc_trim is not None:
+        if self._budget.was_cleared() and _malloc_trim is not None:
             # By then, the frames that hold the last answer are gone.
             asyncio.get_running_loop().call_soon(_malloc_trim, 0)
 
 
 class _Network:
-    """The limits that all clients of one network share (quarkparsec.wire.seats defines a network)."""
+    """The limits that all clients of one network share (quarkparsec.wire.connection_limiter defines a network)."""
 
     def __init__(self, name: str, budget: int) -> None:
         self.name: Final = name
         self.batch_turns: Final = asyncio.Semaphore(RPC_BATCH_PARALLEL_MAX)
-        self._allowance: Final = Allowance(now_ms(), budget)
+        self._rate_limiter: Final = RateLimiter(now_ms(), budget)
 
     def pay(self, cost: int) -> bool:
-        return self._allowance.spend(cost, now_ms())
+        return self._rate_limiter.spend(cost, now_ms())
 
     def debt_ms(self) -> float:
         """How long the network has to wait, because it has spent more than its budget."""
-        return self._allowance.debt_ms(now_ms())
+        return self._rate_limiter.debt_ms(now_ms())
 
     def pay_bytes(self, size_bytes: int) -> bool:
-        return self._allowance.spend_bytes(size_bytes, now_ms())
+        return self._rate_limiter.spend_bytes(size_bytes, now_ms())
 
 
 def _connection_of(request: web.BaseRequest) -> HttpConnection:
@@ -392,7 +405,7 @@ async def _send(
     return response
 
 
-async def _read(request: web.BaseRequest, held: AnswerBytes) -> bytes:
+async def _read(request: web.BaseRequest, held: ResponseBytes) -> bytes:
     """Read the body up to its size limit. Raises Unavailable if there is no room for it."""
     body = bytearray()
     try:

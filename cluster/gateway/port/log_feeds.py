@@ -15,15 +15,15 @@ from functools import partial
 from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from cluster.gateway.port.outbox import NewsPace, Outbox
+from cluster.gateway.port.outbox import NotificationPace, Outbox
 from cluster.limits import LOG_BACKLOG_BYTES_MAX, REPEATED_LOGS_MAX
 from cluster.logs import REPORT_BUG
 from quarkparsec.chain.log import LogFilter
-from quarkparsec.jsonrpc.news.log_pages import MatchingPages
-from quarkparsec.jsonrpc.news.subjects import Logs
-from quarkparsec.jsonrpc.news.subscriptions import Subscription, Subscriptions
+from quarkparsec.jsonrpc.pubsub.kinds import Logs
+from quarkparsec.jsonrpc.pubsub.log_pages import MatchingPages
+from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
 
-log = logging.getLogger("news")
+log = logging.getLogger("pubsub")
 
 _OWED_BYTES: Final = 200
 """What an entry in a queue takes."""
@@ -51,7 +51,7 @@ class LogFeeds:
         self._feeds: Final[dict[Outbox, _Feed]] = {}
         self._added_bytes = 0
         """The size of all blocks until now."""
-        self._pace: Final = NewsPace()
+        self._pace: Final = NotificationPace()
         self._turn: Final = asyncio.Lock()
         self._turns_in_network: Final = WeakValueDictionary[str, asyncio.Lock]()
 

@@ -19,27 +19,27 @@ from cluster.limits import (
     CENSUS_REST_RATIO,
     CENSUS_TURN_MS,
     GLANCE_TIMEOUT_MS,
-    QUESTION_PAUSE_MS,
+    QUERY_PAUSE_MS,
 )
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.jsonrpc.news.activity import (
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.pubsub.activity import (
     SHARDS_ASKED_MAX,
     Timekeeper,
     activity_views,
     glances_at,
     reported_epochs,
 )
-from quarkparsec.jsonrpc.news.bookmarks import Bookmark
-from quarkparsec.jsonrpc.news.census import Census
-from quarkparsec.jsonrpc.news.reports import Report
-from quarkparsec.jsonrpc.node import Node
-from quarkparsec.questions.activity import SUMMED_ACCOUNTS_MAX, Glance, ReadGlances
+from quarkparsec.jsonrpc.pubsub.census import Census
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
+from quarkparsec.jsonrpc.pubsub.reports import Report
+from quarkparsec.queries.activity import SUMMED_ACCOUNTS_MAX, Glance, ReadGlances
 
 
 class LiveNode(Node, Timekeeper, Protocol):
     """A node that tells when there is a new block."""
 
-    async def until_news(self) -> None:
+    async def until_head_changed(self) -> None:
         """Wait until the head may have changed."""
 
     async def until_upheaval(self, limit_s: float) -> None:
@@ -48,17 +48,17 @@ class LiveNode(Node, Timekeeper, Protocol):
 
 async def read_activity(node: LiveNode, after: int, glanced: int) -> list[dict[str, Any]]:
     """The blocks after this one. The shards are asked about the last `glanced`. Raises Unavailable."""
-    blocks = await node.root_blocks(reported_epochs(after, node.heard()))
-    questions = glances_at(blocks, glanced)
-    answers = await asyncio.gather(*(_glance(node, each) for each in questions))
-    shard_ids = (each.shard_id for each in questions)
+    blocks = await node.root_blocks(reported_epochs(after, node.last_seen_head()))
+    queries = glances_at(blocks, glanced)
+    answers = await asyncio.gather(*(_glance(node, each) for each in queries))
+    shard_ids = (each.shard_id for each in queries)
     return activity_views(blocks, dict(zip(shard_ids, answers, strict=True)), node)
 
 
-async def _glance(node: Node, question: ReadGlances) -> Sequence[Glance]:
+async def _glance(node: Node, query: ReadGlances) -> Sequence[Glance]:
     try:
         async with asyncio.timeout(GLANCE_TIMEOUT_MS / 1000):
-            return await node.ask(question)
+            return await node.request(query)
     except (QuarkparsecError, TimeoutError):
         return ()
 
@@ -66,7 +66,7 @@ async def _glance(node: Node, question: ReadGlances) -> Sequence[Glance]:
 class ActivityWatch:
     """Reports new blocks at once, or several together if they come quickly."""
 
-    def __init__(self, node: LiveNode, since: Bookmark) -> None:
+    def __init__(self, node: LiveNode, since: FilterPosition) -> None:
         self._node: Final = node
         self._told = since
         self._pause_ms = 0
@@ -75,15 +75,15 @@ class ActivityWatch:
         """Wait until the chain has another end. Raises Unavailable."""
         node = self._node
         await asyncio.sleep(self._pause_ms / 1000)
-        while (end := node.bookmarks.at(node.heard().number)) == self._told:
-            await node.until_news()
-        kept = node.bookmarks.find(self._told)
+        while (end := node.filter_positions.at(node.last_seen_head().number)) == self._told:
+            await node.until_head_changed()
+        kept = node.filter_positions.find(self._told)
         blocks = await read_activity(node, kept, ACTIVITY_GLANCED_BLOCKS)
         report = orjson.dumps(
             {"blocks": blocks, "wentBack": end.ways_back != self._told.ways_back}
         )
         working = max((len(block["shards"]) for block in blocks), default=0)
-        self._pause_ms = ACTIVITY_PAUSE_MS + min(working, SHARDS_ASKED_MAX) * QUESTION_PAUSE_MS
+        self._pause_ms = ACTIVITY_PAUSE_MS + min(working, SHARDS_ASKED_MAX) * QUERY_PAUSE_MS
         self._told = end
         return report
 
@@ -93,7 +93,7 @@ class SupplyWatch:
 
     def __init__(self, node: Node) -> None:
         self._node: Final = node
-        self._running: tuple[Census, Bookmark] | None = None
+        self._running: tuple[Census, FilterPosition] | None = None
         self._trusted: Census | None = None
         """The last one, if it was exact."""
         self._result: dict[str, Any] | None = None
@@ -113,19 +113,22 @@ class SupplyWatch:
 
     async def _count(self) -> None:
         if self._running is None:
-            head = self._node.heard()
-            self._running = Census(head, self._trusted), self._node.bookmarks.at(head.number)
+            head = self._node.last_seen_head()
+            self._running = (
+                Census(head, self._trusted),
+                self._node.filter_positions.at(head.number),
+            )
         census, begun = self._running
-        while (question := census.question()) is not None:
+        while (query := census.query()) is not None:
             if now_ms() >= self._turn_ends_ms:
                 return
             asked_ms = now_ms()
-            answer = await self._node.ask(question)
+            answer = await self._node.request(query)
             census.take(answer)
             share = 1 if answer.last else answer.accounts / SUMMED_ACCOUNTS_MAX
             rest_ms = min(CENSUS_REST_RATIO * (now_ms() - asked_ms), CENSUS_TURN_MS)
-            await asyncio.sleep((QUESTION_PAUSE_MS + share * rest_ms) / 1000)
+            await asyncio.sleep((QUERY_PAUSE_MS + share * rest_ms) / 1000)
         self._running = None
-        if self._node.bookmarks.find(begun) == begun.epoch:  # else it was reverted
+        if self._node.filter_positions.find(begun) == begun.epoch:  # else it was reverted
             self._result = census.view()
             self._trusted = census if census.is_exact else None

@@ -1,13 +1,13 @@
-"""What is on its way to the client of one WebSocket: answers, and news.
+"""What is on its way to the client of one WebSocket: answers, and notifications.
 
 Everything goes to the transport at once, in whole frames. A client that doesn't read fills the transport's buffer,
 and is disconnected
 
 - when an answer isn't read in time, piece by piece, as over HTTP,
-- when too much news is waiting for it, or there is no room for them (quarkparsec.jsonrpc.quotas).
+- when too many notifications are waiting for it, or there is no room for them (quarkparsec.jsonrpc.quotas).
 
 A client may only hear of a subscription after it has been told the subscription's id, and a long answer has several
-frames that must follow each other. Until such an answer is complete, news is held back.
+frames that must follow each other. Until such an answer is complete, notifications are held back.
 """
 
 from __future__ import annotations
@@ -21,54 +21,54 @@ from typing import Final
 from cluster.limits import (
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
-    NEWS_BYTES_AT_ONCE,
+    NOTIFICATION_BYTES_AT_ONCE,
     UNREAD_LOGS_MS_MAX,
-    UNREAD_NEWS_BYTES_MAX,
+    UNREAD_NOTIFICATION_BYTES_MAX,
     UNREAD_POLL_MS,
     UNREAD_REVIEW_MS,
 )
-from quarkparsec.jsonrpc.limits import SMALL_ANSWER_BYTES_MAX
-from quarkparsec.jsonrpc.news.frames import message, notifications
-from quarkparsec.jsonrpc.news.subjects import Namespace
-from quarkparsec.jsonrpc.news.subscriptions import Subscription
-from quarkparsec.jsonrpc.quotas import AnswerRoom
+from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
+from quarkparsec.jsonrpc.pubsub.frames import message, notifications
+from quarkparsec.jsonrpc.pubsub.kinds import Namespace
+from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription
+from quarkparsec.jsonrpc.quotas import MemoryBudget
 
 
 class Outbox:
     """The sending side of one WebSocket."""
 
-    def __init__(self, transport: asyncio.Transport, room: AnswerRoom, network: str) -> None:
+    def __init__(self, transport: asyncio.Transport, budget: MemoryBudget, network: str) -> None:
         self._transport: Final = transport
-        self._room: Final = room
+        self._budget: Final = budget
         self.network: Final = network
         self._held_bytes = 0
-        """The room that unread news take."""
+        """The memory that unread notifications take."""
         self._review: asyncio.TimerHandle | None = None
-        """Frees that room once the client has read them."""
+        """Frees that memory once the client has read them."""
         self._turn: Final = asyncio.Lock()
         """Held while an answer is sent."""
         self._holds = 0
-        """The number of reasons to hold back news."""
+        """The number of reasons to hold back notifications."""
         self._late: list[bytes] = []
-        """News that are held back."""
+        """Notifications that are held back."""
         self._late_bytes = 0
 
-    def tell(self, news: bytes) -> None:
-        """Send frames with news. Disconnects a client that doesn't read them."""
+    def tell(self, notifications: bytes) -> None:
+        """Send frames with notifications. Disconnects a client that doesn't read them."""
         if self._transport.is_closing():
             return
         if self._holds:
-            self._late.append(news)
-            self._late_bytes += len(news)
+            self._late.append(notifications)
+            self._late_bytes += len(notifications)
         else:
-            self._transport.write(news)
-        if not self._has_room():
+            self._transport.write(notifications)
+        if not self._has_budget():
             self._transport.abort()
 
-    async def answer(self, text: bytes) -> None:
+    async def respond(self, text: bytes) -> None:
         """Send an answer, and return when the client has read most of it. Disconnects a client that doesn't."""
         async with self._turn:
-            with self.holding_news():
+            with self.holding_notifications():
                 for frame in message(text):
                     self._transport.write(frame)
                     if not await self._is_read():
@@ -76,10 +76,11 @@ class Outbox:
                         return
 
     async def is_ready(self) -> bool:
-        """Wait until the client has read most of its news. Returns False if it is gone, or takes too long."""
+        """Wait until the client has read most of its notifications. Returns False if it is gone, or takes too
+        long."""
         waited_ms = 0
         while not self._transport.is_closing() and waited_ms < UNREAD_LOGS_MS_MAX:
-            if self._unread_bytes() <= SMALL_ANSWER_BYTES_MAX:
+            if self._unread_bytes() <= SMALL_RESPONSE_BYTES_MAX:
                 return True
             pause_ms = UNREAD_POLL_MS + waited_ms // 4  # thousands may never read
             waited_ms += pause_ms
@@ -87,8 +88,8 @@ class Outbox:
         return False
 
     @contextmanager
-    def holding_news(self) -> Iterator[None]:
-        """Hold back news while the context lasts."""
+    def holding_notifications(self) -> Iterator[None]:
+        """Hold back notifications while the context lasts."""
         self._holds += 1
         try:
             yield
@@ -106,7 +107,7 @@ class Outbox:
         """The connection is closed."""
         if self._review is not None:
             self._review.cancel()
-        self._room.give_back(self.network, self._held_bytes)
+        self._budget.give_back(self.network, self._held_bytes)
         self._held_bytes = 0
 
     async def _is_read(self) -> bool:
@@ -122,28 +123,28 @@ class Outbox:
     def _unread_bytes(self) -> int:
         return self._late_bytes + self._transport.get_write_buffer_size()
 
-    def _has_room(self) -> bool:
-        """Take as much room as the unread news need. Returns False if there isn't enough."""
+    def _has_budget(self) -> bool:
+        """Take as much memory as the unread notifications need. Returns False if there isn't enough."""
         unread_bytes = self._unread_bytes()
-        needed_bytes = unread_bytes if unread_bytes > SMALL_ANSWER_BYTES_MAX else 0
+        needed_bytes = unread_bytes if unread_bytes > SMALL_RESPONSE_BYTES_MAX else 0
         if needed_bytes <= self._held_bytes:
-            self._room.give_back(self.network, self._held_bytes - needed_bytes)
-        elif unread_bytes > UNREAD_NEWS_BYTES_MAX or not self._room.take(
+            self._budget.give_back(self.network, self._held_bytes - needed_bytes)
+        elif unread_bytes > UNREAD_NOTIFICATION_BYTES_MAX or not self._budget.take(
             self.network, needed_bytes - self._held_bytes
         ):
             return False
         self._held_bytes = needed_bytes
         if needed_bytes and self._review is None:
             loop = asyncio.get_running_loop()
-            self._review = loop.call_later(UNREAD_REVIEW_MS / 1000, self._review_room)
+            self._review = loop.call_later(UNREAD_REVIEW_MS / 1000, self._review_budget)
         return True
 
-    def _review_room(self) -> None:
+    def _review_budget(self) -> None:
         self._review = None
-        self._has_room()
+        self._has_budget()
 
 
-class NewsPace:
+class NotificationPace:
     """Writes notifications, and rests for as long as that has taken: this process may be the master, too."""
 
     def __init__(self) -> None:
@@ -159,6 +160,6 @@ class NewsPace:
         subscription.listener.tell(frames)
         self._written_bytes += len(frames)
         self._worked_s += time.monotonic() - began_s
-        if self._written_bytes > NEWS_BYTES_AT_ONCE:
+        if self._written_bytes > NOTIFICATION_BYTES_AT_ONCE:
             rest_s, self._written_bytes, self._worked_s = self._worked_s, 0, 0.0
             await asyncio.sleep(rest_s)

@@ -1,7 +1,7 @@
 """JSON-RPC over a WebSocket: requests run in parallel, and answers come as soon as they are ready.
 
-Each message is answered like the body of an HTTP request, with the same budget and the same room for large answers.
-In addition, the client can subscribe to news (cluster/gateway/port/news.py).
+Each message is answered like the body of an HTTP request, with the same rate limiter and memory budget.
+In addition, the client can subscribe to notifications (cluster/gateway/port/publisher.py).
 
 When the gateway stops, running requests are answered and new ones refused. Then the socket closes with 1001, "going
 away".
@@ -16,23 +16,23 @@ from typing import Final
 
 from aiohttp import WSCloseCode, WSMsgType, web
 
-from cluster.gateway.port.news import News
 from cluster.gateway.port.outbox import Outbox
+from cluster.gateway.port.publisher import Publisher
 from cluster.limits import SOCKET_DRAIN_MS, SOCKET_PARALLEL_MAX, SOCKET_PING_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.method import Subscriber
-from quarkparsec.jsonrpc.news.subjects import Subject
 from quarkparsec.jsonrpc.protocol import encode_refusal
-from quarkparsec.jsonrpc.quotas import AnswerBytes
+from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
+from quarkparsec.jsonrpc.quotas import ResponseBytes
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE, RpcError
 
 STOPPING: Final = "this gateway is stopping, connect again or use another one"
 
-Ask = Callable[[bytes, AnswerBytes, Subscriber], Awaitable[bytes]]
+QueryRequest = Callable[[bytes, ResponseBytes, Subscriber], Awaitable[bytes]]
 """Answers a message. Raises TimeoutError, Unavailable."""
 
-Hold = Callable[[], AbstractContextManager[AnswerBytes]]
+Hold = Callable[[], AbstractContextManager[ResponseBytes]]
 """Counts the bytes of a message and its answer while the context lasts."""
 
 
@@ -50,12 +50,17 @@ class Conversation:
     """The requests and subscriptions of one client."""
 
     def __init__(
-        self, outbox: Outbox, news: News, ask: Ask, hold: Hold, ending: asyncio.Event
+        self,
+        outbox: Outbox,
+        publisher: Publisher,
+        ask: QueryRequest,
+        hold: Hold,
+        ending: asyncio.Event,
     ) -> None:
         """`ending` is set when the gateway stops."""
         self._ending: Final = ending
         self._outbox: Final = outbox
-        self._news: Final = news
+        self._publisher: Final = publisher
         self._ask: Final = ask
         self._hold: Final = hold
         self._turns: Final = asyncio.Semaphore(SOCKET_PARALLEL_MAX)
@@ -69,7 +74,7 @@ class Conversation:
                 if message.type not in (WSMsgType.TEXT, WSMsgType.BINARY):
                     break
                 await self._turns.acquire()
-                request = asyncio.create_task(self._answer(message.data))
+                request = asyncio.create_task(self._handle(message.data))
                 self._requests.add(request)
                 request.add_done_callback(self._answered)
         finally:
@@ -87,11 +92,11 @@ class Conversation:
     def _fall_silent(self) -> None:
         for request in self._requests:
             request.cancel()
-        self._news.leave(self._outbox)
+        self._publisher.leave(self._outbox)
 
-    async def _answer(self, message: bytes) -> None:
+    async def _handle(self, message: bytes) -> None:
         with self._hold() as held, ExitStack() as until_answered:
-            subscriber = _Subscriber(self._outbox, self._news, until_answered)
+            subscriber = _Subscriber(self._outbox, self._publisher, until_answered)
             try:
                 if self._ending.is_set():
                     raise Unavailable(STOPPING)
@@ -103,7 +108,7 @@ class Conversation:
             except Unavailable as error:
                 answer = encode_refusal(message, RpcError(UNAVAILABLE, str(error)))
             if answer:
-                await self._outbox.answer(answer)
+                await self._outbox.respond(answer)
 
     def _answered(self, request: asyncio.Task[None]) -> None:
         self._requests.discard(request)
@@ -111,16 +116,16 @@ class Conversation:
 
 
 class _Subscriber:
-    """The client of one request; a `Subscriber`. It hears no news before it has the answer."""
+    """The client of one request; a `Subscriber`. It hears no notifications before it has the answer."""
 
-    def __init__(self, outbox: Outbox, news: News, until_answered: ExitStack) -> None:
+    def __init__(self, outbox: Outbox, publisher: Publisher, until_answered: ExitStack) -> None:
         self._outbox: Final = outbox
-        self._news: Final = news
+        self._publisher: Final = publisher
         self._until_answered: Final = until_answered
 
-    async def subscribe(self, subscription_id: str, subject: Subject) -> None:
-        self._until_answered.enter_context(self._outbox.holding_news())
-        await self._news.subscribe(self._outbox, subscription_id, subject)
+    async def subscribe(self, subscription_id: str, kind: SubscriptionKind) -> None:
+        self._until_answered.enter_context(self._outbox.holding_notifications())
+        await self._publisher.subscribe(self._outbox, subscription_id, kind)
 
     def unsubscribe(self, subscription_id: str) -> bool:
-        return self._news.unsubscribe(self._outbox, subscription_id)
+        return self._publisher.unsubscribe(self._outbox, subscription_id)

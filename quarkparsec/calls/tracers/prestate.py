@@ -1,7 +1,7 @@
 """prestateTracer: the accounts and slots that a transaction has used, before it, and what it has changed.
 
 An access to an account or a slot costs more if it is the first one. So the EVM asks each time whether there was one
-before, and `SeenKeys` remembers these questions.
+before, and `SeenKeys` remembers these queries.
 
 What a transaction doesn't do itself isn't shown, unlike in geth: the block pays the coinbase, and adds to rows of
 other shards (`chain.rows`).
@@ -30,7 +30,7 @@ class SeenKeys(set[bytes]):
     def __init__(self, warm: set[bytes]) -> None:
         super().__init__(warm)
         self.asked: Final[dict[bytes, None]] = {}
-        """In the order of the first questions."""
+        """In the order of the first queries."""
 
     def __contains__(self, key: object) -> bool:
         if isinstance(key, bytes):

@@ -95,7 +95,7 @@ async def find_block(node: Node, block: BlockReference) -> RootBlock | None:
 
 def is_committed(node: Node, number: int) -> bool:
     """Whether there is a block with this number. Old ones can be read even if nobody is sure which is the latest."""
-    return number <= node.heard().number or number <= node.head().number
+    return number <= node.last_seen_head().number or number <= node.head().number
 
 
 def _parse_object(value: dict[str, object]) -> BlockReference:

@@ -25,7 +25,7 @@ from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSl
 
 async def status(operator: Operator) -> dict[str, Any]:
     """The answer of qp_getCluster, the version that is running, and the shards that are moving."""
-    view = cluster_view(operator.chain_id, operator.heard(), operator.cluster_view())
+    view = cluster_view(operator.chain_id, operator.last_seen_head(), operator.cluster_view())
     moves = moves_view(await operator.operate(ReadMoves()))
     return {"version": operator.client_version, **view, **moves}
 
@@ -53,7 +53,7 @@ async def remove_slave(operator: Operator, name: str) -> dict[str, Any]:
 
 async def get_blocks(operator: Operator, after: int) -> list[dict[str, str]]:
     """The sizes of the blocks after a block number, at most the last 256."""
-    head = operator.heard().number
+    head = operator.last_seen_head().number
     first = max(after + 1, head - LOAD_BLOCKS + 1)
     blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
     return [

@@ -26,7 +26,7 @@ from quarkparsec.jsonrpc.methods.eth.blocks import get_block, get_block_receipts
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.block import header_view
 from quarkparsec.jsonrpc.views.otterscan import account_page_view, details_view, page_view
-from quarkparsec.questions.accounts import ReadCode
+from quarkparsec.queries.accounts import ReadCode
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.traces import TraceOptions
 
@@ -47,7 +47,7 @@ async def get_api_level(_: Node) -> int:
 
 async def has_code(node: Node, recipient: Recipient, block: BlockReference) -> bool:
     """Whether there is a contract at an address."""
-    return bool(await node.ask(ReadCode(recipient, await resolve_epoch(node, block))))
+    return bool(await node.request(ReadCode(recipient, await resolve_epoch(node, block))))
 
 
 async def trace_transaction(node: Node, client: Client, wanted: Hash32) -> orjson.Fragment | None:
@@ -98,7 +98,9 @@ async def search_before(
     found, is_complete = await AccountSearch(node, client, recipient).page(
         epochs, size, newest=True
     )
-    return await node.make(len(found), lambda: account_page_view(found, number == 0, is_complete))
+    return await node.render_view(
+        len(found), lambda: account_page_view(found, number == 0, is_complete)
+    )
 
 
 async def search_after(
@@ -109,7 +111,9 @@ async def search_after(
     found, is_complete = await AccountSearch(node, client, recipient).page(
         epochs, size, newest=False
     )
-    return await node.make(len(found), lambda: account_page_view(found, is_complete, number == 0))
+    return await node.render_view(
+        len(found), lambda: account_page_view(found, is_complete, number == 0)
+    )
 
 
 async def get_by_nonce(node: Node, client: Client, sender: Recipient, nonce: int) -> str | None:

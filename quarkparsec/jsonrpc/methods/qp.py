@@ -38,15 +38,15 @@ from quarkparsec.jsonrpc.views.cluster import (
     shard_key_view,
 )
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
-from quarkparsec.questions.accounts import ReadAccount, ReadPendingNonce
-from quarkparsec.questions.blocks import MinedTransaction, ReadBlock
+from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
+from quarkparsec.queries.blocks import MinedTransaction, ReadBlock
 from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
 
 
 async def get_cluster(node: Node) -> dict[str, Any]:
     """The shards and slaves, and the progress of each shard."""
     chain_id, _ = split_chain_id(node.chain_id)
-    return cluster_view(chain_id, node.heard(), node.cluster_view())
+    return cluster_view(chain_id, node.last_seen_head(), node.cluster_view())
 
 
 async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str, Any] | None:
@@ -58,23 +58,25 @@ async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str
         raise invalid_params(f"no such shard: there are {block.shard_count}")
     if shard_id not in block.participants:
         return None
-    shard_block = await node.ask(ReadBlock(ShardId(shard_id), block.number))
+    shard_block = await node.request(ReadBlock(ShardId(shard_id), block.number))
     return shard_block_view(ShardId(shard_id), shard_block)
 
 
 async def get_balance(node: Node, address: Address, block: BlockReference) -> str:
     """The balance at an address in wei."""
     epoch = await resolve_epoch(node, block)
-    account = await node.ask(ReadAccount(address.recipient, epoch, key=address.shard_key))
+    account = await node.request(ReadAccount(address.recipient, epoch, key=address.shard_key))
     return quantity(account.balance if account else 0)
 
 
 async def get_transaction_count(node: Node, address: Address, block: BlockReference) -> str:
     """The nonce at an address; with "pending", the nonce after its transactions in the pool."""
     if block is Tag.PENDING:
-        return quantity(await node.ask(ReadPendingNonce(address.recipient, key=address.shard_key)))
+        return quantity(
+            await node.request(ReadPendingNonce(address.recipient, key=address.shard_key))
+        )
     epoch = await resolve_epoch(node, block)
-    account = await node.ask(ReadAccount(address.recipient, epoch, key=address.shard_key))
+    account = await node.request(ReadAccount(address.recipient, epoch, key=address.shard_key))
     return quantity(account.nonce if account else 0)
 
 
@@ -110,7 +112,7 @@ async def get_ticket(node: Node, transaction_hash: Hash32) -> dict[str, Any] | N
     blocks = dict(
         zip(
             shard_ids,
-            await node.ask_all([ReadBlock(each, found.block.epoch) for each in shard_ids]),
+            await node.request_all([ReadBlock(each, found.block.epoch) for each in shard_ids]),
             strict=True,
         )
     )

@@ -15,7 +15,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.jsonrpc.views.offsets import mark, offsets_of
 from quarkparsec.jsonrpc.views.status import acknowledgement_view, execution_view, status_view
-from quarkparsec.questions.blocks import ReadTransaction
+from quarkparsec.queries.blocks import ReadTransaction
 from quarkparsec.types import Fingerprint, Hash32, ShardId, Stage
 
 
@@ -61,7 +61,7 @@ async def get_logs_by_fingerprint(
         raise invalid_params(f"no such shard: there are {block.shard_count}")
     if shard_id not in block.participants:
         return None
-    mined = await node.ask(ReadTransaction(ShardId(shard_id), fingerprint))
+    mined = await node.request(ReadTransaction(ShardId(shard_id), fingerprint))
     return None if mined is None else execution_view(mined, fingerprint, block)
 
 

@@ -14,7 +14,7 @@ from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.jsonrpc.views.raw import raw_block, raw_receipts
-from quarkparsec.questions.blocks import ReadEntries, ReadReceipts
+from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
 from quarkparsec.types import Hash32
 
 _BLOCK: Final = Argument("block", parse_block)
@@ -28,9 +28,9 @@ async def get_raw_header(node: Node, which: BlockReference) -> str:
 async def get_raw_block(node: Node, which: BlockReference) -> str:
     """A block with its transactions, encoded like one of Ethereum."""
     block = await _block(node, which)
-    bodies = await node.ask_all([ReadEntries(*each) for each in participating(block)])
+    bodies = await node.request_all([ReadEntries(*each) for each in participating(block)])
     entries = [entry for body in bodies for entry in body]
-    return await node.make(
+    return await node.render_view(
         len(entries), lambda: data(raw_block(block.header, [entry.raw for entry in entries]))
     )
 
@@ -38,8 +38,8 @@ async def get_raw_block(node: Node, which: BlockReference) -> str:
 async def get_raw_receipts(node: Node, which: BlockReference) -> list[str]:
     """The receipts of a block, each in its consensus encoding."""
     block = await _block(node, which)
-    receipts = await node.ask_all([ReadReceipts(*each) for each in participating(block)])
-    return await node.make(
+    receipts = await node.request_all([ReadReceipts(*each) for each in participating(block)])
+    return await node.render_view(
         transaction_count(block) + log_count(block),
         lambda: [data(receipt) for receipt in raw_receipts(block, receipts)],
     )

@@ -1,4 +1,4 @@
-"""eth_subscribe and qp_subscribe: news over a WebSocket, without asking again."""
+"""eth_subscribe and qp_subscribe: notifications over a WebSocket, without asking again."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_json, parse_text
 from quarkparsec.jsonrpc.method import Client, Cost, Method, Subscriber
-from quarkparsec.jsonrpc.news.subjects import Namespace, new_id, read_subject
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.pubsub.kinds import Namespace, new_id, read_kind
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
 
 
@@ -34,9 +34,9 @@ async def _subscribe(
     namespace: Namespace, node: Node, client: Client, name: str, option: object
 ) -> str:
     subscriber = _subscriber(client)
-    subject = read_subject(namespace, name, option)
+    kind = read_kind(namespace, name, option)
     subscription_id = new_id(node.entropy())
-    await subscriber.subscribe(subscription_id, subject)
+    await subscriber.subscribe(subscription_id, kind)
     return subscription_id
 
 

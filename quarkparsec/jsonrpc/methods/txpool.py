@@ -14,13 +14,13 @@ from quarkparsec.jsonrpc.limits import TXPOOL_BYTES_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.questions.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
+from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
 from quarkparsec.types import Recipient, ShardId
 
 
 async def get_status(node: Node) -> dict[str, str]:
     """The number of executable transactions, and of those that wait for an earlier nonce or for money."""
-    sizes = await node.ask_all([ReadPoolSize(shard) for shard in _shards(node)])
+    sizes = await node.request_all([ReadPoolSize(shard) for shard in _shards(node)])
     return {
         "pending": quantity(sum(size.pending for size in sizes)),
         "queued": quantity(sum(size.queued for size in sizes)),
@@ -60,7 +60,7 @@ async def _by_sender(node: Node, view: Callable[[Transaction], Any]) -> dict[str
             senders[data(transaction.sender)][str(transaction.nonce)] = view(transaction)
         return parts
 
-    return await node.make(len(waiting), views)
+    return await node.render_view(len(waiting), views)
 
 
 async def _waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTransaction]:
@@ -68,7 +68,7 @@ async def _waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTran
     waiting: list[WaitingTransaction] = []
     left_bytes = TXPOOL_BYTES_MAX
     for shard in _shards(node):
-        some = await node.ask(ReadWaiting(shard, sender, left_bytes))
+        some = await node.request(ReadWaiting(shard, sender, left_bytes))
         left_bytes -= sum(len(each.transaction.raw) for each in some)
         waiting += some
     return waiting

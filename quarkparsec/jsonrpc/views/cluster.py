@@ -9,8 +9,8 @@ from typing import Any
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import ClusterView
-from quarkparsec.jsonrpc.views.attendance import processes_view, replicas_view
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
+from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.operations import DrainView, Moves, MoveView
 
@@ -18,7 +18,7 @@ from quarkparsec.wire.operations import DrainView, Moves, MoveView
 def cluster_view(chain_id: int, head: RootBlock, cluster: ClusterView) -> dict[str, Any]:
     """The shards and slaves, the progress of each shard, and the supply."""
     swept = [shard.swept_percent for shard in cluster.shards]
-    seen = dict(enumerate(cluster.attendance.replicas))
+    seen = dict(enumerate(cluster.member_status.replicas))
     return {
         "chainId": quantity(chain_id),
         "shardCount": quantity(head.shard_count),
@@ -45,7 +45,7 @@ def cluster_view(chain_id: int, head: RootBlock, cluster: ClusterView) -> dict[s
         "slaves": [
             {"name": slave.name, "connected": slave.is_connected} for slave in cluster.slaves
         ],
-        "processes": processes_view(cluster.attendance.processes),
+        "processes": processes_view(cluster.member_status.processes),
     }
 
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.questions.blocks import BlockId
+from quarkparsec.queries.blocks import BlockId
 from quarkparsec.types import Gas, ShardId, Wei
 
 

@@ -13,7 +13,7 @@ from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.views.offsets import mark, offsets_of
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.jsonrpc.views.transaction import transaction_view
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction
 
 _SELECTOR_TEXT_SIZE: Final = 10
 """0x and four bytes: which function was called."""

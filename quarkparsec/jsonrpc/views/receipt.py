@@ -12,7 +12,7 @@ from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, mark, offsets, offsets_of
 from quarkparsec.jsonrpc.views.transaction import optional_recipient
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction
 
 
 def receipt_view(

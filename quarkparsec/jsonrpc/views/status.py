@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
 from quarkparsec.jsonrpc.views.offsets import BlockMark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.migration.blocks import old_leg_views
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.types import Fingerprint, ShardId, Stage
 
 

@@ -1,6 +1,6 @@
 """A development chain: its owner chooses the time, makes blocks, changes accounts, and goes back to earlier blocks.
 
-    desk       takes the owner's orders, and says what the next block is like
+    miner      takes the owner's orders, and says what the next block is like
     record     the settings and the snapshots, which are stored with the root chain
     jumps      gives the root chain another end without the shards
 

@@ -1,6 +1,6 @@
 """The runner for EVM contracts. Its opcode tables and gas prices are py-evm's; it works on our journal.
 
-executor        one transaction: buy gas, run, refund
+runner          one transaction: buy gas, run, refund
 call            one eth_call, of which nothing is kept
 estimate        eth_estimateGas, by repeated calls
 access_list     eth_createAccessList, by repeated calls
@@ -10,7 +10,7 @@ authorizations  delegations that a transaction sets (EIP-7702)
 world           what all frames of a transaction share
 frame           one running call: stack, memory, gas
 interpreter     runs frames
-compiled/       runs frequently used code faster
+jit/            runs frequently used code faster
 instructions/   what each opcode does
 precompiles/    precompiled contracts
 call_data       the input of a call

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.compiled.program import Program
+from quarkparsec.runners.evm.jit.program import Program
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import OutOfGas
 from quarkparsec.types import Recipient

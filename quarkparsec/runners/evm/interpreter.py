@@ -7,8 +7,8 @@ same, but its effects are undone. Or it *fails*: its effects are undone, and all
 from __future__ import annotations
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import Frame
+from quarkparsec.runners.evm.jit.switch import go_on
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.py_evm import (
     FullStack,

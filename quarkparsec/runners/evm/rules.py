@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.compiled.operations import Instruction
-from quarkparsec.runners.evm.compiled.program import Programs
+from quarkparsec.runners.evm.jit.operations import Instruction
+from quarkparsec.runners.evm.jit.program import Programs
 from quarkparsec.types import Recipient
 
 

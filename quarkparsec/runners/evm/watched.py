@@ -15,12 +15,12 @@ from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.limits import CALL_DEPTH_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm.call_data import CallData, call_data
-from quarkparsec.runners.evm.compiled.operations import Instruction
-from quarkparsec.runners.evm.compiled.program import Block, Program, Programs
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS, recipient_of
 from quarkparsec.runners.evm.interpreter import check_stack
+from quarkparsec.runners.evm.jit.operations import Instruction
+from quarkparsec.runners.evm.jit.program import Block, Program, Programs
 from quarkparsec.runners.evm.rules import Precompile, Rules
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import Halt, VMError

@@ -14,7 +14,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.evm.compiled.program import Program
+from quarkparsec.runners.evm.jit.program import Program
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Hash32, Recipient

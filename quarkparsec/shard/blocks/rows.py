@@ -13,7 +13,7 @@
 Each transaction has its own row, so a receipt can be read without decoding the rest of its block. Epochs and
 positions are big-endian, so scans return them in order. A log search reads only BLOOM rows until one matches.
 
-A shard that was split off starts with the rows of its sibling. Those up to BORN are garbage here (`garbage`), and the
+A shard that was split off starts with the rows of its sibling. Those up to BORN are garbage here (`pruning`), and the
 sibling serves them. The one exception is the header of the last block, because the shard's own first block follows
 it.
 """

@@ -2,11 +2,11 @@
 
     0  sweep      rewrites some of the entries that a split has left behind: `legs`
     1  in_shard   executes transactions that need no other shard
-    2  tickets    executes transactions that need several shards: `participant` locks, `decider` executes, `forecasts`
-                  says what a call will need, and in `groups`, several borrow it together
+    2  tickets    executes transactions that need several shards: `participant` locks, `decider` executes,
+                  `access_prediction` says what a call will need, and in `groups`, several borrow it together
     3  transfers  sends money to other shards
     4  credits    receives money from other shards, and the epoch's tips: `legs`
 
-The `neighbourhood` decides which lane a transaction takes. All lanes write to the `draft` of a block. An `open_round`
+The `lane_router` decides which lane a transaction takes. All lanes write to the `draft` of a block. An `open_round`
 has everything that the lanes work on, and `run` runs them in their order.
 """

@@ -28,12 +28,12 @@ from quarkparsec.chain.legs import Call
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.runners.outcome import Done, Failed, Outcome
 from quarkparsec.runners.trial import OutOfTime, Trial
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
 from quarkparsec.shard.lanes.groups import Borrower, Groups, Loan, LoanGroup
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import include_call, run_call
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
 from quarkparsec.shard.lanes.participant import Participant
 from quarkparsec.types import RECIPIENT_BYTES, Gas, LockType, Recipient, ShardId
 from quarkparsec.wire import lanes
@@ -48,16 +48,16 @@ class Decider:
         self,
         draft: BlockDraft,
         participant: Participant,
-        neighbourhood: Neighbourhood,
+        lane_router: LaneRouter,
         time: BlockTime,
-        forecasts: Forecasts,
+        predictor: AccessPredictor,
     ) -> None:
         self._draft: Final = draft
         self._participant: Final = participant
         self._locks: Final = participant.locks
-        self._neighbourhood: Final = neighbourhood
+        self._lane_router: Final = lane_router
         self._time: Final = time
-        self._forecasts: Final = forecasts
+        self._predictor: Final = predictor
         self._answers: Final[dict[int, tuple[int, lanes.LaneItem]]] = {}
         """By ticket, the last answered attempt and its answer, in case the answer gets lost."""
         self._waiting: Final[dict[int, tuple[ShardId, lanes.Execute]]] = {}
@@ -103,7 +103,7 @@ class Decider:
         """Repeat an answer. A transaction that has joined others, and asks again, has waited for too long."""
         if isinstance(answer, lanes.JoinedGroup) and self._groups.leave(item.ticket):
             answer = lanes.Retry(item.ticket, item.attempt, item.abandoned_gas)
-            return self._answer(source, item, answer) + self._form_groups()
+            return self._respond(source, item, answer) + self._form_groups()
         return [(source, answer)]
 
     def _decide(self, source: ShardId, item: lanes.Execute) -> list[Outgoing]:
@@ -111,7 +111,7 @@ class Decider:
         transaction = decode_transaction(item.raw, item.sender)
         key = self._draft.true_key(transaction, item.frame_key)
         if key != item.frame_key:
-            return self._answer(source, item, lanes.Reroute(item.ticket, item.attempt, key))
+            return self._respond(source, item, lanes.Reroute(item.ticket, item.attempt, key))
         if self._time.is_up_for(transaction):
             return self._refuse(source, item)
         lacking = self._lacking(item, transaction)
@@ -133,7 +133,7 @@ class Decider:
             return self._ask_for(source, item, lacking, 0)
         group = self._groups.enter(Borrower(source, item, item.needs + lacking))
         if group is None:
-            return self._answer(source, item, lanes.JoinedGroup(item.ticket, item.attempt))
+            return self._respond(source, item, lanes.JoinedGroup(item.ticket, item.attempt))
         return self._lead(group)
 
     def _form_groups(self) -> list[Outgoing]:
@@ -158,7 +158,7 @@ class Decider:
         members = self._groups.end(item.ticket)
         if not members:
             return (), []
-        loan = Loan(item, self._neighbourhood.shard_count)
+        loan = Loan(item, self._lane_router.shard_count)
         loan.take_back(done.returned)
         said = [each for member in members for each in self._run_member(loan, member)]
         return tuple(loan.writes), said
@@ -209,7 +209,7 @@ class Decider:
         """Commit the run, unless another ticket holds something that it accessed, or it lacks a lock elsewhere."""
         lacking = _unlocked(item, done.returned)
         credited = tuple([credit.need for credit in done.row_credits])
-        if not self._neighbourhood.can_reach(credited):
+        if not self._lane_router.can_reach(credited):
             lacking = credited
         if lacking:
             self._draft.journal.rollback(0)
@@ -238,12 +238,12 @@ class Decider:
         if loan is not None:
             loan.settle(position, item.ticket, done.returned)
             executed = lanes.TicketExecuted(item.ticket, item.attempt, position, ())
-            return self._answer(source, item, executed)
+            return self._respond(source, item, executed)
         by_members, said = self._run_members(item, done)
         executed = lanes.TicketExecuted(
             item.ticket, item.attempt, position, done.returned, by_members
         )
-        return self._answer(source, item, executed) + said
+        return self._respond(source, item, executed) + said
 
     def _lacking(self, item: lanes.Execute, transaction: Transaction) -> tuple[Need, ...]:
         """What the transaction will probably need, and the ticket hasn't locked.
@@ -254,9 +254,9 @@ class Decider:
         places = {need.recipient: need.shard_key for need in (*item.expected, *item.needs)}
         expected = {
             need.key: replace(need, shard_key=places.get(need.recipient, need.shard_key))
-            for need in (*self._forecasts.of(transaction), *item.expected)
+            for need in (*self._predictor.of(transaction), *item.expected)
         }
-        elsewhere = self._neighbourhood.elsewhere(expected.values())
+        elsewhere = self._lane_router.elsewhere(expected.values())
         return tuple([need for need in elsewhere if need.key not in held])
 
     def _learn(
@@ -275,7 +275,7 @@ class Decider:
             if need.key in accessed and need.recipient not in own
         ]
         used = [need for need in used if not self._has_come_to_stay(need)]
-        self._forecasts.learn(transaction, used, journal.hashed or {})
+        self._predictor.learn(transaction, used, journal.hashed or {})
 
     def _has_come_to_stay(self, need: Need) -> bool:
         """Whether the transaction only needed portable code, which this shard has from now on."""
@@ -289,7 +289,7 @@ class Decider:
         """Another ticket holds an entry: let this one wait here, or ask its agent to retry."""
         if verdict is Verdict.RETRY:
             retry = lanes.Retry(item.ticket, item.attempt, item.abandoned_gas)
-            return self._answer(source, item, retry)
+            return self._respond(source, item, retry)
         self._waiting[item.ticket] = source, item
         return []
 
@@ -297,11 +297,11 @@ class Decider:
         self, source: ShardId, item: lanes.Execute, needs: tuple[Need, ...], gas_used: int
     ) -> list[Outgoing]:
         """Answer that the transaction needs more of other shards than it has locked."""
-        if not self._neighbourhood.can_reach(needs):
+        if not self._lane_router.can_reach(needs):
             return self._refuse(source, item, is_stuck=True)
         abandoned_gas = item.abandoned_gas + gas_used
         missing = lanes.MissingKeys(item.ticket, item.attempt, needs, abandoned_gas)
-        return self._answer(source, item, missing)
+        return self._respond(source, item, missing)
 
     def _call_leg(self, item: lanes.Execute) -> Call:
         """The transaction's leg, if it is committed now."""
@@ -320,9 +320,9 @@ class Decider:
         refused = lanes.TicketRefused(
             item.ticket, item.attempt, reason, item.abandoned_gas, is_stuck
         )
-        return self._answer(source, item, refused)
+        return self._respond(source, item, refused)
 
-    def _answer(
+    def _respond(
         self, source: ShardId, item: lanes.Execute, answer: lanes.LaneItem
     ) -> list[Outgoing]:
         self._groups.disband(item.ticket)

@@ -7,7 +7,7 @@ which keys are resolved. At its turn, a transaction is
 
 - *included*: it has a receipt;
 - *passed over*: its gas limit doesn't fit any more, the time for its kind is up (`block_time`), it needs a shard
-  that is away, or it hasn't been rehearsed yet. It waits for another block, and so do the later ones of its sender,
+  that is away, or it hasn't been dry-run yet. It waits for another block, and so do the later ones of its sender,
   because nonces stay in order;
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
@@ -47,13 +47,13 @@ from quarkparsec.ordering.worker import Worker
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.runners.trial import FIRST_TRIAL, OutOfTime, Trial
-from quarkparsec.shard.candidate import Candidate, Rehearsal
+from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
-from quarkparsec.shard.pool.labels import is_payment, keys_beyond, with_keys
-from quarkparsec.shard.pool.pooled import Pooled
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, Hash32, Recipient, shard_of
 
 IN_JOURNAL: Final = None
@@ -71,9 +71,9 @@ INCLUDED: Final = Success(NOTHING)
 def run_in_shard(
     draft: BlockDraft,
     candidates: Iterable[Pooled],
-    neighbourhood: Neighbourhood,
+    lane_router: LaneRouter,
     time: BlockTime,
-    forecasts: Forecasts,
+    predictor: AccessPredictor,
     seed: Hash32 | None = None,
 ) -> None:
     """Order and execute the candidates, and write the results into the draft.
@@ -81,11 +81,11 @@ def run_in_shard(
     `seed`: shuffles the candidates; None keeps their order.
     """
     context = draft.context
-    turns = Turns(draft, neighbourhood, time, forecasts)
+    turns = Turns(draft, lane_router, time, predictor)
     engines = OrderingMachine(
-        Worker(neighbourhood.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
+        Worker(lane_router.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
         Supervisor(turns.take, is_blind=True),
-        Timeline(IN_JOURNAL, (neighbourhood.shard_id,), BLOCK_CANDIDATES_MAX),
+        Timeline(IN_JOURNAL, (lane_router.shard_id,), BLOCK_CANDIDATES_MAX),
     )
     engines.step(TransactionRequest(tuple(candidates)))
     engines.step(SealBatch(seed))
@@ -97,16 +97,16 @@ class Turns:
     def __init__(
         self,
         draft: BlockDraft,
-        neighbourhood: Neighbourhood,
+        lane_router: LaneRouter,
         time: BlockTime,
-        forecasts: Forecasts,
+        predictor: AccessPredictor,
     ) -> None:
         self._draft: Final = draft
-        self._neighbourhood: Final = neighbourhood
-        self._shard_id: Final = neighbourhood.shard_id
-        self._shard_count: Final = neighbourhood.shard_count
+        self._lane_router: Final = lane_router
+        self._shard_id: Final = lane_router.shard_id
+        self._shard_count: Final = lane_router.shard_count
         self._time: Final = time
-        self._forecasts: Final = forecasts
+        self._predictor: Final = predictor
         self._passed_over: set[Recipient] = set()
         self._again: dict[Recipient, set[int]] = {}
         """By sender, the nonces of transactions that get another turn."""
@@ -125,7 +125,7 @@ class Turns:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_turn(transaction, pooled.label)
-        if transaction.gas_limit > gas_left or candidate.rehearsal is Rehearsal.WANTED:
+        if transaction.gas_limit > gas_left or candidate.dry_run is DryRun.WANTED:
             return self._pass_over(transaction)
         to = transaction.to
         may_be_call = candidate.runs_code or self._is_here(candidate)
@@ -149,17 +149,17 @@ class Turns:
         is_next = transaction.sender not in self._draft.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        forecast = self._forecasts.of(transaction)
-        return bool(forecast and self._neighbourhood.elsewhere(forecast))
+        predict = self._predictor.of(transaction)
+        return bool(predict and self._lane_router.elsewhere(predict))
 
     def _choose_lane(self, candidate: Candidate, label: Label) -> Ending:
         """Execute the transaction now, or leave it to a later lane or to another block."""
-        transaction, neighbourhood = candidate.transaction, self._neighbourhood
+        transaction, lane_router = candidate.transaction, self._lane_router
         is_local = transaction.to is not None and not candidate.needs and self._is_here(candidate)
-        if not (is_local or neighbourhood.can_serve(candidate)):
+        if not (is_local or lane_router.can_serve(candidate)):
             return self._wait_for_shards(transaction)
         is_next = transaction.sender not in self._draft.deferred
-        if not (is_next and (is_local or neighbourhood.is_local(candidate))):
+        if not (is_next and (is_local or lane_router.is_local(candidate))):
             return self._defer(candidate)
         if self._time.is_up_for(transaction):
             return self._pass_over(transaction)
@@ -183,13 +183,13 @@ class Turns:
             outcome = NeedKeys(needs, outcome.gas_used)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs)
         draft.learn(candidate)
-        if not self._neighbourhood.can_reach(outcome.needs):
+        if not self._lane_router.can_reach(outcome.needs):
             return self._wait_for_shards(transaction)
         return self._defer(candidate)
 
     def _can_send(self, done: Done) -> bool:
         """Whether the shards are present that get row credits."""
-        return self._neighbourhood.can_reach([credit.need for credit in done.row_credits])
+        return self._lane_router.can_reach([credit.need for credit in done.row_credits])
 
     def _run(self, candidate: Candidate, out_of_time: OutOfTime | None) -> Outcome:
         draft, abandoned_gas = self._draft, candidate.abandoned_gas

@@ -13,13 +13,13 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX, EARLY_MESSAGES_MAX, SHORT_JOB_PAYMENTS_MAX
 from quarkparsec.ordering.worker import order_of
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.pool.pool import Pool
-from quarkparsec.shard.pool.pooled import Pooled
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Hash32
 from quarkparsec.wire.development import AccountChange
@@ -51,12 +51,12 @@ class OpenRound(NamedTuple):
     round: Round
     opening: Opening
     draft: BlockDraft
-    neighbourhood: Neighbourhood
+    lane_router: LaneRouter
     order: CandidateOrder
     """The order of lane 1."""
     tickets: Tickets
     time: BlockTime
-    forecasts: Forecasts
+    predictor: AccessPredictor
     early: list[LaneMessages]
     """Messages from other shards about a lane that isn't open here yet."""
     changes: Sequence[AccountChange] = ()
@@ -83,7 +83,7 @@ def begin_round(
     opening: Opening,
     state: ShardState,
     pool: Pool,
-    forecasts: Forecasts,
+    predictor: AccessPredictor,
     patience: int,
 ) -> OpenRound:
     """Begin the round of the master's `Open`, with the current state and pool."""
@@ -96,11 +96,11 @@ def begin_round(
         event.round,
         opening,
         BlockDraft(state.journal(), context),
-        Neighbourhood(state.shard_id, event.shard_count, frozenset(event.present)),
+        LaneRouter(state.shard_id, event.shard_count, frozenset(event.present)),
         CandidateOrder(candidates, opening.order_seed),
         event.tickets,
         BlockTime(takes_heavy=event.takes_heavy, patience=patience),
-        forecasts,
+        predictor,
         [],
         event.changes or (),
     )

@@ -52,7 +52,7 @@ class Participant:
     def answers(self, replies: Iterable[Reply]) -> list[Outgoing]:
         """Address the lock table's replies to their agents. Refused commands were outdated and get no answer."""
         return [
-            (self._agents[reply.ticket], self._answer(reply))
+            (self._agents[reply.ticket], self._respond(reply))
             for reply in replies
             if not isinstance(reply, CommandRefused)
         ]
@@ -71,7 +71,7 @@ class Participant:
                     leg = WriteSet(writes.position, writes.ticket, writes.returned)
                     apply_write_set(self._draft, leg)
 
-    def _answer(self, reply: Granted | LaneItem) -> LaneItem:
+    def _respond(self, reply: Granted | LaneItem) -> LaneItem:
         """Add the copies to a granted lock. All other replies are sent as they are."""
         if not isinstance(reply, Granted):
             return reply

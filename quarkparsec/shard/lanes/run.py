@@ -22,8 +22,8 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.interventions import changed
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import intervene, sweep
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.tickets import TicketLane, takes_tickets
 from quarkparsec.shard.lanes.transfers import TransferLane
@@ -44,29 +44,29 @@ def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> Non
         run_in_shard(
             draft,
             order.candidates,
-            open_round.neighbourhood,
+            open_round.lane_router,
             time,
-            open_round.forecasts,
+            open_round.predictor,
             order.seed,
         )
 
 
 def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | TransferLane:
     """Create lane 2 or 3 of a round."""
-    draft, neighbourhood = open_round.draft, open_round.neighbourhood
+    draft, lane_router = open_round.draft, open_round.lane_router
     if number == Lane.TICKETS:
         deadline_ms = now_ms + open_round.time.patience * TICKET_LANE_BUDGET_MS
         open_round.time.renew()
         return TicketLane(
             draft,
-            neighbourhood,
+            lane_router,
             open_round.tickets,
             deadline_ms,
             open_round.time,
-            open_round.forecasts,
+            open_round.predictor,
         )
     if number == Lane.TRANSFERS:
-        return TransferLane(draft, neighbourhood)
+        return TransferLane(draft, lane_router)
     raise InvalidInput(f"lane {number} is never opened")
 
 
@@ -142,7 +142,7 @@ class LaneRun:
 def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     """The report to the master after a lane."""
     tips = to_amount(open_round.draft.tips)
-    shard_id = open_round.neighbourhood.shard_id
+    shard_id = open_round.lane_router.shard_id
     wants = tuple([lane for lane in _wanted(open_round) if lane > number])
     reaches = tuple(sorted(_reached(open_round))) if wants else ()
     return LaneEnded(
@@ -166,7 +166,7 @@ def to_messages(
     by_shard: dict[ShardId, list[LaneItem]] = {}
     for destination, item in outgoing:
         by_shard.setdefault(destination, []).append(item)
-    source = open_round.neighbourhood.shard_id
+    source = open_round.lane_router.shard_id
     return [
         LaneMessages(source, destination, open_round.round, number, tuple(items))
         for destination, items in by_shard.items()
@@ -176,24 +176,24 @@ def to_messages(
 def _wanted(open_round: OpenRound) -> set[int]:
     rows = [row for row in open_round.draft.deferred.values() if row]
     wanted = {int(Lane.TRANSFERS)} if open_round.draft.sent_row_credits else set[int]()
-    if any(takes_tickets(row, open_round.neighbourhood) for row in rows):
+    if any(takes_tickets(row, open_round.lane_router) for row in rows):
         wanted.add(Lane.TICKETS)
-    if any(_ends_with_transfers(row, open_round.neighbourhood) for row in rows):
+    if any(_ends_with_transfers(row, open_round.lane_router) for row in rows):
         wanted.add(Lane.TRANSFERS)
     return wanted
 
 
-def _ends_with_transfers(row: Sequence[Candidate], neighbourhood: Neighbourhood) -> bool:
-    last = takewhile(neighbourhood.may_follow_transfer, reversed(row))
-    return any(map(neighbourhood.crosses, last))
+def _ends_with_transfers(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:
+    last = takewhile(lane_router.may_follow_transfer, reversed(row))
+    return any(map(lane_router.crosses, last))
 
 
 def _reached(open_round: OpenRound) -> set[ShardId]:
     """The shards that lane 3 may send money to. (Lane 2 may need any shard.)"""
-    neighbourhood, draft = open_round.neighbourhood, open_round.draft
+    lane_router, draft = open_round.lane_router, open_round.draft
     reached = {
-        neighbourhood.shard_of_key(credit.need.shard_key) for credit in draft.sent_row_credits
+        lane_router.shard_of_key(credit.need.shard_key) for credit in draft.sent_row_credits
     }
     for row in draft.deferred.values():
-        reached |= {neighbourhood.destination_of(candidate) for candidate in row}
-    return reached - {neighbourhood.shard_id}
+        reached |= {lane_router.destination_of(candidate) for candidate in row}
+    return reached - {lane_router.shard_id}

@@ -23,12 +23,12 @@ from msgspec.structs import replace
 
 from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
 from quarkparsec.broker.broker import Broker
-from quarkparsec.shard.candidate import Candidate, Rehearsal
+from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.decider import Decider
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.participant import Participant
 from quarkparsec.types import Lane, Recipient, ShardId
 from quarkparsec.wire.epoch import Tickets
@@ -53,18 +53,18 @@ class TicketLane:
     def __init__(
         self,
         draft: BlockDraft,
-        neighbourhood: Neighbourhood,
+        lane_router: LaneRouter,
         tickets: Tickets,
         deadline_ms: int,
         time: BlockTime,
-        forecasts: Forecasts,
+        predictor: AccessPredictor,
     ) -> None:
         self._draft: Final = draft
-        self._neighbourhood: Final = neighbourhood
-        self._broker: Final = Broker(tickets, neighbourhood.shard_of_key, deadline_ms)
+        self._lane_router: Final = lane_router
+        self._broker: Final = Broker(tickets, lane_router.shard_of_key, deadline_ms)
         self._deadline_ms: Final = deadline_ms
         self._participant: Final = Participant(draft)
-        self._decider: Final = Decider(draft, self._participant, neighbourhood, time, forecasts)
+        self._decider: Final = Decider(draft, self._participant, lane_router, time, predictor)
         self._waiting: Final[dict[int, Candidate]] = {}
         """Transactions that haven't been executed yet, by ticket."""
         self._senders: Final = deque(draft.deferred)
@@ -90,7 +90,7 @@ class TicketLane:
     def step(self, now_ms: int, items: Iterable[tuple[ShardId, LaneItem]]) -> list[Outgoing]:
         """Process messages from other shards, and return messages for them."""
         self._now_ms = now_ms
-        here = self._neighbourhood.shard_id
+        here = self._lane_router.shard_id
         inbox, outbox = deque(items), list[Outgoing]()
         said = self._wake_agents() + self._begin_agents()
         if now_ms >= self._deadline_ms:
@@ -124,10 +124,10 @@ class TicketLane:
     def _begin_next_of(self, sender: Recipient) -> list[Outgoing]:
         """Begin a ticket for the sender's next transaction, if it belongs to this lane."""
         row = self._draft.deferred[sender]
-        if not takes_tickets(row, self._neighbourhood):
+        if not takes_tickets(row, self._lane_router):
             return []
         candidate = row[0]
-        needs = self._neighbourhood.first_needs_of(candidate)
+        needs = self._lane_router.first_needs_of(candidate)
         agent = self._broker.begin(self._now_ms, self._ticketed(candidate), needs)
         if agent is None:
             row.clear()
@@ -140,9 +140,9 @@ class TicketLane:
             candidate.transaction.raw,
             candidate.transaction.sender,
             candidate.frame_key,
-            self._neighbourhood.destination_of(candidate),
+            self._lane_router.destination_of(candidate),
             candidate.abandoned_gas,
-            candidate.rehearsal is Rehearsal.DONE,
+            candidate.dry_run is DryRun.DONE,
             candidate.needs,
             candidate.is_overdue,
         )
@@ -178,8 +178,8 @@ class TicketLane:
         gas_used = agent.abandoned_gas - candidate.abandoned_gas
         needs = {need.key: need for need in (*candidate.needs, *agent.needs)}
         known = candidate.abandoned(gas_used, tuple(needs.values()))
-        if agent.ending is TicketEnding.UNREHEARSED:
-            known = replace(known, rehearsal=Rehearsal.WANTED)
+        if agent.ending is TicketEnding.NEEDS_DRY_RUN:
+            known = replace(known, dry_run=DryRun.WANTED)
         if agent.is_out_of_time:
             known = replace(known, is_overdue=True)
         if agent.is_stuck:
@@ -190,7 +190,7 @@ class TicketLane:
             self._draft.learn(known)
 
 
-def takes_tickets(row: Sequence[Candidate], neighbourhood: Neighbourhood) -> bool:
+def takes_tickets(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:
     """Whether a sender's next transaction gets a ticket. If it is a transfer to another shard, and only transfers
     follow it, lane 3 has them all.
 
@@ -198,7 +198,7 @@ def takes_tickets(row: Sequence[Candidate], neighbourhood: Neighbourhood) -> boo
     """
     if not row:
         return False
-    if not neighbourhood.crosses(row[0]):
+    if not lane_router.crosses(row[0]):
         return True
     first = row[0].transaction
-    return first.to != first.sender and not all(map(neighbourhood.may_follow_transfer, row))
+    return first.to != first.sender and not all(map(lane_router.may_follow_transfer, row))

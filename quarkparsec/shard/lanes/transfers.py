@@ -33,14 +33,14 @@ from quarkparsec.runners.transfer import debit, is_transfer
 from quarkparsec.runners.validity import GasLimitReached, check
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Address, Hash32, Lane, Recipient, ShardId, ShardKey, Wei
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import RowCredit
 from quarkparsec.wire.lanes import (
     Credits,
-    CreditsAnswer,
+    CreditsResponse,
     LaneItem,
     Outgoing,
     RefusedCredit,
@@ -60,9 +60,9 @@ class TransferLane:
 
     number: Final = Lane.TRANSFERS
 
-    def __init__(self, draft: BlockDraft, neighbourhood: Neighbourhood) -> None:
+    def __init__(self, draft: BlockDraft, lane_router: LaneRouter) -> None:
         self._draft: Final = draft
-        self._neighbourhood: Final = neighbourhood
+        self._lane_router: Final = lane_router
         self._version = 0
         self._plan: dict[ShardId, list[_Planned]] = {}
         """The credits for each destination, including this shard."""
@@ -82,7 +82,7 @@ class TransferLane:
         self._row_credits: Final[dict[ShardId, list[RowCredit]]] = {}
         """By destination. They are complete when the lane begins."""
         for credit in draft.sent_row_credits:
-            destination = neighbourhood.shard_of_key(credit.need.shard_key)
+            destination = lane_router.shard_of_key(credit.need.shard_key)
             self._row_credits.setdefault(destination, []).append(credit)
 
     # --- interface
@@ -118,7 +118,7 @@ class TransferLane:
     def _hear(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
         if isinstance(item, Credits):
             return self._take_credits(source, item)
-        is_current = isinstance(item, CreditsAnswer) and item.version == self._version
+        is_current = isinstance(item, CreditsResponse) and item.version == self._version
         return self._take_answer(now_ms, source, item) if is_current else []
 
     def _take_credits(self, source: ShardId, item: Credits) -> list[Outgoing]:
@@ -132,7 +132,7 @@ class TransferLane:
             for index, credit in enumerate(item.credits)
             if self._is_refused(credit)
         ]
-        return [(source, CreditsAnswer(item.version, tuple(refused)))]
+        return [(source, CreditsResponse(item.version, tuple(refused)))]
 
     def _is_refused(self, credit: SentCredit) -> bool:
         """Whether the recipient is a contract, or the account has another key than the credit."""
@@ -143,7 +143,7 @@ class TransferLane:
         first = self._first_keys.setdefault(credit.recipient, credit.shard_key)
         return self._draft.journal.key_of(Address(credit.recipient, first))
 
-    def _take_answer(self, now_ms: int, source: ShardId, item: CreditsAnswer) -> list[Outgoing]:
+    def _take_answer(self, now_ms: int, source: ShardId, item: CreditsResponse) -> list[Outgoing]:
         if item.refused and source in self._awaited:
             for refusal in item.refused:
                 refused = self._plan[source][refusal.index].transfer
@@ -172,7 +172,7 @@ class TransferLane:
             for candidate in row:
                 if not self._plan_transfer(candidate):
                     break
-        self._awaited = set(self._plan) - {self._neighbourhood.shard_id}
+        self._awaited = set(self._plan) - {self._lane_router.shard_id}
         self._end_if_taken()
         return self._ship(now_ms)
 
@@ -194,15 +194,15 @@ class TransferLane:
         self._gas_planned += done.gas_used
         self._done.append((candidate, done))
         credit = Credit(recipient, frame_key, Wei(transaction.value))
-        destination = self._neighbourhood.destination_of(candidate)
+        destination = self._lane_router.destination_of(candidate)
         self._plan.setdefault(destination, []).append(_Planned(credit, candidate))
         return True
 
     def _is_transfer(self, candidate: Candidate, recipient: Recipient) -> bool:
-        transaction, neighbourhood = candidate.transaction, self._neighbourhood
-        if transaction.hash in self._calls or not neighbourhood.is_transfer(candidate):
+        transaction, lane_router = candidate.transaction, self._lane_router
+        if transaction.hash in self._calls or not lane_router.is_transfer(candidate):
             return False
-        if neighbourhood.destination_of(candidate) != neighbourhood.shard_id:
+        if lane_router.destination_of(candidate) != lane_router.shard_id:
             return True
         try:
             return is_transfer(self._draft.journal, transaction, recipient, self._draft.context)
@@ -222,7 +222,7 @@ class TransferLane:
         if self._awaited or self._has_ended:
             return
         self._has_ended = True
-        draft, here = self._draft, self._neighbourhood.shard_id
+        draft, here = self._draft, self._lane_router.shard_id
         draft.journal.end_transaction()
         for candidate, done in self._done:
             draft.include(candidate.transaction, candidate.frame_key, done)

@@ -15,7 +15,7 @@ from benchmarks.anvil.rounds import Contender, Contest, Scores, compare, cpu_us,
 from benchmarks.local_cluster import running_cluster
 from benchmarks.options import (
     json_option,
-    questions_option,
+    queries_option,
     shards_option,
     slaves_option,
     transactions_option,
@@ -29,14 +29,14 @@ ANVIL_RECEIPTS: Final = 100
 @click.command("against-anvil")
 @click.option("--rounds", type=click.IntRange(1), default=3, help="The medians of them count.")
 @transactions_option(30_000)
-@questions_option
+@queries_option
 @shards_option()
 @slaves_option
 @json_option
 def against_anvil(
     rounds: int,
     transactions: int,
-    questions: int,
+    queries: int,
     shards: int,
     slaves: int,
     json_path: Path | None,
@@ -59,7 +59,7 @@ def against_anvil(
             url, process = stack.enter_context(running_anvil(program))
         ours = Contender("QuarkParsec", local.url, local.processes)
         theirs = Contender("anvil", url, {"anvil": process}, ANVIL_RECEIPTS)
-        for load, result in compare(ours, theirs, transactions, questions, rounds, console):
+        for load, result in compare(ours, theirs, transactions, queries, rounds, console):
             table.add_row(*_cells(load, result))
             runs = {
                 side: [run.to_json() for run in each] for side, each in result._asdict().items()

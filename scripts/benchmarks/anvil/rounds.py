@@ -73,13 +73,13 @@ def compare(
     ours: Contender,
     theirs: Contender,
     transactions: int,
-    questions: int,
+    queries: int,
     rounds: int,
     console: Console,
 ) -> Iterator[tuple[Contest, Scores]]:
     """Run each load on both nodes in turn. Raises Rejected, Unavailable."""
     holders = {node.name: _prepare(node) for node in (ours, theirs)}
-    for load in (*_writes(transactions, console), *_reads(questions, holders)):
+    for load in (*_writes(transactions, console), *_reads(queries, holders)):
         result = Scores([], [])
         for _ in range(rounds):
             with console.status(f"{load.name}, {load.batch} in a request"):
@@ -122,13 +122,13 @@ def _write(
     )
 
 
-def _reads(questions: int, holders: Mapping[str, Holders]) -> Iterator[Contest]:
+def _reads(queries: int, holders: Mapping[str, Holders]) -> Iterator[Contest]:
     source = random.Random(0)  # noqa: S311 - any accounts will do
 
-    def read(question: Inquiry, batch: int, node: Contender, *, is_new: bool) -> Served:
-        draw = partial(holders[node.name].ask, question, source, is_new=is_new)
-        return asyncio.run(ask_many(node.url, node.processes, draw, questions, batch))
+    def read(query: Inquiry, batch: int, node: Contender, *, is_new: bool) -> Served:
+        draw = partial(holders[node.name].request, query, source, is_new=is_new)
+        return asyncio.run(ask_many(node.url, node.processes, draw, queries, batch))
 
-    for is_new, question, batch in product((False, True), Inquiry, BATCHES):
-        name = f"{question}, never the same" if is_new else question
-        yield Contest(name, batch, partial(read, question, batch, is_new=is_new))
+    for is_new, query, batch in product((False, True), Inquiry, BATCHES):
+        name = f"{query}, never the same" if is_new else query
+        yield Contest(name, batch, partial(read, query, batch, is_new=is_new))

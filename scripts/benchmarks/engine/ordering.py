@@ -25,11 +25,11 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import invariant
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
 from quarkparsec.shard.lanes.in_shard import NOTHING, Turns, run_in_shard
-from quarkparsec.shard.pool.pooled import Pooled
+from quarkparsec.shard.txpool.pooled import Pooled
 
 ROUNDS: Final = 16
 """Of each block through all three; the first warms up and doesn't count."""
@@ -126,13 +126,13 @@ def _run_alone(draft: BlockDraft, candidates: Candidates) -> None:
 
 
 def _run_plainly(draft: BlockDraft, candidates: Candidates) -> None:
-    turns = Turns(draft, ALONE, BlockTime(), Forecasts())
+    turns = Turns(draft, ALONE, BlockTime(), AccessPredictor())
     for candidate in candidates:
         turns.take(candidate, NOTHING)
 
 
 def _run_engines(draft: BlockDraft, candidates: Candidates) -> None:
-    run_in_shard(draft, candidates, ALONE, BlockTime(), Forecasts())
+    run_in_shard(draft, candidates, ALONE, BlockTime(), AccessPredictor())
 
 
 RUNS: Final = (_run_alone, _run_plainly, _run_engines)

@@ -25,14 +25,14 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.rows import block_batch
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
 from quarkparsec.shard.lanes.in_shard import run_in_shard
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.pool.pooled import Pooled
-from quarkparsec.shard.pool.rules import AdmissionRules
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
@@ -45,7 +45,7 @@ HISTORY: Final = 128
 
 RULES: Final = AdmissionRules(CHAIN_ID, "prague", BLOCK_GAS, BLOCK_GAS, COINBASE)
 
-ALONE: Final = Neighbourhood(ShardId(0), 1, frozenset({ShardId(0)}))
+ALONE: Final = LaneRouter(ShardId(0), 1, frozenset({ShardId(0)}))
 """The only shard there is."""
 
 
@@ -65,7 +65,7 @@ class ShardPipeline:
         transactions = [decode_transaction(raw) for raw in block]
         decode = watch.lap()
         draft = BlockDraft(self.state.journal(), context)
-        run_in_shard(draft, self.candidates(transactions), ALONE, BlockTime(), Forecasts())
+        run_in_shard(draft, self.candidates(transactions), ALONE, BlockTime(), AccessPredictor())
         execute = watch.lap()
         opening = Opening(self._parent, GENESIS_HASH, context)
         built = build_block(self.state, draft, Wei(draft.tips), opening)

@@ -19,7 +19,7 @@ from benchmarks.gas.wasted import wasted
 from benchmarks.options import json_option
 from benchmarks.results import print_machine, save
 from cluster.__main__ import GARBAGE_THRESHOLDS
-from quarkparsec.runners.evm.compiled.program import Programs
+from quarkparsec.runners.evm.jit.program import Programs
 from quarkparsec.runners.evm.watched import NeverCompiled
 
 BLOCK_GAS: Final = 30_000_000

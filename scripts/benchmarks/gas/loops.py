@@ -100,7 +100,7 @@ def loops() -> list[Loop]:
     """All of them."""
     return [
         *_arithmetic(),
-        *_surroundings(),
+        *_environment(),
         *_memory(),
         *_state(),
         *_calls(),
@@ -134,7 +134,7 @@ def _arithmetic() -> Iterator[Loop]:
         yield loop(name, f"DUP2 7 {name} XOR", f"{WORD} 0")
 
 
-def _surroundings() -> Iterator[Loop]:
+def _environment() -> Iterator[Loop]:
     names = (
         "ADDRESS ORIGIN CALLER CALLVALUE CALLDATASIZE CODESIZE GASPRICE RETURNDATASIZE COINBASE TIMESTAMP NUMBER"
         " PREVRANDAO GASLIMIT CHAINID SELFBALANCE BASEFEE BLOBBASEFEE PC MSIZE GAS"

@@ -10,9 +10,9 @@ from benchmarks.engine.scenario import CHAIN_ID, COINBASE, FIRST_TIMESTAMP, PREV
 from benchmarks.gas.loops import CALLEES, PROGRAMS, SLOTS, Loop, account, cold_contracts
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.evm.compiled.program import Programs
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import RULES
+from quarkparsec.runners.evm.jit.program import Programs
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
 from quarkparsec.runners.evm.world import World
 from quarkparsec.state.entry import GenesisEntry

@@ -7,7 +7,7 @@ from typing import Final
 
 from benchmarks.assembler import assemble, push
 from benchmarks.gas.loops import PROGRAM, PROGRAMS, Loop, loop
-from quarkparsec.runners.evm.compiled.program import HOT_TURNS
+from quarkparsec.runners.evm.jit.program import HOT_TURNS
 
 _JUST_HOT: Final = HOT_TURNS + 1
 

@@ -1,4 +1,4 @@
-"""One load test, from the first question to the node to the report."""
+"""One load test, from the first query to the node to the report."""
 
 from __future__ import annotations
 

@@ -87,13 +87,13 @@ class _Anvil:
         port = free_port()
         options = ("--port", str(port), "--hardfork", "prague", "--steps-tracing", "--silent")
         self.process: Final = subprocess.Popen([path, *options])
-        self.ask: Final = JsonRpc(f"http://127.0.0.1:{port}").ask
+        self.request: Final = JsonRpc(f"http://127.0.0.1:{port}").request
         self._wait()
 
     def _wait(self) -> None:
         for _ in range(100):
             try:
-                self.ask("eth_chainId")
+                self.request("eth_chainId")
             except requests.ConnectionError:
                 time.sleep(0.05)
             else:
@@ -106,13 +106,13 @@ def _record(anvil: _Anvil, planned: Planned) -> dict[str, Any]:
         name: {"balance": 0, "code": f"0x{code.hex()}", "storage": {"0": 7, "1": 8}}
         for name, code in codes.items()
     }
-    start = anvil.ask("evm_snapshot")
-    anvil.ask("anvil_setBalance", f"0x{SENDER.hex()}", hex(WEALTH))
+    start = anvil.request("evm_snapshot")
+    anvil.request("anvil_setBalance", f"0x{SENDER.hex()}", hex(WEALTH))
     for name, code in codes.items():
-        anvil.ask("anvil_setCode", name, f"0x{code.hex()}")
-        anvil.ask("anvil_setNonce", name, "0x1")
+        anvil.request("anvil_setCode", name, f"0x{code.hex()}")
+        anvil.request("anvil_setNonce", name, "0x1")
         for slot, word in (("0x0", 7), ("0x1", 8)):
-            anvil.ask("anvil_setStorageAt", name, slot, f"0x{word:064x}")
+            anvil.request("anvil_setStorageAt", name, slot, f"0x{word:064x}")
     transaction = {
         "to": None if planned.creation else ONE,
         "data": f"0x{planned.creation.hex()}",
@@ -121,18 +121,18 @@ def _record(anvil: _Anvil, planned: Planned) -> dict[str, Any]:
     }
     asked = transaction | {"from": f"0x{SENDER.hex()}", "value": hex(planned.value)}
     fees = {"gas": hex(planned.gas), "maxFeePerGas": hex(FEE_CAP), "maxPriorityFeePerGas": "0x1"}
-    sent = anvil.ask("eth_sendTransaction", asked | fees)
-    while anvil.ask("eth_getTransactionReceipt", sent) is None:
+    sent = anvil.request("eth_sendTransaction", asked | fees)
+    while anvil.request("eth_getTransactionReceipt", sent) is None:
         time.sleep(0.01)
-    block = anvil.ask("eth_getBlockByNumber", "latest", False)
+    block = anvil.request("eth_getBlockByNumber", "latest", False)
     traces = {}
     for name, (tracer, config, _) in TRACERS.items():
         options = (
             {"tracer": tracer, "tracerConfig": config} if tracer else {"enableReturnData": True}
         )
-        traces[name] = anvil.ask("debug_traceTransaction", sent, options)
+        traces[name] = anvil.request("debug_traceTransaction", sent, options)
     shown = ("number", "timestamp", "baseFeePerGas", "gasLimit", "miner", "mixHash")
-    anvil.ask("evm_revert", start)
+    anvil.request("evm_revert", start)
     return {
         "name": planned.name,
         "accounts": accounts,

@@ -27,13 +27,13 @@ GENESIS = Hash32(b"g" * 32)
 MASTER = Peer(Role.MASTER, "master")
 SLAVE = Peer(Role.SLAVE, "slave-0")
 
-Answer = Callable[[Message], Awaitable[Message]]
+Response = Callable[[Message], Awaitable[Message]]
 
 
 class Recorder:
     """A handler with prepared answers. It records connections and notices."""
 
-    def __init__(self, answer: Answer | None = None) -> None:
+    def __init__(self, answer: Response | None = None) -> None:
         self.connections: Final[list[Connection]] = []
         self.heard: Final[list[Message]] = []
         self.gone: Final[list[Connection]] = []
@@ -47,7 +47,7 @@ class Recorder:
         if self.refusal is not None:
             raise self.refusal
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         return await self._answer(message)
 
     def notice(self, connection: Connection, message: Message) -> None:
@@ -420,11 +420,11 @@ def test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads() -> 
 
     async def scene() -> None:
         async with connected(Recorder(large)) as connection:
-            questions = 2 * CONNECTION_BUFFER_BYTES_MAX // 2**20
+            queries = 2 * CONNECTION_BUFFER_BYTES_MAX // 2**20
             answers = await asyncio.gather(
-                *(connection.request(Nothing()) for _ in range(questions))
+                *(connection.request(Nothing()) for _ in range(queries))
             )
-            assert answers == [megabyte] * questions
+            assert answers == [megabyte] * queries
 
     run(scene())
 

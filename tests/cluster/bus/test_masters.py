@@ -34,7 +34,7 @@ class Master:
         connection.notify(Leading(self.term))
         connection.notify(Encoded(self.config.name.encode()))
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         raise AssertionError("nobody asks")
 
     def notice(self, connection: Connection, message: Message) -> None:
@@ -64,7 +64,7 @@ class Follower:
     def met(self, master: Connection) -> None:
         self.heard.append(f"met {master.peer.name}")
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         return Nothing()
 
     def notice(self, connection: Connection, message: Message) -> None:

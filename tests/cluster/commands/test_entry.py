@@ -111,12 +111,12 @@ def test_a_chain_runs_beside_other_packages_of_our_names_and_its_advice_works(
 
 
 def test_every_script_of_the_node_is_a_subcommand() -> None:
-    doors = {
+    rpc_ports = {
         subcommand_of(path.stem): f"{module}:main"
         for path in (ROOT / "scripts").glob("*.py")
         for module in re.findall(r"from (cluster\S+) import main", path.read_text())
     }
-    assert doors == {name: place for name, place in SUBCOMMANDS.items() if name != "log"}
+    assert rpc_ports == {name: place for name, place in SUBCOMMANDS.items() if name != "log"}
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from quarkparsec.chain.transaction import Authorization
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.node import CallRequest
-from quarkparsec.questions.accounts import (
+from quarkparsec.queries.accounts import (
     Prove,
     ReadAccount,
     ReadCode,
@@ -52,21 +52,21 @@ def request(to: bytes, key: ShardKey | None, value: int = 0) -> CallRequest:
 
 def test_an_account_is_only_visible_under_its_key(tmp_path: Path) -> None:
     async def scene(node: ClusterNode) -> None:
-        at_home = await node.ask(ReadAccount(WHO, START))
+        at_home = await node.request(ReadAccount(WHO, START))
         assert isinstance(at_home, Account)
         assert at_home.balance
-        assert await node.ask(ReadAccount(WHO, START, key=HOME)) == at_home
-        assert await node.ask(ReadAccount(WHO, START, key=AWAY)) == at_home._replace(
+        assert await node.request(ReadAccount(WHO, START, key=HOME)) == at_home
+        assert await node.request(ReadAccount(WHO, START, key=AWAY)) == at_home._replace(
             balance=Wei(0)
         )
-        assert await node.ask(ReadAccount(WHO, START, key=ELSEWHERE)) is None
-        assert await node.ask(ReadPendingNonce(WHO, key=AWAY)) == at_home.nonce
+        assert await node.request(ReadAccount(WHO, START, key=ELSEWHERE)) is None
+        assert await node.request(ReadPendingNonce(WHO, key=AWAY)) == at_home.nonce
         assert await node.address(WHO) == Address(WHO, HOME)
-        proof = await node.ask(Prove(WHO, (Slot(bytes(32)),), key=HOME))
+        proof = await node.request(Prove(WHO, (Slot(bytes(32)),), key=HOME))
         assert proof.account == at_home
         with pytest.raises(Rejected, match="nothing to prove under key"):
-            await node.ask(Prove(WHO, (), key=AWAY))
-        assert (await node.ask(Prove(WHO, (), key=ELSEWHERE))).account is None
+            await node.request(Prove(WHO, (), key=AWAY))
+        assert (await node.request(Prove(WHO, (), key=ELSEWHERE))).account is None
 
     ask(tmp_path, scene)
 
@@ -75,14 +75,14 @@ def test_well_known_contracts_live_at_home_and_are_the_same_under_every_key(
     tmp_path: Path,
 ) -> None:
     async def scene(node: ClusterNode) -> None:
-        code = await node.ask(ReadCode(MULTICALL, START))
+        code = await node.request(ReadCode(MULTICALL, START))
         assert code
         for key in (HOME, AWAY, ELSEWHERE):
-            assert await node.ask(ReadCode(MULTICALL, START, key=key)) == code
+            assert await node.request(ReadCode(MULTICALL, START, key=key)) == code
             assert list(
-                await node.ask(ReadStorage(MULTICALL, START, (Slot(bytes(32)),), key=key))
+                await node.request(ReadStorage(MULTICALL, START, (Slot(bytes(32)),), key=key))
             ) == [0]
-        assert await node.ask(ReadCode(WHO, START, key=AWAY)) == b""
+        assert await node.request(ReadCode(WHO, START, key=AWAY)) == b""
         assert await node.address(MULTICALL) == Address(MULTICALL, home_key(MULTICALL))
 
     ask(tmp_path, scene)

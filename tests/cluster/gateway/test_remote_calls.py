@@ -38,7 +38,7 @@ from tests.cluster.one_loop import (
 )
 from tests.runners.assembler import assemble, returning
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 GENESIS, ETHER = Epoch(0), 10**18
 ALICE_AT, CAROL_AT = recipient_of(ALICE), recipient_of(CAROL)
@@ -60,12 +60,12 @@ def request(sender: Recipient, to: Recipient | None = PLACED, **fields: Any) -> 
 def play(
     folder: Path,
     alloc: Mapping[Recipient, dict[str, str]],
-    scene: Callable[[RemoteCalls], Awaitable[Answer]],
+    scene: Callable[[RemoteCalls], Awaitable[Response]],
     **chain: str,
-) -> Answer:
+) -> Response:
     """Run a scene with the gateway of a new cluster."""
 
-    async def on_stage() -> Answer:
+    async def on_stage() -> Response:
         async with running(make_identity(folder, alloc, **chain)) as (router, _):
             return await scene(RemoteCalls(router))
 

@@ -16,7 +16,7 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import PrunedHistory, Rejected, Unavailable
 from quarkparsec.jsonrpc.node import Acknowledged, CallRequest
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.runners.lua import deployable
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardKey, Wei
 from quarkparsec.wire.traces import TraceOptions

@@ -32,7 +32,7 @@ class Master:
     async def opened(self, connection: Connection) -> None:
         connection.notify(Leading(1))
 
-    async def answer(self, connection: Connection, message: Message) -> Message:
+    async def handle(self, connection: Connection, message: Message) -> Message:
         if isinstance(message, ReadLease):
             return Lease(self.left_ms)
         if isinstance(message, Follow):

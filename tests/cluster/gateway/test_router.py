@@ -18,11 +18,11 @@ from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
 from quarkparsec.gateway.search import likely_slaves
 from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.limits import DEPENDENCIES_MAX
-from quarkparsec.questions.accounts import ReadAccount
-from quarkparsec.questions.table import encode_question, read_answer
+from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
-from quarkparsec.wire.queries import Admitted, Answer, Ask, Nothing
+from quarkparsec.wire.queries import Admitted, Nothing, QueryRequest, Response
 from quarkparsec.wire.root_queries import Location
 from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
@@ -177,8 +177,8 @@ def test_a_contract_is_found_under_any_key_and_a_user_only_under_the_named_one(
 
             async def nonce(recipient: Recipient, key: int | None) -> int | None:
                 named = None if key is None else ShardKey(key)
-                question = ReadAccount(recipient, Epoch(0), key=named)
-                account = read_answer(question, await router.ask(question))
+                query = ReadAccount(recipient, Epoch(0), key=named)
+                account = read_response(query, await router.request(query))
                 return None if account is None else account.nonce
 
             for key in (None, *range(4)):
@@ -189,30 +189,30 @@ def test_a_contract_is_found_under_any_key_and_a_user_only_under_the_named_one(
     asyncio.run(scene())
 
 
-def test_a_slave_only_answers_valid_questions_about_its_shards(tmp_path: Path) -> None:
+def test_a_slave_only_answers_valid_queries_about_its_shards(tmp_path: Path) -> None:
     async def scene() -> None:
         async with running(make_identity(tmp_path)) as (router, _):
             slaves = router.slaves
             holder = slaves.holder(ShardId(2))
-            question = ReadAccount(recipient_of(ALICE), Epoch(0))
-            asked = Ask(2, 4, encode_question(question))
-            answer = await slaves.ask(holder, asked, Answer)
-            assert read_answer(question, answer.value)
+            query = ReadAccount(recipient_of(ALICE), Epoch(0))
+            asked = QueryRequest(2, 4, encode_query(query))
+            answer = await slaves.request(holder, asked, Response)
+            assert read_response(query, answer.value)
             with pytest.raises(InvalidInput, match="answered with Answer"):
-                await slaves.ask(holder, asked, Admitted)
+                await slaves.request(holder, asked, Admitted)
             nobody = ReadAccount(NOBODY, Epoch(0))
-            assert read_answer(nobody, await router.ask(nobody)) is None
+            assert read_response(nobody, await router.request(nobody)) is None
             with pytest.raises(Elsewhere, match="doesn't lead shard 1"):
-                await slaves.ask(holder, Ask(1, 4, asked.question), Answer)
+                await slaves.request(holder, QueryRequest(1, 4, asked.query), Response)
             with pytest.raises(InvalidInput, match="doesn't answer Nothing"):
-                await slaves.ask(holder, Nothing(), Answer)
+                await slaves.request(holder, Nothing(), Response)
             with pytest.raises(InvalidInput, match="malformed question"):
-                await slaves.ask(holder, Ask(2, 4, b"\xc0"), Answer)
+                await slaves.request(holder, QueryRequest(2, 4, b"\xc0"), Response)
 
     asyncio.run(scene())
 
 
-def test_a_misdirected_question_is_repeated_with_the_new_topology(
+def test_a_misdirected_query_is_repeated_with_the_new_topology(
     tmp_path: Path,
 ) -> None:
     attempts: list[Arrangement] = []
@@ -238,7 +238,7 @@ def test_a_misdirected_question_is_repeated_with_the_new_topology(
     assert [each.topology for each in attempts] == [1, 2]
 
 
-def test_a_misdirected_question_fails_without_a_new_topology(
+def test_a_misdirected_query_fails_without_a_new_topology(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(router_module, "CATCH_UP_TIMEOUT_MS", 20)
@@ -262,7 +262,7 @@ def test_a_router_without_connections_is_unavailable(tmp_path: Path) -> None:
         with pytest.raises(Unavailable, match="has not reached the master"):
             router.slaves.holder(ShardId(0))
         with pytest.raises(Unavailable, match="no slave slave-0"):
-            await router.slaves.ask("slave-0", Nothing(), Nothing)
+            await router.slaves.request("slave-0", Nothing(), Nothing)
         with pytest.raises(Unavailable):
             await router.locate([NOBODY])
 

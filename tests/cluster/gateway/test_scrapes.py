@@ -29,7 +29,7 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
 
     async def scene() -> bytes:
         router = Router(identity, identity.credentials(Role.GATEWAY, "alone"))
-        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False)).answer
+        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False)).handle
         leaver, *crowd = [asyncio.create_task(answer(b"", client)) for _ in range(50)]
         await asyncio.sleep(0)
         leaver.cancel()

@@ -27,8 +27,8 @@ from quarkparsec.wire.queries import (
     FindTransaction,
     FoundStatus,
     FoundTransaction,
-    StatusAnswer,
-    TransactionAnswer,
+    StatusResponse,
+    TransactionResponse,
 )
 from quarkparsec.wire.session import Role
 from tests.cluster.bus.test_connection import Recorder
@@ -67,8 +67,8 @@ class Committing(Recorder):
         found = self.found if self.epoch >= self.since else None
         if isinstance(found, FoundStatus) or isinstance(message, FindStatus):
             assert not isinstance(found, FoundTransaction)
-            return StatusAnswer(found, self.epoch, self.epoch, self.version)
-        return TransactionAnswer(found, self.epoch, self.epoch, self.version)
+            return StatusResponse(found, self.epoch, self.epoch, self.version)
+        return TransactionResponse(found, self.epoch, self.epoch, self.version)
 
 
 @asynccontextmanager

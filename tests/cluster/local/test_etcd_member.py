@@ -8,7 +8,7 @@ import pytest
 
 from cluster.config import save_config
 from cluster.local.etcd_member import check_installed, member_names, run_member
-from cluster.local.shape import Doors, new_config
+from cluster.local.shape import RpcPorts, new_config
 from quarkparsec.errors import InvalidInput, Unavailable
 from tests.cluster.local.test_shape import GENESIS
 
@@ -22,7 +22,7 @@ def test_the_error_for_a_missing_etcd_says_how_to_install_it(
 
 
 def test_a_member_must_be_in_the_configuration(tmp_path: Path) -> None:
-    config = new_config(GENESIS, 3, None, Doors(8545, 8546))
+    config = new_config(GENESIS, 3, None, RpcPorts(8545, 8546))
     assert member_names(config) == ["etcd-0", "etcd-1", "etcd-2"]
     save_config(tmp_path / "cluster.json", config)
     with pytest.raises(InvalidInput, match="no etcd-3"):

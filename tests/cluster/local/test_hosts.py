@@ -10,18 +10,18 @@ import pytest
 from cluster.config import ClusterConfig, MasterConfig, save_config
 from cluster.local.hosts import config_of_hosts, names_here
 from cluster.local.layout import DataDirectory
-from cluster.local.shape import Doors
+from cluster.local.shape import RpcPorts
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput
 from tests.cluster.local.test_layout import DEVNET, ORDINARY
 from tests.hosts.network import Network
 
 HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]
-DOORS = Doors(8545, 8546)
+RPC_PORTS = RpcPorts(8545, 8546)
 
 
 def config() -> ClusterConfig:
-    return config_of_hosts(HOSTS, 3, DOORS)
+    return config_of_hosts(HOSTS, 3, RPC_PORTS)
 
 
 def test_further_hosts_have_no_master_and_no_member_of_etcd() -> None:
@@ -48,9 +48,9 @@ def test_an_unknown_host_name_is_refused() -> None:
 
 def test_replicas_need_as_many_different_hosts() -> None:
     with pytest.raises(InvalidInput, match="3 replicas need at least 3 hosts"):
-        config_of_hosts(HOSTS[:2], 3, DOORS)
+        config_of_hosts(HOSTS[:2], 3, RPC_PORTS)
     with pytest.raises(InvalidInput, match="only once"):
-        config_of_hosts([HOSTS[0]] * 3, 3, DOORS)
+        config_of_hosts([HOSTS[0]] * 3, 3, RPC_PORTS)
 
 
 def test_the_launcher_for_one_machine_leaves_a_cluster_on_several_hosts_alone(

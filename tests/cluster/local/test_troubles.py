@@ -14,7 +14,7 @@ from rich.console import Console
 from cluster.local import troubles
 from cluster.local.troubles import Troubles
 from quarkparsec.errors import Corrupt
-from quarkparsec.shard.setback import judge
+from quarkparsec.shard.failure import judge
 from quarkparsec.types import ShardId
 
 

@@ -97,7 +97,7 @@ def test_a_lease_that_has_ended_is_told_at_once(client: Etcd) -> None:
 
 def test_a_refused_request_is_not_repeated(client: Etcd) -> None:
     with pytest.raises(Rejected, match="etcd refuses a request"):
-        client.ask("kv/put", {"key": ""}, 60_000)
+        client.request("kv/put", {"key": ""}, 60_000)
 
 
 @pytest.mark.parametrize("version", ["3.5.0", "3.5.1", "3.5.2"])
@@ -195,15 +195,15 @@ def test_the_next_member_is_asked_unless_a_refusal_is_final(
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         endpoints = (Endpoint("127.0.0.1", server.server_port), *etcd.access.endpoints)
         with closing(Etcd(Access(endpoints, None, None))) as client:
-            assert client.ask("lease/keepalive", {"ID": "7"}, 60_000)["ID"] == "7"
+            assert client.request("lease/keepalive", {"ID": "7"}, 60_000)["ID"] == "7"
         server.shutdown()
 
 
 def test_a_cancelled_watch_is_no_change(client: Etcd, etcd: RunningEtcd) -> None:
     with closing(Etcd(etcd.access)) as other:
         for value in (b"1", b"2", b"3"):
-            header = other.ask("kv/txn", {"success": [put("other", value)]}, 5_000)["header"]
-        other.ask("kv/compaction", {"revision": header["revision"], "physical": True}, 60_000)
+            header = other.request("kv/txn", {"success": [put("other", value)]}, 5_000)["header"]
+        other.request("kv/compaction", {"revision": header["revision"], "physical": True}, 60_000)
         assert not client.wait_for_change("k", "l", 60_000)
         client.read([get("k")], 5_000)
         other.commit([], [put("k", b"v")], [], 5_000)
@@ -256,19 +256,19 @@ def test_a_user_logs_in_with_a_password(etcd: RunningEtcd) -> None:
         Etcd(Access(member, None, root | {"password": word})) for word in ("hush", "wrong")
     )
     try:
-        admin.ask("auth/user/add", root, 5_000)
-        admin.ask("auth/role/add", {"name": "root"}, 5_000)
-        admin.ask("auth/user/grant", {"user": "root", "role": "root"}, 5_000)
-        admin.ask("auth/enable", {}, 5_000)
+        admin.request("auth/user/add", root, 5_000)
+        admin.request("auth/role/add", {"name": "root"}, 5_000)
+        admin.request("auth/user/grant", {"user": "root", "role": "root"}, 5_000)
+        admin.request("auth/enable", {}, 5_000)
         user.commit([], [put("k", b"v")], [], 5_000)
         with pytest.raises(Rejected, match="authentication failed"):
             stranger.read([get("k")], 5_000)
         with pytest.raises(Rejected, match="user name is empty"):
             admin.read([get("k")], 5_000)
-        user.ask("auth/disable", {}, 5_000)  # which makes all tokens invalid
-        admin.ask("auth/enable", {}, 5_000)
+        user.request("auth/disable", {}, 5_000)  # which makes all tokens invalid
+        admin.request("auth/enable", {}, 5_000)
         assert user.read([get("k")], 5_000)[0][0].value == b"v"
     finally:
-        user.ask("auth/disable", {}, 5_000)
+        user.request("auth/disable", {}, 5_000)
         for client in (admin, user, stranger):
             client.close()

@@ -161,13 +161,13 @@ def test_every_entry_is_written_once_while_the_members_restart(
     start = read_position(scene.database)
     assert start is not None
     store = LogStore(scene.database, scene.log, scene.claim._replace(left_ms=lambda: 60_000))
-    lease, count = scene.etcd.ask("lease/grant", {"TTL": 600}, 60_000)["ID"], 0
+    lease, count = scene.etcd.request("lease/grant", {"TTL": 600}, 60_000)["ID"], 0
     with ThreadPoolExecutor(1) as thread:
         restarts = thread.submit(lambda: list(map(etcd.restart, range(3))))
         while not restarts.done():
             count += 1
             store.write(tickets_batch(count), sync=True)
-            assert int(scene.etcd.ask("lease/keepalive", {"ID": lease}, 60_000)["TTL"]) > 0
+            assert int(scene.etcd.request("lease/keepalive", {"ID": lease}, 60_000)["TTL"]) > 0
         restarts.result()
     last = scene.log.state().last
     assert last is not None
@@ -176,16 +176,16 @@ def test_every_entry_is_written_once_while_the_members_restart(
 
 def test_a_full_etcd_says_so_and_the_log_goes_on_afterwards(scene: Scene) -> None:
     before = scene.log.state().last
-    member = scene.etcd.ask("maintenance/status", {}, 5_000)["header"]["member_id"]
+    member = scene.etcd.request("maintenance/status", {}, 5_000)["header"]["member_id"]
     alarm = {"memberID": member, "alarm": "NOSPACE"}
-    scene.etcd.ask("maintenance/alarm", alarm | {"action": "ACTIVATE"}, 60_000)
+    scene.etcd.request("maintenance/alarm", alarm | {"action": "ACTIVATE"}, 60_000)
     try:
         store = LogStore(scene.database, scene.log, scene.claim._replace(left_ms=lambda: 2_000))
         with pytest.raises(Deposed, match="etcdctl alarm disarm"):
             store.write(tickets_batch(5), sync=True)
         assert scene.log.state().last == before
     finally:
-        scene.etcd.ask("maintenance/alarm", alarm | {"action": "DEACTIVATE"}, 60_000)
+        scene.etcd.request("maintenance/alarm", alarm | {"action": "DEACTIVATE"}, 60_000)
     scene.store.write(tickets_batch(5), sync=True)
     assert scene.log.state().last == read_position(scene.database) != before
 

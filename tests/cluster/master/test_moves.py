@@ -61,11 +61,11 @@ def test_a_slave_joins_takes_a_shard_and_leaves_again(tmp_path: Path) -> None:
             moves = cluster.master.moves
             async with asyncio.timeout(PATIENCE_S):
                 while NEW not in names(cluster):
-                    await asyncio.gather(moves.answer(joins), return_exceptions=True)
+                    await asyncio.gather(moves.handle(joins), return_exceptions=True)
                     await asyncio.sleep(0.02)
             await until(lambda: cluster.router.slaves.is_connected(NEW))
             assert await cluster.move(2, NEW) == ""
-            await moves.answer(RemoveSlave(NEW))
+            await moves.handle(RemoveSlave(NEW))
             await until(lambda: NEW not in names(cluster))
             assert NEW not in cluster.holders
             with pytest.raises(Removed, match="slave-2 was removed from the cluster"):
@@ -78,7 +78,7 @@ async def refusal(cluster: MovingCluster, operation: AddSlave) -> QuarkparsecErr
     """The error of a slave that can't join. The topology doesn't change."""
     before = cluster.master.machine.topology
     with pytest.raises((Rejected, Unavailable)) as caught:
-        await cluster.master.moves.answer(operation)
+        await cluster.master.moves.handle(operation)
     assert cluster.master.machine.topology == before
     error = caught.value
     assert isinstance(error, QuarkparsecError)
@@ -146,8 +146,8 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
             with pytest.raises(
                 Rejected, match="there is no slave slave-2; add it with admin_addSlave"
             ):
-                await cluster.master.moves.answer(MoveShard(2, NEW))  # type: ignore[arg-type]
+                await cluster.master.moves.handle(MoveShard(2, NEW))  # type: ignore[arg-type]
             assert not process.done()
-            assert (await cluster.master.moves.answer(ReadMoves())).moves == []
+            assert (await cluster.master.moves.handle(ReadMoves())).moves == []
 
     asyncio.run(scene())

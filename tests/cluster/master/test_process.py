@@ -12,7 +12,7 @@ from typing import Final
 import pytest
 
 from cluster.bus.connection import Connection, connect
-from cluster.disk import room as disk_room
+from cluster.disk import free_space as disk_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.identity import Identity
 from cluster.limits import STRANGE_SLAVES_MAX
@@ -32,7 +32,7 @@ from tests.cluster.one_loop import ALICE, CAROL, admit, make_identity, transfer
 from tests.patience import PATIENCE_S
 
 UNKNOWN_SLAVE = "slave-7"
-QUESTIONS: Final[tuple[Message, ...]] = (
+QUERIES: Final[tuple[Message, ...]] = (
     Reshard(8),
     MoveShard(ShardId(0), UNKNOWN_SLAVE),
     AddSlave(UNKNOWN_SLAVE, "127.0.0.1", 1),
@@ -56,9 +56,9 @@ async def connected(identity: Identity, name: str) -> AsyncIterator[Connection]:
         await connection.lost.wait()
 
 
-async def refusal(connection: Connection, question: Message) -> str:
+async def refusal(connection: Connection, query: Message) -> str:
     with pytest.raises(Rejected) as caught:
-        await connection.request(question)
+        await connection.request(query)
     return str(caught.value)
 
 
@@ -67,9 +67,9 @@ def test_an_unknown_slave_is_refused_but_stays_connected(tmp_path: Path) -> None
         identity = make_identity(tmp_path)
         async with running(identity) as cluster, connected(identity, UNKNOWN_SLAVE) as unknown:
             before = cluster.master.machine.topology
-            for question in QUESTIONS:
+            for query in QUERIES:
                 words = "slave-7 is not a member of this cluster"
-                assert await refusal(unknown, question) == words
+                assert await refusal(unknown, query) == words
             assert cluster.master.machine.topology == before
             assert not unknown.lost.is_set()
 

@@ -1,4 +1,4 @@
-"""A peer that doesn't know the question is there; one that is silent isn't."""
+"""A peer that doesn't know the query is there; one that is silent isn't."""
 
 from __future__ import annotations
 

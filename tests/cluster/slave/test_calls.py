@@ -18,7 +18,7 @@ from quarkparsec.errors import Elsewhere, Rejected, Unavailable
 from quarkparsec.types import Recipient, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.queries import Answer, Ask, CallAnswer
+from quarkparsec.wire.queries import CallResponse, QueryRequest, Response
 from tests.cluster.one_loop import settled
 from tests.cluster.sandboxed import (
     ENDLESS,
@@ -58,8 +58,8 @@ def play(
 
 
 async def number(calls: Calls, host: Any, client: str) -> int:
-    answer = await calls.answer(host, creation(SEVEN, client))
-    assert isinstance(answer, CallAnswer)
+    answer = await calls.handle(host, creation(SEVEN, client))
+    assert isinstance(answer, CallResponse)
     return int.from_bytes(answer.output, "big")
 
 
@@ -68,7 +68,7 @@ def endless(
 ) -> list[asyncio.Task[Any]]:
     """Calls of one client that never end."""
     return [
-        asyncio.create_task(calls.answer(host, creation(ENDLESS, client))) for _ in range(count)
+        asyncio.create_task(calls.handle(host, creation(ENDLESS, client))) for _ in range(count)
     ]
 
 
@@ -130,7 +130,7 @@ def test_a_sandbox_is_reused_after_a_call_with_an_error() -> None:
     async def scene(calls: Calls, host: Any) -> None:
         before = set(calls._sandboxes)
         with pytest.raises(Rejected, match="intrinsic gas too low"):
-            await calls.answer(host, creation(SEVEN, gas_limit=1))
+            await calls.handle(host, creation(SEVEN, gas_limit=1))
         assert calls._sandboxes == before
 
     play(scene)
@@ -144,9 +144,9 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
     looks = creation(assemble(f"0x{far.hex()} BALANCE {returning(1)}"))
     answers: list[Message | Exception] = []
 
-    async def ask_shard(question: object) -> Message:
-        assert isinstance(question, Ask)
-        assert (question.shard_id, question.shard_count) == (1, GENESIS.shard_count)
+    async def ask_shard(query: object) -> Message:
+        assert isinstance(query, QueryRequest)
+        assert (query.shard_id, query.shard_count) == (1, GENESIS.shard_count)
         if not answers:
             await asyncio.sleep(60)
         answer = answers.pop()
@@ -157,15 +157,15 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
     async def scene(calls: Calls, host: Any) -> None:
         before = set(calls._sandboxes)
         with pytest.raises(Unavailable, match="shard 1 didn't answer in time"):
-            await calls.answer(host, looks)
+            await calls.handle(host, looks)
         answers.append(Elsewhere("shard 1 was split"))
         with pytest.raises(Elsewhere, match="was split"):
-            await calls.answer(host, looks)
+            await calls.handle(host, looks)
         account = new_account(home_key(far), Wei(42)).encode()
-        answers.append(Answer(msgspec.msgpack.encode(EntryCopy(far, account))))
+        answers.append(Response(msgspec.msgpack.encode(EntryCopy(far, account))))
         for _ in range(2):  # the second time from the sandbox's cache
-            answer = await calls.answer(host, looks)
-            assert isinstance(answer, CallAnswer)
+            answer = await calls.handle(host, looks)
+            assert isinstance(answer, CallResponse)
             assert int.from_bytes(answer.output, "big") == 42
         assert calls._sandboxes == before
 

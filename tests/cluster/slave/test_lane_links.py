@@ -63,7 +63,7 @@ async def listening_slave(
             heard.append(event)
 
     slave.follow(first_topology(identity.config.places(), identity.genesis.shard_count))
-    for host in slave.holdings.hosts.values():
+    for host in slave.registry.hosts.values():
         patch.setattr(host.driver, "step", hear)
     credentials = identity.credentials(Role.SLAVE, name)
     server = await listen(config.host, config.port, credentials, slave)

@@ -14,8 +14,8 @@ from cluster.slave.shard_host import ShardHost
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
-from quarkparsec.questions.accounts import ReadAccount
-from quarkparsec.questions.table import read_answer
+from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.queries.table import read_response
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from tests.cluster.moving_cluster import MovingCluster, running, until
@@ -37,8 +37,8 @@ async def pay(cluster: MovingCluster, nonce: int) -> None:
 
 async def balance(cluster: MovingCluster) -> int:
     """Bob's balance after the last root block."""
-    question = ReadAccount(BOB_ADDRESS, cluster.router.root.head().number)
-    account = read_answer(question, await cluster.router.ask(question))
+    query = ReadAccount(BOB_ADDRESS, cluster.router.root.head().number)
+    account = read_response(query, await cluster.router.request(query))
     assert account is not None
     return account.balance
 

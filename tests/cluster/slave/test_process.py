@@ -1,4 +1,4 @@
-"""A slave holds the shards that the topology gives it, and answers questions about them."""
+"""A slave holds the shards that the topology gives it, and answers queries about them."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ from quarkparsec.wire.queries import (
     FindStatus,
     FindTransaction,
     FoundStatus,
-    StatusAnswer,
+    StatusResponse,
     Submission,
     TransactionAck,
-    TransactionAnswer,
+    TransactionResponse,
 )
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
@@ -62,7 +62,7 @@ def open_slave(identity: Identity) -> Slave:
 
 async def search(slave: Slave, transaction_hash: bytes, epoch: int) -> Message:
     query = FindTransaction(transaction_hash, epoch)
-    return await slave.answer(GATEWAY, query)
+    return await slave.handle(GATEWAY, query)
 
 
 def test_a_slave_opens_the_shards_of_the_saved_topology_while_the_master_is_away(
@@ -72,14 +72,14 @@ def test_a_slave_opens_the_shards_of_the_saved_topology_while_the_master_is_away
         identity = make_identity(tmp_path)
         slave = Slave(identity, "slave-0")
         slave.start()
-        assert slave.holdings.hosts == {}
+        assert slave.registry.hosts == {}
         with pytest.raises(Unavailable, match="slave-0 doesn't know its shards yet"):
             await search(slave, NOWHERE, 0)
         slave.close()
         open_slave(identity).close()
         again = Slave(identity, "slave-0")
         again.start()
-        assert list(again.holdings.hosts) == [0, 2]
+        assert list(again.registry.hosts) == [0, 2]
         again.close()
 
     asyncio.run(scene())
@@ -94,11 +94,11 @@ def test_a_transaction_is_not_reported_as_unknown_while_a_corrupt_shard_is_down(
         damaged.write({FORMAT_ROW: FORMAT_MARK}, sync=True)
         damaged.close()
         slave = open_slave(identity)
-        assert list(slave.holdings.hosts) == [2]
-        monkeypatch.setattr(slave.holdings.hosts[ShardId(2)].machine, "_state", Idle())
+        assert list(slave.registry.hosts) == [2]
+        monkeypatch.setattr(slave.registry.hosts[ShardId(2)].machine, "_state", Idle())
         for ask in (FindTransaction, FindStatus):
             with pytest.raises(Unavailable, match="shard 0 is down"):
-                await slave.answer(GATEWAY, ask(NOWHERE, 0))
+                await slave.handle(GATEWAY, ask(NOWHERE, 0))
         slave.close()
 
     asyncio.run(scene())
@@ -111,12 +111,12 @@ def test_a_search_returns_the_epochs_of_the_shards_and_waits_for_the_requested_o
 
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        for host, epoch in zip(slave.holdings.hosts.values(), (5, 3), strict=True):
+        for host, epoch in zip(slave.registry.hosts.values(), (5, 3), strict=True):
             head = host.machine.root_head._replace(epoch=Epoch(epoch))
             monkeypatch.setattr(host.machine._chain, "root_head", head)
             monkeypatch.setattr(host.machine, "_state", Idle())
         for epoch in (0, 3):
-            assert await search(slave, NOWHERE, epoch) == TransactionAnswer(
+            assert await search(slave, NOWHERE, epoch) == TransactionResponse(
                 None, lowest=3, highest=5, topology=1
             )
         with pytest.raises(Unavailable, match="shard 2 is catching up"):
@@ -135,9 +135,9 @@ def test_an_admitted_transaction_has_a_status(
 
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        for host in slave.holdings.hosts.values():
+        for host in slave.registry.hosts.values():
             monkeypatch.setattr(host.machine, "_state", Idle())
-        admitted = await slave.answer(GATEWAY, Admit(4, submissions))
+        admitted = await slave.handle(GATEWAY, Admit(4, submissions))
         first, later, _ = map(keccak, raws)
         ack = TransactionAck((first, later), Epoch(1), 0, 2, Stage.ADMITTED)
         assert admitted == Admitted(["", "", "already known"], [ack])
@@ -158,15 +158,15 @@ def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
 
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        before = slave.holdings.hosts[shard_id]
+        before = slave.registry.hosts[shard_id]
         monkeypatch.setattr(before.machine, "_state", Idle())
-        await slave.answer(
+        await slave.handle(
             GATEWAY, Admit(4, [Submission(shard_id, raw, recipient_of(ALICE), 0, False)])
         )
         known = first_topology(make_identity(tmp_path).config.places(), 4)
         slave.follow(known.moved(Move(shard_id, "slave-1", is_more=True)))
-        await until(lambda: slave.holdings.hosts.get(shard_id, before) is not before)
-        after = slave.holdings.hosts[shard_id]
+        await until(lambda: slave.registry.hosts.get(shard_id, before) is not before)
+        after = slave.registry.hosts[shard_id]
         waiting = [item.candidate.transaction.hash for item in after.machine.pool.waiting()]
         assert waiting == [keccak(raw)]
         slave.close()
@@ -175,8 +175,8 @@ def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
 
 
 async def status(slave: Slave, transaction_hash: bytes) -> FoundStatus | None:
-    answer = await slave.answer(GATEWAY, FindStatus(transaction_hash, 0))
-    assert isinstance(answer, StatusAnswer)
+    answer = await slave.handle(GATEWAY, FindStatus(transaction_hash, 0))
+    assert isinstance(answer, StatusResponse)
     assert (answer.lowest, answer.highest) == (0, 0)
     return answer.found
 
@@ -184,7 +184,7 @@ async def status(slave: Slave, transaction_hash: bytes) -> FoundStatus | None:
 def test_a_half_that_another_slave_holds_is_elsewhere(tmp_path: Path) -> None:
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        elsewhere = [slave.holdings.is_elsewhere(ShardId(shard)) for shard in (1, 2, 4)]
+        elsewhere = [slave.registry.is_elsewhere(ShardId(shard)) for shard in (1, 2, 4)]
         assert elsewhere == [True, False, False]  # the topology doesn't have shard 4 yet
         slave.close()
 
@@ -201,7 +201,7 @@ def test_messages_of_a_slave_that_is_not_in_the_topology_are_rejected(
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
         heard: list[object] = []
-        monkeypatch.setattr(slave.holdings.hosts[ShardId(0)].driver, "step", heard.append)
+        monkeypatch.setattr(slave.registry.hosts[ShardId(0)].driver, "step", heard.append)
         slave.notice(FELLOW, LANE)
         assert heard == [LANE]
         words = "slave-7 is not a member of this cluster"
@@ -209,9 +209,9 @@ def test_messages_of_a_slave_that_is_not_in_the_topology_are_rejected(
             await slave.opened(STRANGER)
         with pytest.raises(Rejected, match=words):  # this may arrive before `opened` is called
             slave.notice(STRANGER, LANE)
-        for question in (COPY, FindTransaction(NOWHERE, 0), Admit(4, [])):
+        for query in (COPY, FindTransaction(NOWHERE, 0), Admit(4, [])):
             with pytest.raises(Rejected, match=words):
-                await slave.answer(STRANGER, question)
+                await slave.handle(STRANGER, query)
         assert heard == [LANE]
         slave.close()
 
@@ -222,9 +222,9 @@ def test_slaves_may_only_ask_each_other_for_copies(tmp_path: Path) -> None:
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
         with pytest.raises(Unavailable):  # nothing is being copied
-            await slave.answer(FELLOW, COPY)
+            await slave.handle(FELLOW, COPY)
         with pytest.raises(Rejected, match="slave-1 may not ask for Admit"):
-            await slave.answer(FELLOW, Admit(4, []))
+            await slave.handle(FELLOW, Admit(4, []))
         slave.close()
 
     asyncio.run(scene())

@@ -18,7 +18,7 @@ from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import CALL_TIME_MS_MAX
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Failure
-from quarkparsec.wire.queries import CallAnswer, NeedsAnswer, RehearseTransaction
+from quarkparsec.wire.queries import CallResponse, DryRunTransaction, NeedsResponse
 from tests.cluster.alive import is_alive
 from tests.cluster.one_loop import settled
 from tests.cluster.sandboxed import (
@@ -45,8 +45,8 @@ def fork_server_pid() -> int:
 
 async def ask(sandbox: Sandbox, init_code: bytes, time_ms: int = AMPLE_MS) -> int:
     """Run init code and return its output as a number."""
-    answer = await sandbox.answer(creation(init_code), fresh_store(), time_ms, lambda: True)
-    assert isinstance(answer, CallAnswer)
+    answer = await sandbox.handle(creation(init_code), fresh_store(), time_ms, lambda: True)
+    assert isinstance(answer, CallResponse)
     assert not answer.error
     return int.from_bytes(answer.output, "big")
 
@@ -89,7 +89,7 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
     async def scene(sandbox: Sandbox, pid: int) -> None:
         ordinary = os.getpriority(os.PRIO_PROCESS, pid)
         began = time.monotonic()
-        answer = await sandbox.answer(creation(ENDLESS), fresh_store(), AMPLE_MS, lambda: True)
+        answer = await sandbox.handle(creation(ENDLESS), fresh_store(), AMPLE_MS, lambda: True)
         starved = Failure("Unavailable", WAITED_TOO_LONG)  # on busy cores, at its low priority
         assert answer in (Failure("Rejected", "execution aborted (timeout = 2s)"), starved)
         assert time.monotonic() - began >= CALL_TIME_MS_MAX / 1000
@@ -99,20 +99,20 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
     play(scene)
 
 
-def test_a_long_rehearsal_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_dry_run_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) -> None:
     sender = wallets(GENESIS.shard_count, 1)[ShardId(0)][0]
-    raw, upon = sender.sign(0, sender.recipient).raw, creation(SEVEN).upon
-    query = RehearseTransaction(0, GENESIS.shard_count, raw, sender.recipient, 0, upon, "")
+    raw, environment = sender.sign(0, sender.recipient).raw, creation(SEVEN).environment
+    query = DryRunTransaction(0, GENESIS.shard_count, raw, sender.recipient, 0, environment, "")
 
     async def scene(sandbox: Sandbox, pid: int) -> None:
         def wake_it() -> bool:
             os.kill(pid, signal.SIGCONT)
             return True
 
-        monkeypatch.setattr(sandbox_module, "QUICK_CALL_MS", 1)
-        os.kill(pid, signal.SIGSTOP)  # until the rehearsal counts as long
-        answer = await sandbox.answer(query, fresh_store(), AMPLE_MS, wake_it)
-        assert isinstance(answer, NeedsAnswer)
+        monkeypatch.setattr(sandbox_module, "FAST_PATH_CALL_MS", 1)
+        os.kill(pid, signal.SIGSTOP)  # until the dry run counts as long
+        answer = await sandbox.handle(query, fresh_store(), AMPLE_MS, wake_it)
+        assert isinstance(answer, NeedsResponse)
         assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
     play(scene)
@@ -121,7 +121,7 @@ def test_a_long_rehearsal_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) ->
 def test_a_long_call_that_may_not_continue_stops_without_an_answer() -> None:
     async def scene(sandbox: Sandbox, _: int) -> None:
         query = creation(ENDLESS)
-        assert await sandbox.answer(query, fresh_store(), AMPLE_MS, lambda: False) is None
+        assert await sandbox.handle(query, fresh_store(), AMPLE_MS, lambda: False) is None
         assert not sandbox.is_free
 
     play(scene)

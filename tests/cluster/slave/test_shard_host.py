@@ -20,7 +20,7 @@ from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import HandOver, Rehearse
+from quarkparsec.shard.events import HandOver, StartDryRun
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.epoch import FromShard, Join
 from quarkparsec.wire.lanes import LaneMessages
@@ -49,7 +49,7 @@ class Alone:
     def tell_follower(self, order: ToFollower) -> None:
         raise AssertionError(order)
 
-    def rehearse(self, host: ShardHost, effect: Rehearse) -> None:
+    def dry_run(self, host: ShardHost, effect: StartDryRun) -> None:
         raise AssertionError(effect)
 
 

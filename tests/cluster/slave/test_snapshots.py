@@ -9,11 +9,11 @@ import pytest
 
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.errors import Unavailable
-from quarkparsec.moving.following import BlockFollower
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.membership import Member
 from quarkparsec.root.orders import welcome_order
 from quarkparsec.store import MemoryStore
+from quarkparsec.sync.block_follower import BlockFollower
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
 from quarkparsec.wire.moves import MoveId
@@ -24,7 +24,7 @@ from tests.patience import PATIENCE_S
 def welcome(join: Join) -> Welcome:
     """The master's answer, on a chain that only has its genesis block."""
     root = genesis_root_block(GENESIS)
-    return welcome_order(root, [root.hash], 1, Member(SHARD, join.visit))
+    return welcome_order(root, [root.hash], 1, Member(SHARD, join.join_attempt))
 
 
 def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:
@@ -34,14 +34,14 @@ def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:
         host, said = open_host(tmp_path)
         join = await join_of(host, said)
         snapshots = Snapshots()
-        question = ReadRows(SHARD, MoveId(1, 1), b"")
-        answering = asyncio.create_task(snapshots.answer(host, question))
+        query = ReadRows(SHARD, MoveId(1, 1), b"")
+        answering = asyncio.create_task(snapshots.handle(host, query))
         await asyncio.sleep(0.05)
         assert not answering.done()
         host.driver.step(welcome(join))
         rows = await asyncio.wait_for(answering, PATIENCE_S)
         with pytest.raises(Unavailable, match="was released"):  # with its last rows
-            await snapshots.answer(host, ReadRows(SHARD, question.move, b"a"))
+            await snapshots.handle(host, ReadRows(SHARD, query.move, b"a"))
         snapshots.close()
         host.close()
         assert isinstance(rows, Rows)

@@ -84,5 +84,5 @@ def test_state_of_an_unknown_block_is_an_error(
 
 
 def test_an_unknown_block_itself_is_null(door: Door) -> None:
-    assert door.ask("eth_getBlockByNumber", "0x3", True) is None
-    assert door.ask("eth_getBlockByHash", HASH, True) is None
+    assert door.request("eth_getBlockByNumber", "0x3", True) is None
+    assert door.request("eth_getBlockByHash", HASH, True) is None

@@ -46,9 +46,9 @@ def door(cluster: OperatedCluster) -> Door:
 def test_the_status_is_the_clusters_with_the_version_and_nothing_on_its_way(
     door: Door, cluster: OperatedCluster
 ) -> None:
-    status = door.ask("admin_status")
+    status = door.request("admin_status")
     assert status == {
-        **Door(cluster).ask("qp_getCluster"),
+        **Door(cluster).request("qp_getCluster"),
         "version": cluster.client_version,
         "moves": [],
         "leaving": None,
@@ -61,20 +61,20 @@ def test_the_latest_blocks_are_listed_with_their_sizes(
 ) -> None:
     cluster.seal({0: [Did(sign(), 30_000)], 2: [Did(sign(nonce=1))]})
     cluster.seal({0: []})
-    blocks = door.ask("admin_getBlocks", 0)
+    blocks = door.request("admin_getBlocks", 0)
     assert [block["number"] for block in blocks] == ["0x1", "0x2"]
     assert [block["transactions"] for block in blocks] == ["0x2", "0x0"]
     assert blocks[0]["gasUsed"] == hex(51_000)
-    assert door.ask("admin_getBlocks", "0x1") == blocks[1:]
-    assert door.ask("admin_getBlocks", "0x9") == []
+    assert door.request("admin_getBlocks", "0x1") == blocks[1:]
+    assert door.request("admin_getBlocks", "0x9") == []
 
 
 def test_a_split_is_answered_with_the_block_that_does_it(
     door: Door, cluster: OperatedCluster
 ) -> None:
     cluster.seal({0: []})
-    assert door.ask("admin_reshard", 8) == {"epoch": "0x2", "shardCount": "0x8"}
-    assert door.ask("admin_reshard", "0x8") == {"epoch": "0x2", "shardCount": "0x8"}
+    assert door.request("admin_reshard", 8) == {"epoch": "0x2", "shardCount": "0x8"}
+    assert door.request("admin_reshard", "0x8") == {"epoch": "0x2", "shardCount": "0x8"}
 
 
 def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:
@@ -93,9 +93,9 @@ def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluste
         ],
         "leaving": None,
     }
-    assert door.ask("admin_moveShard", 2, "slave-1") == begun
+    assert door.request("admin_moveShard", 2, "slave-1") == begun
     assert cluster.asked == [MoveShard(ShardId(2), "slave-1")]
-    status = door.ask("admin_status")
+    status = door.request("admin_status")
     assert {name: status[name] for name in begun} == begun
 
 
@@ -103,7 +103,7 @@ def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluste
 def test_a_slave_is_added_with_the_place_where_it_listens(
     door: Door, cluster: OperatedCluster, host: str
 ) -> None:
-    answer = door.ask("admin_addSlave", "slave-2", host, "0xffff")
+    answer = door.request("admin_addSlave", "slave-2", host, "0xffff")
     assert answer == {"moves": [], "leaving": None}
     assert cluster.asked == [AddSlave("slave-2", host, 65_535)]
 
@@ -111,14 +111,14 @@ def test_a_slave_is_added_with_the_place_where_it_listens(
 def test_a_slave_is_removed_by_moving_its_first_shard(
     door: Door, cluster: OperatedCluster
 ) -> None:
-    answer = door.ask("admin_removeSlave", "slave-1")
+    answer = door.request("admin_removeSlave", "slave-1")
     assert answer["leaving"] == {"slave": "slave-1", "stage": "moving its shards"}
     assert [(move["shardId"], move["to"]) for move in answer["moves"]] == [("0x1", "slave-0")]
     assert cluster.asked == [RemoveSlave("slave-1")]
 
 
 def test_the_load_is_told_shard_by_shard(door: Door) -> None:
-    loads = door.ask("admin_getLoad")
+    loads = door.request("admin_getLoad")
     assert [load["shardId"] for load in loads] == ["0x0", "0x1", "0x2", "0x3"]
     assert loads[3] == {"shardId": "0x3", "transactions": "0x1e", "bytes": "0xbb8"}
 
@@ -131,7 +131,7 @@ def test_a_move_tells_how_much_has_come_and_since_when(
 ) -> None:
     way = MoveView(ShardId(1), "a", "b", MoveStage.CATCHING_UP, "", 10, 300, 4_096, 5_000, 5_255)
     cluster.told = Moves([way], None)
-    (told,) = door.ask("admin_status")["moves"]
+    (told,) = door.request("admin_status")["moves"]
     assert told["stage"] == "catching up"
     sizes = [told[name] for name in ("rows", "bytes", "totalBytes", "milliseconds")]
     assert sizes == ["0xa", "0x12c", "0x1000", "0xff"]
@@ -141,14 +141,14 @@ def test_a_move_tells_how_much_has_come_and_since_when(
 def test_what_failed_says_why(door: Door, cluster: OperatedCluster) -> None:
     failed = MoveView(ShardId(1), "a", "b", MoveStage.FAILED, "b is gone", 0, 0, 0, 0, 0)
     cluster.told = Moves([failed], DrainView("a", is_over=True, words="b is gone"))
-    status = door.ask("admin_status")
+    status = door.request("admin_status")
     assert status["moves"][0]["error"] == "b is gone"
     assert status["leaving"] == {"slave": "a", "stage": "failed", "error": "b is gone"}
 
 
 def test_a_slave_that_has_left_is_gone(door: Door, cluster: OperatedCluster) -> None:
     cluster.told = Moves([], DrainView("a", is_over=True, words=""))
-    assert door.ask("admin_status")["leaving"] == {"slave": "a", "stage": "gone"}
+    assert door.request("admin_status")["leaving"] == {"slave": "a", "stage": "gone"}
 
 
 # --- what is refused
@@ -239,7 +239,7 @@ def test_what_makes_no_sense_is_refused_in_the_masters_words(
 
 
 def test_one_shard_moves_at_a_time(door: Door) -> None:
-    door.ask("admin_moveShard", 2, "slave-1")
+    door.request("admin_moveShard", 2, "slave-1")
     busy = {"code": REFUSED, "message": "shard 2 is moving to slave-1; wait until that is done"}
     assert door.refusal("admin_moveShard", 1, "slave-0") == busy
     assert door.refusal("admin_removeSlave", "slave-0") == busy

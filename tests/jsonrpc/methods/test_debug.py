@@ -21,29 +21,29 @@ def _steps(cluster: MemoryCluster) -> None:
 
 
 def hashes(door: Door, block: str) -> list[str]:
-    found: list[str] = door.ask("eth_getBlockByNumber", block, False)["transactions"]
+    found: list[str] = door.request("eth_getBlockByNumber", block, False)["transactions"]
     return found
 
 
 def test_a_transaction_is_traced_with_the_options(door: Door, cluster: MemoryCluster) -> None:
     (wanted, *_) = hashes(door, "0x1")
-    assert door.ask("debug_traceTransaction", wanted) == STEPS
+    assert door.request("debug_traceTransaction", wanted) == STEPS
     options = {"tracer": "callTracer", "tracerConfig": {"withLog": True}}
-    door.ask("debug_traceTransaction", wanted, options)
+    door.request("debug_traceTransaction", wanted, options)
     assert cluster.traced == [TraceOptions(), TraceOptions("callTracer", with_log=True)]
 
 
 def test_a_call_is_traced_in_the_state_after_a_block(door: Door, cluster: MemoryCluster) -> None:
-    assert door.ask("debug_traceCall", CALL, "0x1") == STEPS
-    assert door.ask("debug_traceCall", CALL) == STEPS
+    assert door.request("debug_traceCall", CALL, "0x1") == STEPS
+    assert door.request("debug_traceCall", CALL) == STEPS
     assert [epoch for _, epoch in cluster.calls] == [1, 2]
 
 
 def test_a_block_has_the_traces_of_all_its_transactions_in_order(door: Door) -> None:
     expected = [{"txHash": each, "result": STEPS} for each in hashes(door, "0x1")]
-    block_hash = door.ask("eth_getBlockByNumber", "0x1", False)["hash"]
-    assert door.ask("debug_traceBlockByNumber", "0x1") == expected
-    assert door.ask("debug_traceBlockByHash", block_hash) == expected
+    block_hash = door.request("eth_getBlockByNumber", "0x1", False)["hash"]
+    assert door.request("debug_traceBlockByNumber", "0x1") == expected
+    assert door.request("debug_traceBlockByHash", block_hash) == expected
 
 
 @execution_apis.needed
@@ -51,7 +51,7 @@ def test_the_answers_have_the_published_form(door: Door) -> None:
     (wanted, *_) = hashes(door, "0x1")
     asked: dict[str, Any] = {"debug_traceTransaction": wanted, "debug_traceBlockByNumber": "0x1"}
     for method, argument in asked.items():
-        assert execution_apis.complaint(method, door.ask(method, argument)) is None
+        assert execution_apis.complaint(method, door.request(method, argument)) is None
 
 
 @execution_apis.needed

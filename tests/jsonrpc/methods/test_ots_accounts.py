@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc import account_search
 from quarkparsec.jsonrpc.method import Cost
-from quarkparsec.questions.changes import CHANGES_MAX
+from quarkparsec.queries.changes import CHANGES_MAX
 from tests.jsonrpc.cluster import ALICE, TOKEN, Did, Door, MemoryCluster, sign
 
 BEFORE, AFTER = "ots_searchTransactionsBefore", "ots_searchTransactionsAfter"
@@ -38,19 +38,19 @@ def outline(page: dict[str, Any]) -> tuple[list[int], bool, bool]:
 def test_a_page_has_whole_blocks_and_the_newest_first(
     door: Door, method: str, block: int, size: int, expected: object
 ) -> None:
-    assert outline(door.ask(method, ALICE.address, block, size)) == expected
+    assert outline(door.request(method, ALICE.address, block, size)) == expected
 
 
 def test_a_page_agrees_with_the_other_methods(door: Door) -> None:
-    page = door.ask(BEFORE, ALICE.address, 0, 25)
+    page = door.request(BEFORE, ALICE.address, 0, 25)
     for sent, receipt in zip(page["txs"], page["receipts"], strict=True):
-        assert sent == door.ask("eth_getTransactionByHash", sent["hash"])
+        assert sent == door.request("eth_getTransactionByHash", sent["hash"])
         short = {"logs": [], "logsBloom": None, "timestamp": sent["blockTimestamp"]}
-        assert receipt == door.ask("eth_getTransactionReceipt", sent["hash"]) | short
+        assert receipt == door.request("eth_getTransactionReceipt", sent["hash"]) | short
 
 
 def test_a_creation_and_logs_are_found_without_a_trace(door: Door, cluster: MemoryCluster) -> None:
-    assert outline(door.ask(BEFORE, "0x" + TOKEN.hex(), 0, 25)) == ([5, 3, 2, 1], True, True)
+    assert outline(door.request(BEFORE, "0x" + TOKEN.hex(), 0, 25)) == ([5, 3, 2, 1], True, True)
     assert cluster.traced == []
 
 
@@ -60,7 +60,7 @@ def test_a_page_is_shorter_at_a_limit(
 ) -> None:
     monkeypatch.setattr(account_search, limit, 1)
     cluster.trace = True
-    assert outline(door.ask(BEFORE, STRANGER, 0, 25)) == ([5, 4, 3], True, False)
+    assert outline(door.request(BEFORE, STRANGER, 0, 25)) == ([5, 4, 3], True, False)
 
 
 def test_a_search_that_gives_up_says_where_to_continue(door: Door, cluster: MemoryCluster) -> None:
@@ -77,7 +77,7 @@ def test_a_block_that_cannot_be_traced_is_passed_over(
     door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(cluster, "traces", AsyncMock(side_effect=Rejected("execution timeout")))
-    assert outline(door.ask(BEFORE, STRANGER, 0, 25)) == ([], True, True)
+    assert outline(door.request(BEFORE, STRANGER, 0, 25)) == ([], True, True)
 
 
 def test_the_client_pays_for_each_block_and_trace(door: Door) -> None:
@@ -90,10 +90,10 @@ def test_a_nonce_is_unknown_if_it_is_unused_and_an_error_if_it_is_too_old(
 ) -> None:
     method = "ots_getTransactionBySenderAndNonce"
     cluster.oldest_state = 1
-    assert door.ask(method, ALICE.address, 6) is None
+    assert door.request(method, ALICE.address, 6) is None
     assert "pruned history" in door.refusal(method, ALICE.address, 0)["message"]
 
 
 def test_users_and_contracts_of_the_genesis_block_have_no_creator(door: Door) -> None:
-    assert door.ask("ots_getContractCreator", ALICE.address) is None
-    assert door.ask("ots_getContractCreator", "0x" + TOKEN.hex()) is None
+    assert door.request("ots_getContractCreator", ALICE.address) is None
+    assert door.request("ots_getContractCreator", "0x" + TOKEN.hex()) is None

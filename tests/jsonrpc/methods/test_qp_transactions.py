@@ -26,7 +26,7 @@ def test_whoever_sends_learns_the_first_epoch_that_the_transaction_can_be_in(
     door: Door, cluster: MemoryCluster
 ) -> None:
     raw = sign(nonce=9)
-    assert door.ask("qp_sendRawTransaction", text(raw)) == {
+    assert door.request("qp_sendRawTransaction", text(raw)) == {
         "transactionHash": text(keccak(raw)),
         "stage": "admitted",
         "shardId": hex(int.from_bytes(cluster.waiting[keccak(raw)].sender[-4:], "big") % 4),
@@ -40,10 +40,10 @@ def test_a_native_transaction_goes_to_the_pool_as_any_other(
 ) -> None:
     native, ordinary = sign_native(), sign(nonce=9)
     for raw in (native, ordinary):
-        sent = door.ask("qp_sendRawTransaction", text(raw))
+        sent = door.request("qp_sendRawTransaction", text(raw))
         assert sent["transactionHash"] == text(keccak(raw))
     assert cluster.submitted == [[native], [ordinary]]
-    waiting = door.ask("eth_getTransactionByHash", text(keccak(native)))
+    waiting = door.request("eth_getTransactionByHash", text(keccak(native)))
     assert (waiting["type"], waiting["fromKey"], waiting["toKey"]) == ("0x51", "0x9", "0xffffffff")
 
 
@@ -52,7 +52,7 @@ def test_neighbours_in_a_batch_are_handed_in_together_and_each_gets_its_answer(
 ) -> None:
     raws = [sign(nonce=nonce) for nonce in (6, 7)]
     texts = [text(raws[0]), "0x00", text(raws[1]), text(raws[0])]
-    answers = door.request(
+    answers = door.exchange(
         [
             {"jsonrpc": "2.0", "id": index, "method": "qp_sendRawTransaction", "params": [each]}
             for index, each in enumerate(texts)
@@ -68,12 +68,12 @@ def test_neighbours_in_a_batch_are_handed_in_together_and_each_gets_its_answer(
 
 
 def test_an_unknown_transaction_has_no_status(door: Door) -> None:
-    assert door.ask("qp_getTransactionStatus", UNKNOWN) is None
+    assert door.request("qp_getTransactionStatus", UNKNOWN) is None
 
 
 def test_what_waits_is_admitted_and_has_no_place_yet(door: Door) -> None:
-    sent = door.ask("qp_sendRawTransaction", text(sign(nonce=9)))
-    assert door.ask("qp_getTransactionStatus", sent["transactionHash"]) == {
+    sent = door.request("qp_sendRawTransaction", text(sign(nonce=9)))
+    assert door.request("qp_getTransactionStatus", sent["transactionHash"]) == {
         "stage": "admitted",
         "shardId": sent["shardId"],
         "epoch": sent["epoch"],
@@ -87,11 +87,11 @@ def test_what_waits_is_admitted_and_has_no_place_yet(door: Door) -> None:
 
 def test_who_sends_again_is_told_so_and_the_status_is_the_first_ones(door: Door) -> None:
     raw = text(sign(nonce=9))
-    sent = door.ask("eth_sendRawTransaction", raw)
-    before = door.ask("qp_getTransactionStatus", sent)
+    sent = door.request("eth_sendRawTransaction", raw)
+    before = door.request("qp_getTransactionStatus", sent)
     for method in ("eth_sendRawTransaction", "qp_sendRawTransaction"):
         assert door.refusal(method, raw) == {"code": -32000, "message": "already known"}
-    assert door.ask("qp_getTransactionStatus", sent) == before
+    assert door.request("qp_getTransactionStatus", sent) == before
 
 
 @pytest.mark.parametrize(
@@ -112,7 +112,7 @@ def test_on_its_way_a_transaction_has_a_place_in_the_order_but_in_no_block(
     cluster.on_the_way[Hash32(bytes(32))] = TransactionStatus(
         stage, ShardId(2), Epoch(3), fingerprint, 7, is_queued
     )
-    answer = door.ask("qp_getTransactionStatus", UNKNOWN)
+    answer = door.request("qp_getTransactionStatus", UNKNOWN)
     n = answer["fingerprint"] and answer["fingerprint"]["n"]
     assert (answer["stage"], answer["pool"], n) == shown
     assert (answer["shardId"], answer["epoch"]) == ("0x2", "0x3")
@@ -125,15 +125,15 @@ def test_a_refused_transaction_has_a_reason_and_no_place(
     cluster.on_the_way[Hash32(bytes(32))] = TransactionStatus(
         Stage.REFUSED, ShardId(2), Epoch(3), None, 0, reason="nonce too low"
     )
-    answer = door.ask("qp_getTransactionStatus", UNKNOWN)
+    answer = door.request("qp_getTransactionStatus", UNKNOWN)
     assert (answer["stage"], answer["reason"]) == ("refused", "nonce too low")
     assert (answer["epoch"], answer["pool"], answer["fingerprint"]) == ("0x3", None, None)
 
 
 def test_a_committed_transactions_place_is_that_of_the_clusters_view(door: Door) -> None:
     for number in ("0x1", "0x2"):
-        for each in door.ask("eth_getBlockReceipts", number):
-            answer = door.ask("qp_getTransactionStatus", each["transactionHash"])
+        for each in door.request("eth_getBlockReceipts", number):
+            answer = door.request("qp_getTransactionStatus", each["transactionHash"])
             assert answer["stage"] == "committed"
             assert answer["epoch"] == answer["fingerprint"]["epoch"] == number
             assert answer["pool"] is None
@@ -146,9 +146,11 @@ def test_a_committed_transactions_place_is_that_of_the_clusters_view(door: Door)
 
 def test_every_transaction_is_found_by_its_shard_and_its_fingerprint(door: Door) -> None:
     for number in ("0x1", "0x2"):
-        for receipt in door.ask("eth_getBlockReceipts", number):
-            status = door.ask("qp_getTransactionStatus", receipt["transactionHash"])
-            found = door.ask("qp_getLogsByFingerprint", status["fingerprint"], status["shardId"])
+        for receipt in door.request("eth_getBlockReceipts", number):
+            status = door.request("qp_getTransactionStatus", receipt["transactionHash"])
+            found = door.request(
+                "qp_getLogsByFingerprint", status["fingerprint"], status["shardId"]
+            )
             assert found == {
                 "transactionHash": receipt["transactionHash"],
                 "shardId": status["shardId"],
@@ -165,7 +167,7 @@ def test_every_transaction_is_found_by_its_shard_and_its_fingerprint(door: Door)
 
 def test_the_same_fingerprint_in_another_shard_is_another_transaction(door: Door) -> None:
     first = {"epoch": 2, "lane": 1, "n": 0}
-    here, there = (door.ask("qp_getLogsByFingerprint", first, shard) for shard in (0, 3))
+    here, there = (door.request("qp_getLogsByFingerprint", first, shard) for shard in (0, 3))
     assert here["fingerprint"] == there["fingerprint"]
     assert here["transactionHash"] != there["transactionHash"]
 
@@ -177,7 +179,7 @@ def test_the_same_fingerprint_in_another_shard_is_another_transaction(door: Door
 )
 def test_what_nobody_has_is_null(door: Door, epoch: int, lane: int, n: int, shard_id: int) -> None:
     fingerprint = {"epoch": hex(epoch), "lane": hex(lane), "n": hex(n)}
-    assert door.ask("qp_getLogsByFingerprint", fingerprint, shard_id) is None
+    assert door.request("qp_getLogsByFingerprint", fingerprint, shard_id) is None
 
 
 @pytest.mark.parametrize(
@@ -196,7 +198,7 @@ def test_what_nobody_has_is_null(door: Door, epoch: int, lane: int, n: int, shar
         (({"epoch": 1, "lane": 1, "n": 0}, 0, 0), "too many arguments, want at most 2"),
     ],
 )
-def test_a_malformed_question_for_logs_is_refused_with_the_reason(
+def test_a_malformed_query_for_logs_is_refused_with_the_reason(
     door: Door, arguments: tuple[object, ...], words: str
 ) -> None:
     assert door.refusal("qp_getLogsByFingerprint", *arguments) == {
@@ -213,7 +215,7 @@ def test_a_malformed_question_for_logs_is_refused_with_the_reason(
         ((UNKNOWN, "latest"), "too many arguments, want at most 1"),
     ],
 )
-def test_a_malformed_question_for_a_status_is_refused_with_the_reason(
+def test_a_malformed_query_for_a_status_is_refused_with_the_reason(
     door: Door, arguments: tuple[object, ...], words: str
 ) -> None:
     assert door.refusal("qp_getTransactionStatus", *arguments) == {

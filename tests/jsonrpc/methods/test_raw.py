@@ -13,7 +13,7 @@ UNKNOWN = "0x" + "de" * 32
 
 def raw(door: Door, method: str, *params: object) -> bytes:
     """The bytes that a method answers."""
-    answer: str = door.ask(method, *params)
+    answer: str = door.request(method, *params)
     return bytes.fromhex(answer[2:])
 
 
@@ -21,7 +21,7 @@ def raw(door: Door, method: str, *params: object) -> bytes:
 def test_a_raw_block_has_the_header_and_the_transactions_of_the_block(
     door: Door, number: str
 ) -> None:
-    block = door.ask("eth_getBlockByNumber", number, False)
+    block = door.request("eth_getBlockByNumber", number, False)
     header = raw(door, "debug_getRawHeader", number)
     assert "0x" + keccak(header).hex() == block["hash"]
     encoded = raw(door, "debug_getRawBlock", number)
@@ -36,8 +36,8 @@ def test_a_raw_block_has_the_header_and_the_transactions_of_the_block(
 
 @pytest.mark.parametrize("number", ["0x0", "0x1", "0x2"])
 def test_raw_receipts_agree_with_those_in_json(door: Door, number: str) -> None:
-    receipts = door.ask("eth_getBlockReceipts", number)
-    encoded = [bytes.fromhex(each[2:]) for each in door.ask("debug_getRawReceipts", number)]
+    receipts = door.request("eth_getBlockReceipts", number)
+    encoded = [bytes.fromhex(each[2:]) for each in door.request("debug_getRawReceipts", number)]
     for sent, receipt in zip(encoded, receipts, strict=True):
         kind = int(receipt["type"], 16)
         assert kind == (0 if sent[0] >= 0xC0 else sent[0])
@@ -50,7 +50,7 @@ def test_raw_receipts_agree_with_those_in_json(door: Door, number: str) -> None:
 
 def test_a_waiting_transaction_is_there_and_an_unknown_one_is_empty(door: Door) -> None:
     sent = sign(nonce=6)
-    door.ask("eth_sendRawTransaction", "0x" + sent.hex())
+    door.request("eth_sendRawTransaction", "0x" + sent.hex())
     assert raw(door, "debug_getRawTransaction", "0x" + keccak(sent).hex()) == sent
     assert raw(door, "debug_getRawTransaction", UNKNOWN) == b""
 

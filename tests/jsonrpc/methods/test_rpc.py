@@ -14,7 +14,7 @@ from tests.jsonrpc.cluster import Door, MemoryCluster
 
 
 def test_the_modules_are_the_namespaces_of_the_methods(door: Door) -> None:
-    modules = door.ask("rpc_modules")
+    modules = door.request("rpc_modules")
     assert set(modules) == {name.replace(".", "_").split("_")[0] for name in METHODS}
     assert set(modules.values()) == {"1.0"}
 
@@ -27,14 +27,14 @@ def test_the_document_lists_the_methods_that_are_served(cluster: MemoryCluster) 
         """
 
     served = with_description({"test_greet": Method("test_greet", greet, (), Cost.MEMORY)})
-    document = Door(cluster, methods=served).ask("rpc.discover")
+    document = Door(cluster, methods=served).request("rpc.discover")
     assert [entry["name"] for entry in document["methods"]] == list(served)
     assert document["methods"][0]["summary"] == "Greet."
 
 
 def test_an_argument_is_described_by_its_name_and_its_parser(door: Door) -> None:
     entries: dict[str, Any] = {
-        entry["name"]: entry for entry in door.ask("rpc.discover")["methods"]
+        entry["name"]: entry for entry in door.request("rpc.discover")["methods"]
     }
     address, block = entries["eth_getBalance"]["params"]
     assert (address["name"], address["required"]) == ("address", True)

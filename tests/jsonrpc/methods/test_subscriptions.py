@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.chain.log import LogFilter
-from quarkparsec.jsonrpc.news.subjects import (
+from quarkparsec.jsonrpc.pubsub.kinds import (
     Cluster,
     Course,
     Heads,
     Incoming,
     Logs,
-    Subject,
+    SubscriptionKind,
     Syncing,
 )
 from quarkparsec.types import Hash32
@@ -24,13 +24,13 @@ class Connection:
     """A connection that only remembers its subscriptions; a `Subscriber`."""
 
     def __init__(self) -> None:
-        self.subjects: dict[str, Subject] = {}
+        self.kinds: dict[str, SubscriptionKind] = {}
 
-    async def subscribe(self, subscription_id: str, subject: Subject) -> None:
-        self.subjects[subscription_id] = subject
+    async def subscribe(self, subscription_id: str, kind: SubscriptionKind) -> None:
+        self.kinds[subscription_id] = kind
 
     def unsubscribe(self, subscription_id: str) -> bool:
-        return self.subjects.pop(subscription_id, None) is not None
+        return self.kinds.pop(subscription_id, None) is not None
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def connection(door: Door) -> Connection:
 
 
 @pytest.mark.parametrize(
-    ("method", "arguments", "subject"),
+    ("method", "arguments", "kind"),
     [
         ("eth_subscribe", ["newHeads"], Heads()),
         ("eth_subscribe", ["newHeads", {}], Heads()),
@@ -58,12 +58,16 @@ def connection(door: Door) -> Connection:
     ],
 )
 def test_a_client_subscribes_until_it_unsubscribes(
-    door: Door, connection: Connection, method: str, arguments: list[object], subject: Subject
+    door: Door,
+    connection: Connection,
+    method: str,
+    arguments: list[object],
+    kind: SubscriptionKind,
 ) -> None:
-    subscription_id = door.ask(method, *arguments)
-    assert connection.subjects == {subscription_id: subject}
+    subscription_id = door.request(method, *arguments)
+    assert connection.kinds == {subscription_id: kind}
     ending = "eth_unsubscribe" if method == "eth_subscribe" else "qp_unsubscribe"
-    assert door.ask(ending, subscription_id) is True
+    assert door.request(ending, subscription_id) is True
     error = {"code": -32000, "message": "subscription not found"}
     assert door.refusal(ending, subscription_id) == error
 
@@ -85,7 +89,7 @@ def test_a_client_subscribes_until_it_unsubscribes(
         ("qp_subscribe", ["transaction"], -32602, "missing value for required argument 1"),
     ],
 )
-def test_what_is_no_subject_is_refused(
+def test_what_is_no_kind_is_refused(
     door: Door,
     connection: Connection,
     method: str,
@@ -94,7 +98,7 @@ def test_what_is_no_subject_is_refused(
     words: str,
 ) -> None:
     assert door.refusal(method, *arguments) == {"code": code, "message": words}
-    assert connection.subjects == {}
+    assert connection.kinds == {}
 
 
 def test_there_are_no_subscriptions_over_http(door: Door) -> None:

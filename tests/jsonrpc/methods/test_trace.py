@@ -19,24 +19,26 @@ def _calls(cluster: MemoryCluster) -> None:
 
 
 def test_the_calls_of_a_transaction_are_a_list(door: Door) -> None:
-    wanted = door.ask("eth_getBlockByNumber", "0x1", False)["transactions"][0]
-    assert door.ask("trace_transaction", wanted) == CALLS
-    assert door.ask("trace_transaction", "0x" + "00" * 32) is None
+    wanted = door.request("eth_getBlockByNumber", "0x1", False)["transactions"][0]
+    assert door.request("trace_transaction", wanted) == CALLS
+    assert door.request("trace_transaction", "0x" + "00" * 32) is None
 
 
 def test_the_calls_of_a_block_are_one_list(door: Door, cluster: MemoryCluster) -> None:
-    assert door.ask("trace_block", "0x1") == 3 * CALLS
-    assert door.ask("trace_block", "0x0") == []
-    assert door.ask("trace_block", "0x99") is None
+    assert door.request("trace_block", "0x1") == 3 * CALLS
+    assert door.request("trace_block", "0x0") == []
+    assert door.request("trace_block", "0x99") is None
     cluster.trace = []
-    assert door.ask("trace_block", "0x1") == []
+    assert door.request("trace_block", "0x1") == []
 
 
 def test_the_shards_choose_the_calls_and_the_gateway_counts_them(
     door: Door, cluster: MemoryCluster
 ) -> None:
-    assert door.ask("trace_filter", {"fromBlock": "0x1", "toBlock": "0x2"}) == 6 * CALLS
-    assert door.ask("trace_filter", {"toAddress": [BEN], "after": 1, "count": 2}) == CALLS[::-1]
+    assert door.request("trace_filter", {"fromBlock": "0x1", "toBlock": "0x2"}) == 6 * CALLS
+    assert (
+        door.request("trace_filter", {"toAddress": [BEN], "after": 1, "count": 2}) == CALLS[::-1]
+    )
     assert cluster.traced[-1].calls.recipients == {bytes.fromhex(BEN[2:])}
 
 
@@ -45,20 +47,20 @@ def test_a_search_ends_as_soon_as_its_client_has_no_room(
 ) -> None:
     door.room_bytes = 100
     with pytest.raises(Unavailable):
-        door.ask("trace_filter", {})
+        door.request("trace_filter", {})
     assert len(cluster.traced) == 1
 
 
 def test_the_traces_of_all_blocks_count_together(
     door: Door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(quotas, "TRACE_ANSWER_BYTES_MAX", 1_000)
-    assert door.ask("trace_block", "0x1") == door.ask("trace_block", "0x2")
+    monkeypatch.setattr(quotas, "TRACE_RESPONSE_BYTES_MAX", 1_000)
+    assert door.request("trace_block", "0x1") == door.request("trace_block", "0x2")
     assert door.refusal("trace_filter", {})["message"].startswith("the traces are larger than")
 
 
 def test_a_search_ends_when_enough_is_found(door: Door, cluster: MemoryCluster) -> None:
-    assert door.ask("trace_filter", {"count": 2}) == CALLS
+    assert door.request("trace_filter", {"count": 2}) == CALLS
     assert len(cluster.traced) == 1
 
 

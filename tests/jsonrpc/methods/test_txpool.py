@@ -14,16 +14,16 @@ SENDER = ALICE.address.lower()
 def door(door: Door) -> Door:
     """Alice's nonce is 6, so the last transaction has to wait for number 8."""
     for nonce in (6, 7, 9):
-        door.ask("eth_sendRawTransaction", "0x" + sign(nonce=nonce).hex())
+        door.request("eth_sendRawTransaction", "0x" + sign(nonce=nonce).hex())
     return door
 
 
 def test_the_status_has_the_numbers_of_executable_and_of_other_transactions(door: Door) -> None:
-    assert door.ask("txpool_status") == {"pending": "0x2", "queued": "0x1"}
+    assert door.request("txpool_status") == {"pending": "0x2", "queued": "0x1"}
 
 
 def test_the_content_is_sorted_by_sender_and_nonce(door: Door) -> None:
-    content = door.ask("txpool_content")
+    content = door.request("txpool_content")
     assert {part: list(content[part][SENDER]) for part in content} == {
         "pending": ["6", "7"],
         "queued": ["9"],
@@ -33,15 +33,15 @@ def test_the_content_is_sorted_by_sender_and_nonce(door: Door) -> None:
 
 
 def test_the_content_from_one_sender_has_no_others(door: Door) -> None:
-    content = door.ask("txpool_content")
+    content = door.request("txpool_content")
     ours = {part: content[part][SENDER] for part in content}
-    assert door.ask("txpool_contentFrom", SENDER) == ours
-    assert door.ask("txpool_contentFrom", "0x" + BOB.hex()) == {"pending": {}, "queued": {}}
+    assert door.request("txpool_contentFrom", SENDER) == ours
+    assert door.request("txpool_contentFrom", "0x" + BOB.hex()) == {"pending": {}, "queued": {}}
 
 
 def test_an_inspection_has_a_line_for_each_transaction(door: Door) -> None:
     line = f"0x{BOB.hex()}: 1 wei + 21000 gas × 10000000000 wei"
-    assert door.ask("txpool_inspect") == {
+    assert door.request("txpool_inspect") == {
         "pending": {SENDER: {"6": line, "7": line}},
         "queued": {SENDER: {"9": line}},
     }

@@ -26,7 +26,7 @@ def test_a_recorded_block_looks_the_same_member_by_member_even_its_size() -> Non
 def test_a_block_shows_the_transactions_of_all_participants_in_shard_order(
     door: Door, cluster: MemoryCluster
 ) -> None:
-    block = door.ask("eth_getBlockByNumber", "0x1", True)
+    block = door.request("eth_getBlockByNumber", "0x1", True)
     shown = [transaction["hash"] for transaction in block["transactions"]]
     places = {
         "0x" + transaction_hash.hex(): (mined.block.shard_id, mined.transaction_index)
@@ -38,14 +38,14 @@ def test_a_block_shows_the_transactions_of_all_participants_in_shard_order(
 
 
 def test_hashes_and_full_transactions_tell_of_the_same(door: Door) -> None:
-    hashes = door.ask("eth_getBlockByNumber", "0x2", False)
-    full = door.ask("eth_getBlockByNumber", "0x2", True)
+    hashes = door.request("eth_getBlockByNumber", "0x2", False)
+    full = door.request("eth_getBlockByNumber", "0x2", True)
     assert hashes["transactions"] == [each["hash"] for each in full["transactions"]]
     assert hashes | {"transactions": None} == full | {"transactions": None}
 
 
 def test_a_blocks_hash_is_the_root_blocks(door: Door, cluster: MemoryCluster) -> None:
     assert (
-        door.ask("eth_getBlockByNumber", "0x1", False)["hash"]
+        door.request("eth_getBlockByNumber", "0x1", False)["hash"]
         == "0x" + cluster.roots[1].hash.hex()
     )

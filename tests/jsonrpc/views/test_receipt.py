@@ -9,15 +9,15 @@ from tests.jsonrpc.cluster import Door
 
 def block_with_receipts(door: Door, number: str) -> tuple[dict[str, Any], list[dict[str, Any]]]:
     """A block, and the receipts of its transactions, requested one by one."""
-    block = door.ask("eth_getBlockByNumber", number, False)
-    receipts = [door.ask("eth_getTransactionReceipt", each) for each in block["transactions"]]
+    block = door.request("eth_getBlockByNumber", number, False)
+    receipts = [door.request("eth_getTransactionReceipt", each) for each in block["transactions"]]
     return block, receipts
 
 
 def test_receipts_one_by_one_are_those_of_the_whole_block(door: Door) -> None:
     for number in ("0x0", "0x1", "0x2"):
         _, receipts = block_with_receipts(door, number)
-        assert door.ask("eth_getBlockReceipts", number) == receipts
+        assert door.request("eth_getBlockReceipts", number) == receipts
 
 
 def test_gas_adds_up_over_the_shards(door: Door) -> None:
@@ -38,7 +38,7 @@ def test_transactions_and_logs_are_counted_over_the_shards(door: Door) -> None:
 
 
 def test_logs_in_receipts_are_those_that_a_search_finds(door: Door) -> None:
-    found = door.ask("eth_getLogs", {"fromBlock": "earliest"})
+    found = door.request("eth_getLogs", {"fromBlock": "earliest"})
     shown = [
         log
         for number in ("0x1", "0x2")
@@ -71,7 +71,7 @@ def test_a_failed_transaction_has_status_0(door: Door) -> None:
 
 def test_the_price_paid_is_the_same_in_receipt_and_transaction(door: Door) -> None:
     for number in ("0x1", "0x2"):
-        block = door.ask("eth_getBlockByNumber", number, True)
-        receipts = door.ask("eth_getBlockReceipts", number)
+        block = door.request("eth_getBlockByNumber", number, True)
+        receipts = door.request("eth_getBlockReceipts", number)
         prices = [each["gasPrice"] for each in block["transactions"]]
         assert [each["effectiveGasPrice"] for each in receipts] == prices

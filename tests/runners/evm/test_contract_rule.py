@@ -20,9 +20,9 @@ TARGET = recipient(2)
 DELEGATE = recipient(3)
 FACTORY = recipient(4)
 
-ANSWER = assemble("42 0 MSTORE 32 0 RETURN")
+RESPONSE = assemble("42 0 MSTORE 32 0 RETURN")
 TARGET_CODES = {
-    "answers": ANSWER,
+    "answers": RESPONSE,
     "reverts": STUB,
     "fails": assemble("INVALID"),
     "stores": assemble("1 0 SSTORE STOP"),
@@ -93,24 +93,24 @@ def test_a_foreign_contracts_visible_code_is_the_stub(look: str, code: bytes) ->
 
 @pytest.mark.parametrize("call", CALLS.values(), ids=CALLS)
 def test_a_call_to_a_contract_of_the_same_key_runs_it(call: str) -> None:
-    assert run(caller_code(call), ANSWER, KEY) != run(caller_code(call), STUB, KEY)
+    assert run(caller_code(call), RESPONSE, KEY) != run(caller_code(call), STUB, KEY)
 
 
 @pytest.mark.parametrize("program", (CALLS | LOOKS).values(), ids=CALLS | LOOKS)
 def test_a_contract_without_state_can_be_listed_to_run_under_every_key(program: str) -> None:
-    seen = run(caller_code(program), ANSWER, OTHER_KEY, same_key(TARGET))
-    assert seen == run(caller_code(program), ANSWER, KEY)
+    seen = run(caller_code(program), RESPONSE, OTHER_KEY, same_key(TARGET))
+    assert seen == run(caller_code(program), RESPONSE, KEY)
 
 
 def test_a_call_to_a_foreign_contract_moves_no_value() -> None:
     scene = same_key()
-    run(caller_code(CALLS["CALL with value"]), ANSWER, OTHER_KEY, scene)
+    run(caller_code(CALLS["CALL with value"]), RESPONSE, OTHER_KEY, scene)
     assert (scene.entry(CALLER).balance, scene.entry(TARGET).balance) == (100, 0)
 
 
 def test_a_transaction_to_a_foreign_contract_reverts() -> None:
     scene = same_key()
-    scene.contract(TARGET, ANSWER, shard_key=OTHER_KEY)
+    scene.contract(TARGET, RESPONSE, shard_key=OTHER_KEY)
     done = scene.execute(TARGET, key=KEY, value=5)
     assert (done.status, done.error, done.output) == (0, "execution reverted", b"")
     assert scene.execute(TARGET, key=OTHER_KEY).status == 1
@@ -135,7 +135,7 @@ def test_the_rule_applies_to_the_delegate_and_not_to_the_authority(
         scene.contract(DELEGATE, delegate_code, shard_key=delegate)
         return run(caller_code(call), DELEGATION_PREFIX + DELEGATE, account, scene)
 
-    done = run_delegated(ANSWER, account_key, delegate_key)
+    done = run_delegated(RESPONSE, account_key, delegate_key)
     if delegate_key != KEY:
         assert done == run_delegated(STUB, KEY, KEY)
     else:
@@ -145,13 +145,13 @@ def test_the_rule_applies_to_the_delegate_and_not_to_the_authority(
 def test_the_balance_of_a_foreign_contract_is_true() -> None:
     scene = same_key()
     scene.contract(CALLER, assemble(f"{word(TARGET)} BALANCE {returning(1)}"))
-    scene.contract(TARGET, ANSWER, shard_key=OTHER_KEY, balance=7)
+    scene.contract(TARGET, RESPONSE, shard_key=OTHER_KEY, balance=7)
     assert scene.execute(CALLER).output[-1] == 7
 
 
 def test_a_selfdestruct_to_a_foreign_contract_pays_it() -> None:
     scene = same_key()
-    run(assemble(f"{word(TARGET)} SELFDESTRUCT"), ANSWER, OTHER_KEY, scene)
+    run(assemble(f"{word(TARGET)} SELFDESTRUCT"), RESPONSE, OTHER_KEY, scene)
     assert (scene.entry(CALLER).balance, scene.entry(TARGET).balance) == (0, 100)
 
 
@@ -176,29 +176,29 @@ def creating() -> Scene:
 @pytest.mark.parametrize("key", [KEY, OTHER_KEY])
 def test_a_contract_gets_the_key_of_its_creator(opcode: str, key: ShardKey) -> None:
     scene = Scene(shard_count=2)
-    initcode = deploying(ANSWER)
+    initcode = deploying(RESPONSE)
     salt = str(salt_at_home(initcode)) if opcode == "CREATE2" else ""
     store = push(int.from_bytes(initcode, "big")) + assemble("0 MSTORE")
     create = assemble(f"{salt} {len(initcode)} {32 - len(initcode)} 0 {opcode} {returning(1)}")
     scene.contract(FACTORY, store + create, shard_key=key)
     created = Recipient(scene.execute(FACTORY, key=key).output[12:])
     assert scene.entry(created).shard_key == key
-    assert scene.journal.code(created) == ANSWER
+    assert scene.journal.code(created) == RESPONSE
 
 
 def test_a_creation_transactions_contract_gets_the_frames_key() -> None:
     scene = creating()
-    done = scene.execute(None, key=OTHER_KEY, data=deploying(ANSWER))
+    done = scene.execute(None, key=OTHER_KEY, data=deploying(RESPONSE))
     assert done.contract is not None
     assert scene.entry(done.contract).shard_key == OTHER_KEY
 
 
 def test_an_earlier_payment_cannot_fix_a_contracts_key() -> None:
-    victim = creating().execute(None, data=deploying(ANSWER)).contract
+    victim = creating().execute(None, data=deploying(RESPONSE)).contract
     assert victim is not None
     scene = creating()
     scene.state.put(victim, 1, shard_key=OTHER_KEY)
-    assert scene.execute(None, data=deploying(ANSWER)).contract == victim
+    assert scene.execute(None, data=deploying(RESPONSE)).contract == victim
     assert scene.entry(victim).shard_key == KEY
 
 
@@ -210,7 +210,7 @@ def test_an_earlier_payment_cannot_fix_a_users_key() -> None:
 
 
 def test_a_failed_creation_does_not_change_the_entrys_key() -> None:
-    victim = creating().execute(None, data=deploying(ANSWER)).contract
+    victim = creating().execute(None, data=deploying(RESPONSE)).contract
     assert victim is not None
     scene = creating()
     scene.state.put(victim, 1, shard_key=OTHER_KEY)

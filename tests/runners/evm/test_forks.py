@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.chain.fork import FORKS, PRECOMPILES
 from quarkparsec.runners.evm.forks import RULES
 from tests.runners.assembler import assemble, returning
-from tests.runners.evm.compiled.heating import AT_ONCE, NEVER, heat
+from tests.runners.evm.jit.heating import AT_ONCE, NEVER, heat
 from tests.runners.scene import Scene, recipient
 
 CONTRACT = recipient(1)

@@ -43,13 +43,13 @@ def number(who: bytes) -> str:
 
 
 @program
-def _surroundings(host: Host) -> None:
+def _environment(host: Host) -> None:
     numbers = host.value, host.gas_price, host.block.timestamp
     host.output = words(host.caller, host.contract, host.origin, *numbers) + host.data
 
 
 def test_a_machine_knows_its_call() -> None:
-    stage = scene(_surroundings)
+    stage = scene(_environment)
     output = stage.execute(CONTRACT, value=5, data=b"data").output
     numbers = 5, BASE_FEE + 1, stage.block.timestamp
     assert output == words(SENDER, CONTRACT, SENDER, *numbers) + b"data"

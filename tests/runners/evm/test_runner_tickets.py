@@ -351,13 +351,13 @@ def test_a_failed_frames_creations_are_rolled_back() -> None:
 # --- rollbacks
 
 
-@pytest.mark.parametrize("sender_is_guest", [True, False])
-def test_a_ticket_can_be_rolled_back_completely(sender_is_guest: bool) -> None:
+@pytest.mark.parametrize("sender_is_borrowed", [True, False])
+def test_a_ticket_can_be_rolled_back_completely(sender_is_borrowed: bool) -> None:
     stage = scene(f"7 0 SSTORE 1 1 TSTORE {pay(VISITOR, 9)} {pay(FAR, 1)} 0 0 0 CREATE STOP")
     new = create_address(CONTRACT, 1)
     stage.state.put(SENDER, ETHER, nonce=7)
     borrowed = [copy_of(VISITOR, 1), copy_of(FAR, 1, 1, COUNTER, {0: 6}), nobody(new)]
-    sender = GUEST if sender_is_guest else SENDER
+    sender = GUEST if sender_is_borrowed else SENDER
     ended = done(run(stage, CONTRACT, *borrowed, sender=sender))
     assert len(ended.returned) >= 2
     stage.journal.rollback(0)

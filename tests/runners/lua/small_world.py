@@ -98,7 +98,7 @@ class SmallWorld:
         data = signature.selector + encode(signature.inputs, values)
         return self.run(self.state.codes[at], data, at, **options)
 
-    def ask(self, line: str, *values: AbiValue, at: Recipient = BOB, **options: Any) -> Any:
+    def request(self, line: str, *values: AbiValue, at: Recipient = BOB, **options: Any) -> Any:
         """Call a function, which must succeed, and return its only result."""
         result = self.call(line, *values, at=at, **options)
         assert result.error is None, result

@@ -50,7 +50,7 @@ def test_storage_keeps_numbers_under_any_keys() -> None:
     end"""
     assert world.deploy(source).error is None
     world.call("set()")
-    assert world.ask("sum() returns (string)") == f"1 2 3 {2**255} 0".encode()
+    assert world.request("sum() returns (string)") == f"1 2 3 {2**255} 0".encode()
     slots = {place("a"): 1, place(5, place("a")): 2, place("5", place("a")): 3, place(5): 2**255}
     assert world.state.words == {(BOB, slot): value for slot, value in slots.items()}
 
@@ -70,7 +70,7 @@ def test_rows_live_with_their_owner() -> None:
       return read({number(CAROL)}, "x")
     end"""
     assert world.deploy(source).error is None
-    assert world.ask("f() returns (uint256)") == 12
+    assert world.request("f() returns (uint256)") == 12
     assert world.state.words == {(BOB, CAROL, place("x")): 12}
 
 
@@ -254,7 +254,7 @@ def test_a_call_returns_results_and_can_send_ether() -> None:
     )
     assert result.output == word(30)
     assert world.state.balances == {CAROL: 70, BOB: 80}
-    assert world.ask("balanceOf(address) returns (uint256)", number(CAROL)) == 30
+    assert world.request("balanceOf(address) returns (uint256)", number(CAROL)) == 30
 
 
 def test_a_failed_call_fails_the_caller_in_the_same_way() -> None:
@@ -315,7 +315,7 @@ def test_each_call_has_its_own_variables() -> None:
       return count
     end"""
     assert world.deploy(source).error is None
-    assert world.ask("f(uint256) returns (uint256)", 5) == 1
+    assert world.request("f(uint256) returns (uint256)", 5) == 1
 
 
 def test_wei_can_be_paid_to_anybody() -> None:

@@ -25,15 +25,19 @@ def token() -> SmallWorld:
 
 def test_a_creation_deploys_the_source_and_runs_the_constructor(token: SmallWorld) -> None:
     assert token.state.codes[BOB] == PREFIX + TOKEN
-    assert token.ask("totalSupply() returns (uint256)") == 1000 * ETHER
-    assert token.ask("balanceOf(address) returns (uint256)", number(ALICE)) == 1000 * ETHER
+    assert token.request("totalSupply() returns (uint256)") == 1000 * ETHER
+    assert token.request("balanceOf(address) returns (uint256)", number(ALICE)) == 1000 * ETHER
 
 
 def test_a_token_pays(token: SmallWorld) -> None:
     token.state.logs.clear()
-    assert token.ask("transfer(address,uint256) returns (bool)", number(CAROL), 30 * ETHER) is True
+    assert (
+        token.request("transfer(address,uint256) returns (bool)", number(CAROL), 30 * ETHER)
+        is True
+    )
     balances = [
-        token.ask("balanceOf(address) returns (uint256)", number(who)) for who in (ALICE, CAROL)
+        token.request("balanceOf(address) returns (uint256)", number(who))
+        for who in (ALICE, CAROL)
     ]
     assert balances == [970 * ETHER, 30 * ETHER]
     ((contract, topics, data),) = token.state.logs
@@ -82,7 +86,7 @@ def dispatch(*more: str) -> SmallWorld:
 
 def test_functions_are_selected_by_name_and_types() -> None:
     world = dispatch()
-    assert world.ask("one(uint256) returns (uint256)", 5) == 6
+    assert world.request("one(uint256) returns (uint256)", 5) == 6
     for line, values, first in (("two()", (), 7), ("two(uint8)", (3,), 3)):
         result = world.call(line, *values)
         assert result.output == encode(types_of("uint256,string"), [first, b"two"])

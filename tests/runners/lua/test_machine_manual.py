@@ -34,15 +34,17 @@ def token() -> SmallWorld:
 
 def balances(world: SmallWorld) -> list[int]:
     return [
-        world.ask("balanceOf(address) returns (uint256)", number(who)) // ETHER
+        world.request("balanceOf(address) returns (uint256)", number(who)) // ETHER
         for who in (ALICE, BOB, CAROL)
     ]
 
 
 def test_the_token_works(token: SmallWorld) -> None:
-    assert token.ask("name() returns (string)") == b"Gold"
-    assert token.ask("decimals() returns (uint8)") == 18
-    assert token.ask("transfer(address,uint256) returns (bool)", number(BOB), 5 * ETHER) is True
+    assert token.request("name() returns (string)") == b"Gold"
+    assert token.request("decimals() returns (uint8)") == 18
+    assert (
+        token.request("transfer(address,uint256) returns (bool)", number(BOB), 5 * ETHER) is True
+    )
     people, values = [number(BOB), number(CAROL)], [ETHER, 2 * ETHER]
     assert token.call("payAll(address[],uint256[])", people, values).error is None
     assert balances(token) == [992, 6, 2]

@@ -50,4 +50,4 @@ def test_a_program_begins_anew_with_each_call() -> None:
     local n, t = 0, {}
     function f() n = n + 1 t[#t + 1] = n return n + #t end"""
     assert world.deploy(source).error is None
-    assert [world.ask("f() returns (uint256)") for _ in range(3)] == [2, 2, 2]
+    assert [world.request("f() returns (uint256)") for _ in range(3)] == [2, 2, 2]

@@ -225,7 +225,7 @@ def test_a_contract_can_have_functions_with_the_names_of_the_library() -> None:
     function put(x) put("x", x) end"""
     assert world.deploy(source).error is None
     world.call("put(uint256)", 7)
-    assert world.ask("get() returns (uint256)") == 7
+    assert world.request("get() returns (uint256)") == 7
 
 
 def test_a_number_decides_nothing() -> None:

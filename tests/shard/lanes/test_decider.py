@@ -18,12 +18,12 @@ from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
 from quarkparsec.shard.lanes import decider as deciders
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.decider import Decider
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import run_call
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
 from quarkparsec.shard.lanes.participant import Participant
 from quarkparsec.state.account import Account
 from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
@@ -88,11 +88,11 @@ class Shard:
             self.scene.contract(at, code, balance=1_000)
         self.draft = BlockDraft(self.scene.journal, self.scene.block)
         self.participant = Participant(self.draft)
-        neighbourhood = Neighbourhood(HERE, SHARD_COUNT, present)
+        lane_router = LaneRouter(HERE, SHARD_COUNT, present)
         self.time = BlockTime()
-        self.forecasts = Forecasts()
+        self.predictor = AccessPredictor()
         self.decider = Decider(
-            self.draft, self.participant, neighbourhood, self.time, self.forecasts
+            self.draft, self.participant, lane_router, self.time, self.predictor
         )
 
     def execute(
@@ -329,18 +329,18 @@ def test_a_transaction_that_needs_an_absent_shard_is_postponed() -> None:
     assert [need.key for need in missing.needs] == [AWAY, code_key_of(AWAY)]
 
 
-def test_a_wrong_forecast_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
+def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     shard = Shard(present=ALL_SHARDS - {home_of(AWAY)})
-    shard.forecasts.learn(sign(GUEST, 0, COUNTING), read(AWAY), {})
+    shard.predictor.learn(sign(GUEST, 0, COUNTING), read(AWAY), {})
     ((_, answer),) = shard.execute(COUNTING)
     assert isinstance(answer, lanes.TicketExecuted)
 
 
-def test_a_forecast_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> (
+def test_a_prediction_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> (
     None
 ):
     shard, key, slot = Shard(), ShardKey(2), AWAY + bytes(32)
-    shard.forecasts.learn(sign(GUEST, 0, COUNTING), (Need(slot, home_key(AWAY)),), {})
+    shard.predictor.learn(sign(GUEST, 0, COUNTING), (Need(slot, home_key(AWAY)),), {})
     said = shard.execute(COUNTING, needs=(Need(AWAY, key),))
     assert said == [(FROM, lanes.MissingKeys(TICKET, 1, (Need(slot, key),)))]
 

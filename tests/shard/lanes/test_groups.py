@@ -129,7 +129,7 @@ def test_all_leave_when_the_lanes_time_is_up() -> None:
 
 
 def test_an_entry_is_lent_from_where_the_leader_has_borrowed_it() -> None:
-    """A member's forecast may have guessed another place, which has also lent something."""
+    """A member's prediction may have guessed another place, which has also lent something."""
     at, other = contract_at(2), contract_at(3)
     accounts = {
         who: Account(Nonce(1), Wei(5), EMPTY_TRIE_ROOT, EMPTY_HASH, home_key(who))

@@ -14,13 +14,13 @@ from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
 from quarkparsec.shard.lanes.in_shard import run_in_shard
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
-from quarkparsec.shard.pool.pooled import Pooled
-from quarkparsec.shard.pool.rules import AdmissionRules
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.types import (
     Epoch,
     Gas,
@@ -57,10 +57,8 @@ class Lane:
         self.scene.contract(DEPLOYER, CREATE2_DEPLOYER)
         context = self.scene.block._replace(gas_limit=Gas(gas_limit))
         self.draft = BlockDraft(self.scene.journal, context)
-        self.neighbourhood = Neighbourhood(
-            HERE, SHARD_COUNT, EVERYBODY - set(map(ShardId, absent))
-        )
-        self.forecasts = Forecasts()
+        self.lane_router = LaneRouter(HERE, SHARD_COUNT, EVERYBODY - set(map(ShardId, absent)))
+        self.predictor = AccessPredictor()
 
     def transaction(self, nonce: int, to: Recipient | None, **fields: Any) -> Transaction:
         """Transactions are told apart by their raw bytes."""
@@ -77,9 +75,7 @@ class Lane:
         watch = Stopwatch(lambda: 0.0 if next(left, None) is not None else 1e9, lambda: 0.0)
         requests = [Pooled.of(each, RULES, 0, 0, Epoch(1)) for each in candidates]
         with block_time.job(watch):
-            run_in_shard(
-                self.draft, requests, self.neighbourhood, block_time, self.forecasts, seed
-            )
+            run_in_shard(self.draft, requests, self.lane_router, block_time, self.predictor, seed)
 
     def included(self) -> list[bytes]:
         return [entry.raw for entry in self.draft.entries]
@@ -149,7 +145,7 @@ def test_a_creation_with_its_home_elsewhere_is_deferred() -> None:
     create = lane.candidate(0, None, data=storing(1))
     lane.run(create)
     assert lane.draft.deferred == {SENDER: [create]}
-    assert [need.key for need in lane.neighbourhood.needs_of(create)] == [contract]
+    assert [need.key for need in lane.lane_router.needs_of(create)] == [contract]
 
 
 def deploying(lane: Lane, home: int, initcode: bytes = storing(1)) -> tuple[Candidate, Recipient]:
@@ -203,10 +199,10 @@ def test_a_transaction_that_turns_out_to_need_an_absent_shard_waits() -> None:
     assert lane.scene.journal.changes() == {}
 
 
-def test_a_wrong_forecast_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
+def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     lane = Lane(3)
     call, away = lane.candidate(0, CONTRACT), recipient(9, home=3)
-    lane.forecasts.learn(call.transaction, [Need(away, home_key(away))], {})
+    lane.predictor.learn(call.transaction, [Need(away, home_key(away))], {})
     lane.run(call)
     assert lane.included() == [call.transaction.raw]
 

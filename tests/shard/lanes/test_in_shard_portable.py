@@ -32,7 +32,7 @@ def test_rows_of_other_shards_are_borrowed() -> None:
     assert (market.balance(ALICE), market.balance(DORA)) == (60, 40)
 
 
-def test_a_forecast_knows_whose_rows_a_call_needs() -> None:
+def test_a_prediction_knows_whose_rows_a_call_needs() -> None:
     """So the second call runs only once, and the third one, among neighbours, needs no ticket."""
     market = Market()
     for owner in (ALICE, BOB, EVE):

@@ -10,10 +10,10 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import TICKET_LANE_BUDGET_MS
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.forecasts import Forecasts
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import lane_ended, new_lane, take_early, to_messages
@@ -57,11 +57,11 @@ def opened(*deferred: Candidate) -> OpenRound:
         ROUND,
         Opening(zero, zero, scene.block),
         draft,
-        Neighbourhood(HERE, 4, PRESENT),
+        LaneRouter(HERE, 4, PRESENT),
         CandidateOrder((), None),
         Tickets(1, 1, 100),
         BlockTime(),
-        Forecasts(),
+        AccessPredictor(),
         [],
     )
 

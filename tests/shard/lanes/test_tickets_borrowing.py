@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from quarkparsec.broker.agent import TicketEnding
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
-from quarkparsec.shard.candidate import Candidate, Rehearsal
+from quarkparsec.shard.candidate import Candidate, DryRun
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import LockType, Recipient, ShardId, home_key
 from quarkparsec.wire import lanes
@@ -46,7 +46,7 @@ DORA = PEOPLE[1][0]
 EVE = PEOPLE[2][0]
 NEAR, FAR, THIRD = contract_at(0), contract_at(2), contract_at(3)
 """Contracts on shards 0, 2 and 3. Alice calls the first, which is on her shard."""
-ANSWER = assemble("0 SLOAD 0 MSTORE 32 0 RETURN")
+RESPONSE = assemble("0 SLOAD 0 MSTORE 32 0 RETURN")
 
 
 def reading(at: Recipient) -> bytes:
@@ -83,7 +83,7 @@ def test_a_contract_calls_one_on_another_shard_with_value() -> None:
     assert settled.legs(type(leg), 2) == [leg]
 
 
-@pytest.mark.parametrize("code", [COUNTER, WITNESS, REFUSER, ANSWER, b""])
+@pytest.mark.parametrize("code", [COUNTER, WITNESS, REFUSER, RESPONSE, b""])
 def test_a_call_to_another_shard_costs_as_much_as_one_within_the_shard(code: bytes) -> None:
     neighbour = contract_at(0, 2)
     receipts = []
@@ -250,7 +250,7 @@ def test_a_payment_to_a_user_whose_delegate_lives_elsewhere_runs_its_code() -> N
 @pytest.mark.parametrize("seed", range(5))
 def test_readers_of_one_contract_do_not_disturb_each_other(seed: int) -> None:
     readers = {key: contract_at(key, 5) for key in (0, 1, 3)}
-    shards = Neighbours({**dict.fromkeys(readers.values(), reading(FAR)), FAR: ANSWER})
+    shards = Neighbours({**dict.fromkeys(readers.values(), reading(FAR)), FAR: RESPONSE})
     calls = [sign(PEOPLE[key][0], 0, at) for key, at in readers.items()]
     settled = shards.run(*calls, random=Random(seed))
     assert [settled.done(call).receipt.status for call in calls] == [1, 1, 1]
@@ -295,7 +295,7 @@ def test_the_address_of_a_new_contract_is_locked_only_by_its_creator(to: Recipie
     assert {len(tickets) for tickets in creators.values()} == {1}
 
 
-# --- rehearsals
+# --- dry runs
 
 
 def relay(*callees: Recipient) -> dict[Recipient, bytes]:
@@ -303,21 +303,21 @@ def relay(*callees: Recipient) -> dict[Recipient, bytes]:
     return {at: calling(after) for at, after in pairwise(callees)} | {callees[-1]: COUNTER}
 
 
-def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_rehearsal() -> None:
+def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_dry_run() -> None:
     """No block tries it meanwhile, nor the next transaction of its sender."""
     callees = [contract_at(key % 4, key) for key in range(4, 12)]
     shards = Neighbours(relay(*callees))
     call, after = sign(ALICE, 0, callees[0]), sign(ALICE, 1, BOB.recipient, value=1)
-    first = replace(shards.candidate(call), rehearsal=Rehearsal.NONE)
+    first = replace(shards.candidate(call), dry_run=DryRun.NONE)
     settled = shards.run(first, after)
     assert settled.places(call) == settled.places(after) == []
     (waiting,) = settled.learned
-    assert waiting.rehearsal is Rehearsal.WANTED
+    assert waiting.dry_run is DryRun.WANTED
     assert 0 < len({need.recipient for need in waiting.needs}) < 6
     settled = shards.run(waiting, after)
     assert settled.places(call) == settled.places(after) == []
     assert settled.learned == [], "it hasn't run"
-    settled = shards.run(replace(waiting, rehearsal=Rehearsal.DONE), after)
+    settled = shards.run(replace(waiting, dry_run=DryRun.DONE), after)
     assert settled.done(call).receipt.status == settled.done(after).receipt.status == 1
     assert shards.slot(callees[-1], 0) == 1
 
@@ -326,7 +326,7 @@ def test_all_accounts_that_a_call_looks_at_are_found_in_one_run() -> None:
     people = [wallet.recipient for wallet in (*PEOPLE[1], *PEOPLE[2], *PEOPLE[3])]
     shards = Neighbours({NEAR: watching(*people)})
     call = sign(ALICE, 0, NEAR)
-    settled = shards.run(replace(shards.candidate(call), rehearsal=Rehearsal.NONE))
+    settled = shards.run(replace(shards.candidate(call), dry_run=DryRun.NONE))
     assert settled.done(call).receipt.status == 1
     assert [shards.slot(NEAR, slot) for slot in range(1, 10)] == [ETHER] * 9
 

@@ -1,6 +1,6 @@
 """Lane 2 on real states: a call that succeeds on one plain EVM succeeds here, too. It neither stalls nor is given up.
 
-No call is helped by a rehearsal, because that can fail, or be outdated.
+No call is helped by a dry run, because that can fail, or be outdated.
 """
 
 from __future__ import annotations

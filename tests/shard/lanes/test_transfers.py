@@ -15,7 +15,7 @@ from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.neighbourhood import Neighbourhood
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.types import Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes
@@ -230,7 +230,7 @@ class Alone:
         self.draft = BlockDraft(self.scene.journal, self.scene.block)
         for candidate in candidates:
             self.draft.defer(candidate)
-        self.lane = TransferLane(self.draft, Neighbourhood(HERE, 4, EVERYBODY))
+        self.lane = TransferLane(self.draft, LaneRouter(HERE, 4, EVERYBODY))
 
     def has_ended(self) -> bool:
         return self.lane.has_ended
@@ -253,10 +253,10 @@ def test_the_lane_ends_when_every_destination_has_answered() -> None:
     alone = two_transfers()
     said = alone.step(0)
     assert [(shard, item.version) for shard, item in said] == [(2, 1), (3, 1)]
-    assert alone.step(1, (2, lanes.CreditsAnswer(1, ()))) == []
+    assert alone.step(1, (2, lanes.CreditsResponse(1, ()))) == []
     assert not alone.has_ended()
     assert alone.draft.entries == []
-    alone.step(2, (3, lanes.CreditsAnswer(1, ())))
+    alone.step(2, (3, lanes.CreditsResponse(1, ())))
     assert alone.has_ended()
     assert alone.lane.wake_ms is None
     assert (len(alone.draft.entries), alone.draft.transfer_count) == (2, 2)
@@ -265,7 +265,7 @@ def test_the_lane_ends_when_every_destination_has_answered() -> None:
 def test_messages_are_repeated_only_to_shards_that_have_not_answered() -> None:
     alone = two_transfers()
     said = alone.step(0)
-    alone.step(1, (2, lanes.CreditsAnswer(1, ())))
+    alone.step(1, (2, lanes.CreditsResponse(1, ())))
     assert alone.lane.wake_ms == RESEND_MS
     assert alone.step(RESEND_MS - 1) == []
     assert alone.step(RESEND_MS) == said[1:]
@@ -274,12 +274,12 @@ def test_messages_are_repeated_only_to_shards_that_have_not_answered() -> None:
 def test_after_a_refusal_every_shard_of_the_old_plan_gets_the_new_one() -> None:
     alone = two_transfers()
     alone.step(0)
-    refusal = lanes.CreditsAnswer(1, (lanes.RefusedCredit(0, ShardKey(0x12)),))
+    refusal = lanes.CreditsResponse(1, (lanes.RefusedCredit(0, ShardKey(0x12)),))
     said = alone.step(1, (2, refusal))
     assert said == [(2, lanes.Credits(2, ())), (3, lanes.Credits(2, ()))]
-    assert alone.step(2, (2, refusal), (3, lanes.CreditsAnswer(1, ()))) == []
+    assert alone.step(2, (2, refusal), (3, lanes.CreditsResponse(1, ()))) == []
     assert not alone.has_ended()
-    alone.step(3, (2, lanes.CreditsAnswer(2, ())), (3, lanes.CreditsAnswer(2, ())))
+    alone.step(3, (2, lanes.CreditsResponse(2, ())), (3, lanes.CreditsResponse(2, ())))
     assert alone.has_ended()
     assert alone.draft.entries == []
     (call,) = alone.draft.learned.values()
@@ -290,7 +290,7 @@ def test_after_a_refusal_every_shard_of_the_old_plan_gets_the_new_one() -> None:
 def test_repeated_answers_have_no_effect() -> None:
     alone = two_transfers()
     alone.step(0)
-    answers = [(2, lanes.CreditsAnswer(1, ())), (3, lanes.CreditsAnswer(1, ()))]
+    answers = [(2, lanes.CreditsResponse(1, ())), (3, lanes.CreditsResponse(1, ()))]
     alone.step(1, *answers, *answers)
     balance = alone.scene.entry(SENDER).balance
     assert alone.step(2, *answers) == []
@@ -303,7 +303,7 @@ def test_a_shard_without_transfers_ends_at_once_but_still_accepts_credits() -> N
     assert alone.step(0) == []
     assert alone.has_ended()
     credit = lanes.SentCredit(recipient(5), ShardKey(0), to_amount(3))
-    assert alone.step(1, (3, lanes.Credits(1, (credit,)))) == [(3, lanes.CreditsAnswer(1, ()))]
+    assert alone.step(1, (3, lanes.Credits(1, (credit,)))) == [(3, lanes.CreditsResponse(1, ()))]
     assert alone.draft.credits == {3: (Credit(recipient(5), ShardKey(0), Wei(3)),)}
 
 
@@ -312,7 +312,7 @@ def test_an_earlier_version_does_not_replace_a_later_one() -> None:
     first, second = lanes.SentCredit(recipient(5), ShardKey(0), to_amount(3)), lanes.Credits(2, ())
     alone.step(0, (3, lanes.Credits(1, (first,))), (3, second))
     assert alone.step(1, (3, lanes.Credits(1, (first,)))) == []
-    assert alone.step(2, (3, second)) == [(3, lanes.CreditsAnswer(2, ()))]
+    assert alone.step(2, (3, second)) == [(3, lanes.CreditsResponse(2, ()))]
     assert alone.draft.credits == {3: ()}
 
 
@@ -333,7 +333,7 @@ def test_a_destination_refuses_money_for_contracts_and_for_accounts_elsewhere(
     alone.scene.state.put(recipient(5), 1, code=code, shard_key=shard_key)
     credit = lanes.SentCredit(recipient(5), ShardKey(0), to_amount(3))
     (answer,) = alone.step(0, (3, lanes.Credits(1, (credit,))))
-    assert answer == (3, lanes.CreditsAnswer(1, refused))
+    assert answer == (3, lanes.CreditsResponse(1, refused))
 
 
 def test_a_new_account_gets_one_key_even_if_credits_name_several() -> None:
@@ -341,8 +341,8 @@ def test_a_new_account_gets_one_key_even_if_credits_name_several() -> None:
     first, second = (lanes.SentCredit(away, ShardKey(key), to_amount(3)) for key in (4, 8))
     (taken,) = alone.step(0, (3, lanes.Credits(1, (first,))))
     (refused,) = alone.step(1, (2, lanes.Credits(1, (second,))))
-    assert taken == (3, lanes.CreditsAnswer(1, ()))
-    assert refused == (2, lanes.CreditsAnswer(1, (lanes.RefusedCredit(0, ShardKey(4)),)))
+    assert taken == (3, lanes.CreditsResponse(1, ()))
+    assert refused == (2, lanes.CreditsResponse(1, (lanes.RefusedCredit(0, ShardKey(4)),)))
     assert alone.step(2, (3, lanes.Credits(1, (first,)))) == [taken]
 
 

@@ -50,7 +50,7 @@ class Master:
         for name in SLAVES:
             self._later(partial(self._world.connect, name))
 
-    def ask(self, what: Callable[[Mover], list[Any]]) -> None:
+    def request(self, what: Callable[[Mover], list[Any]]) -> None:
         self._carry_out(what(self.mover))
 
     def step(self, event: Any) -> None:

@@ -63,7 +63,7 @@ class World:
     def run(self, ask: Callable[[Mover], list[Any]], works: int = 6) -> None:
         """Send the master a request, run until nothing is left to do, and check the result."""
         self.settle()
-        self.master.ask(ask)
+        self.master.request(ask)
         while self._pending or self._let_time_pass():
             if works and self.random.random() < 0.2:
                 works -= 1

@@ -45,7 +45,7 @@ class Members:
         self._revision = 1
         self._leases_granted = 0
 
-    def answer(self, sender: str, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
+    def handle(self, sender: str, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
         """Carry out a request."""
         self._end_leases()
         match path:
@@ -126,9 +126,9 @@ class Link(Etcd):
         self._members: Final = members
         self._name: Final = name
 
-    def ask(self, path: str, body: Mapping[str, Any], timeout_ms: float) -> dict[str, Any]:
+    def request(self, path: str, body: Mapping[str, Any], timeout_ms: float) -> dict[str, Any]:
         """As in the real client: after Unavailable, the request may still be carried out."""
-        carry_out = partial(self._members.answer, self._name, path, body)
+        carry_out = partial(self._members.handle, self._name, path, body)
         if self._name == NOBODY:
             return carry_out()
         random, faults = self._world.random, self._world.faults

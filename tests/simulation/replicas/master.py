@@ -11,12 +11,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.limits import (
-    APPOINTMENT_POLL_MS,
     COPIED_BLOCKS_BYTES_MAX,
+    FAILOVER_POLL_MS,
     HANDOVER_MS,
     HANDOVER_POLL_MS,
     LEASE_RENEWAL_MS,
-    REPLICA_ANSWER_MS,
+    REPLICA_RESPONSE_MS,
     STANDBY_POLL_MS,
     STANDBY_WAIT_MS,
 )
@@ -24,12 +24,12 @@ from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
 from cluster.master.lease import LeaderLease
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.root.absences import Absences
-from quarkparsec.root.appointment import is_close, misplaced, next_leader
+from quarkparsec.root.failover.failure_detector import FailureDetector
+from quarkparsec.root.failover.master_failover import CopyChain, Wait
+from quarkparsec.root.failover.shard_failover import is_close, misplaced, next_leader
 from quarkparsec.root.log_follower import LogFollower, chain_after
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp, Starting
-from quarkparsec.root.succession import CopyChain, Wait
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import ReplicaState
@@ -132,7 +132,7 @@ class Master(BusyProcess):
         world.master = self
         self._begin(machine, machine)
         self.live(self._keep_lease(lease))
-        self.live(self._appoint(machine, Absences(world.now_ms, machine.members)))
+        self.live(self._appoint(machine, FailureDetector(world.now_ms, machine.members)))
 
     def _keep_lease(self, lease: LeaderLease) -> Activity:
         while True:
@@ -213,10 +213,10 @@ class Master(BusyProcess):
 
     # --- leaders of shards
 
-    def _appoint(self, machine: RootMachine, absences: Absences) -> Activity:
+    def _appoint(self, machine: RootMachine, absences: FailureDetector) -> Activity:
         """Find new leaders for shards that are away, and let the first replicas lead again."""
         while True:
-            yield APPOINTMENT_POLL_MS
+            yield FAILOVER_POLL_MS
             for shard_id in absences.look(self._now_ms(), machine.members):
                 yield from self._care_for(machine, absences, shard_id)
             if absences.is_calm(self._now_ms()):
@@ -225,11 +225,13 @@ class Master(BusyProcess):
                     yield from self._hand_over(machine, *found)
                     absences.disturb(self._now_ms())
 
-    def _care_for(self, machine: RootMachine, absences: Absences, shard_id: ShardId) -> Activity:
+    def _care_for(
+        self, machine: RootMachine, absences: FailureDetector, shard_id: ShardId
+    ) -> Activity:
         group = machine.topology.groups[shard_id]
         replicas: dict[str, ReplicaState] = {}
         for name in group.replicas:
-            yield self._world.random.randint(0, REPLICA_ANSWER_MS // 10)
+            yield self._world.random.randint(0, REPLICA_RESPONSE_MS // 10)
             state = self._ask(name, shard_id)
             if state is not None:
                 replicas[name] = state

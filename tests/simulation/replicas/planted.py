@@ -17,7 +17,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.root_log import FIRST, LAST, LEADER, Position
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard import shard_chain
-from quarkparsec.shard.blocks.garbage import collect
+from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Hash32, ShardId

@@ -9,16 +9,16 @@ from cluster.limits import REPLICA_RETRY_MS
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.limits import SHARD_RESTART_DELAY_MS
-from quarkparsec.moving.following import BlockFollower
 from quarkparsec.replication.follower import Follower
 from quarkparsec.replication.leader import Leader, Regrouped, lead
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import FOLLOWED
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.setback import Cure, Setback, judge
+from quarkparsec.shard.failure import RestartPolicy, ShardFailure, judge
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore, Store
+from quarkparsec.sync.block_follower import BlockFollower
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.replication import decode_reached
@@ -48,7 +48,7 @@ class Replica(BusyProcess):
             self.disk = disk
         self.group: ShardGroup | None = None
         """What it knows of its group; None if it does nothing."""
-        self._setback: Setback | None = None
+        self._failure: ShardFailure | None = None
         self._term = 0
         """The last term of the group that its slave has heard of."""
         self._is_reborn = False
@@ -122,15 +122,15 @@ class Replica(BusyProcess):
         return super()._write(effect)
 
     def _close_for_a_while(self, error: Exception) -> None:
-        """Reopen the database when the setback is over, unless that takes an operator."""
+        """Reopen the database when the failure is over, unless that takes an operator."""
         group, now_ms = self.group, self._world.now_ms
         assert group is not None
         self.end()
         self.group = group
-        self._setback = judge(self.shard_id, error, now_ms, self._setback)
-        self._say_down(self._setback.words)
-        if self._setback.cure is Cure.TIME:
-            self.live(self._open(group, SHARD_RESTART_DELAY_MS << (self._setback.tries - 1)))
+        self._failure = judge(self.shard_id, error, now_ms, self._failure)
+        self._say_down(self._failure.words)
+        if self._failure.restart_policy is RestartPolicy.TIME:
+            self.live(self._open(group, SHARD_RESTART_DELAY_MS << (self._failure.tries - 1)))
 
     def _say_down(self, words: str) -> None:
         self._world.network.send(self, Down(self.shard_id, words))

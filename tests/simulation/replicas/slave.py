@@ -1,4 +1,4 @@
-"""A slave with replicas of several shards. It stands in for `cluster/slave/holdings.py`.
+"""A slave with replicas of several shards. It stands in for `cluster/slave/shard_registry.py`.
 
 It remembers the last topology, and all its replicas live and die with it.
 """
@@ -10,10 +10,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.limits import RECONNECT_DELAY_MS
-from quarkparsec.replication.standing import read_replica
+from quarkparsec.replication.applied_position import read_replica
 from quarkparsec.root.topology import Topology
-from quarkparsec.shard.blocks.division import half_batch
-from quarkparsec.shard.events import Divide, Divided
+from quarkparsec.shard.blocks.splitting import half_batch
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
@@ -157,16 +157,16 @@ class Slave(BusyProcess):
 
     # --- a split
 
-    def divide(self, whole: Replica, effect: Divide) -> None:
+    def divide(self, whole: Replica, effect: SplitDatabase) -> None:
         """Make the database of the new half, unless it exists or has moved to other slaves."""
         child, known = effect.shard_id, self.topology
         is_elsewhere = child < known.shard_count and child not in known.held_by(self.name)
         if whole.leads and is_elsewhere:
-            whole.in_turn(lambda: Divided(child))
+            whole.in_turn(lambda: DatabaseSplit(child))
         else:
             whole.in_turn(partial(self._make_half, whole, effect))
 
-    def _make_half(self, whole: Replica, effect: Divide) -> Divided:
+    def _make_half(self, whole: Replica, effect: SplitDatabase) -> DatabaseSplit:
         child = self.replica(effect.shard_id)
         if not child.has_database:
             contents = whole.disk.snapshot()
@@ -175,4 +175,4 @@ class Slave(BusyProcess):
             child.disk, child.has_database = Disk(contents), True
             if self.topology.shard_count > effect.shard_id:
                 child.play(self.topology.groups[effect.shard_id])
-        return Divided(effect.shard_id)
+        return DatabaseSplit(effect.shard_id)

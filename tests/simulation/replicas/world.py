@@ -16,9 +16,9 @@ from typing import Any, Final, NamedTuple
 
 from cluster.master.etcd_log import EtcdLog
 from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.follower import FellBehind
 from quarkparsec.replication.leader import Leader
-from quarkparsec.replication.standing import read_standing
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root import states as root_states
 from quarkparsec.root.genesis import first_batch
@@ -198,7 +198,7 @@ class ReplicatedWorld(World):
             case FellBehind():
                 assert isinstance(process, Replica)
                 process.fall_behind()
-            case shard_events.Divide():
+            case shard_events.SplitDatabase():
                 assert isinstance(process, Replica)
                 process.slave.divide(process, effect)
             case root_states.Rearranged():
@@ -239,7 +239,8 @@ class ReplicatedWorld(World):
             isinstance(leader, Leader)
             and len(leader.followers) == REPLICAS - 1
             and all(follower.confirmed == leader.next for follower in leader.followers.values())
-            and [read_standing(each.disk) for each in open_ones] == [leader.standing] * REPLICAS
+            and [read_applied_position(each.disk) for each in open_ones]
+            == [leader.applied_position] * REPLICAS
         )
 
     def _check_end(self) -> None:
@@ -274,8 +275,10 @@ def _softened(faults: Faults) -> Faults:
 def _short(seed: int, splits: Splits) -> Traffic:
     """The first transactions of each wallet. Whether they give the results of a plain chain is checked elsewhere."""
     traffic = draw_traffic(Random(seed), splits=splits)
-    wishes = {sender: row[:TRANSACTIONS_PER_WALLET] for sender, row in traffic.wishes.items()}
-    return traffic._replace(wishes=wishes, is_plain=False)
+    block_options = {
+        sender: row[:TRANSACTIONS_PER_WALLET] for sender, row in traffic.block_options.items()
+    }
+    return traffic._replace(block_options=block_options, is_plain=False)
 
 
 class GroupChecker(Checker):

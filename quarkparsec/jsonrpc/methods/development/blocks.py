@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
     parse_reset,
     parse_snapshot,
 )
-from quarkparsec.jsonrpc.node import Owner
+from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.types import Hash32
 from quarkparsec.wire.development import (
     Mine,
@@ -29,73 +29,73 @@ from quarkparsec.wire.development import (
 )
 
 
-async def mine(owner: Owner, wanted: Mining) -> str:
+async def mine(dev_api: DevApi, wanted: Mining) -> str:
     """Make a block with what waits in the pools, or several blocks, at a chosen time."""
     if wanted.timestamp is not None:
-        await owner.order(SetNextTime(wanted.timestamp))
-    await mine_many(owner, wanted.blocks, 1)
+        await dev_api.order(SetNextTime(wanted.timestamp))
+    await mine_many(dev_api, wanted.blocks, 1)
     return "0x0"
 
 
-async def mine_many(owner: Owner, count: int, interval_s: int) -> bool:
+async def mine_many(dev_api: DevApi, count: int, interval_s: int) -> bool:
     """Make many blocks, with an interval between their times."""
     if count:
-        await owner.order(Mine(count, interval_s))
+        await dev_api.order(Mine(count, interval_s))
     return True
 
 
-async def set_automine(owner: Owner, at_once: bool) -> bool:
+async def set_automine(dev_api: DevApi, at_once: bool) -> bool:
     """Choose whether a block is made whenever a transaction waits."""
-    await owner.order(SetMining(at_once=at_once))
+    await dev_api.order(SetMining(at_once=at_once))
     return True
 
 
-async def get_automine(owner: Owner) -> bool:
+async def get_automine(dev_api: DevApi) -> bool:
     """Whether a block is made whenever a transaction waits."""
-    return (await owner.settings()).at_once
+    return (await dev_api.settings()).at_once
 
 
-async def set_interval_ms(owner: Owner, interval_ms: int) -> bool:
+async def set_interval_ms(dev_api: DevApi, interval_ms: int) -> bool:
     """Make blocks regularly, every so many milliseconds; 0 ends that."""
-    await owner.order(SetMining(interval_ms=interval_ms))
+    await dev_api.order(SetMining(interval_ms=interval_ms))
     return True
 
 
-async def set_interval_s(owner: Owner, interval_s: int) -> bool:
+async def set_interval_s(dev_api: DevApi, interval_s: int) -> bool:
     """Make blocks regularly, every so many seconds; 0 ends that."""
-    return await set_interval_ms(owner, 1_000 * interval_s)
+    return await set_interval_ms(dev_api, 1_000 * interval_s)
 
 
-async def increase_time(owner: Owner, seconds: int) -> str:
+async def increase_time(dev_api: DevApi, seconds: int) -> str:
     """Let the chain's clock jump ahead. Returns by how many seconds it is ahead now."""
-    return str(await owner.order(ShiftTime(seconds)))
+    return str(await dev_api.order(ShiftTime(seconds)))
 
 
-async def set_next_time(owner: Owner, timestamp: int) -> bool:
+async def set_next_time(dev_api: DevApi, timestamp: int) -> bool:
     """Choose the time of the next block. The clock goes on from there."""
-    await owner.order(SetNextTime(timestamp))
+    await dev_api.order(SetNextTime(timestamp))
     return True
 
 
-async def snapshot(owner: Owner) -> str:
+async def snapshot(dev_api: DevApi) -> str:
     """Remember the state of the chain. Returns the number of the snapshot."""
-    return quantity(await owner.order(TakeSnapshot()))
+    return quantity(await dev_api.order(TakeSnapshot()))
 
 
-async def revert(owner: Owner, number: int) -> bool:
+async def revert(dev_api: DevApi, number: int) -> bool:
     """Go back to a snapshot, which is used up. False if there is none with this number."""
-    return bool(await owner.order(Rewind(number)))
+    return bool(await dev_api.order(Rewind(number)))
 
 
-async def reset(owner: Owner, _forking: None) -> bool:
+async def reset(dev_api: DevApi, _forking: None) -> bool:
     """Go back to block 0."""
-    await owner.order(Restart())
+    await dev_api.order(Restart())
     return True
 
 
-async def drop_transaction(owner: Owner, transaction_hash: Hash32) -> bool:
+async def drop_transaction(dev_api: DevApi, transaction_hash: Hash32) -> bool:
     """Remove a transaction from its pool. False if it doesn't wait there."""
-    return await owner.drop(transaction_hash)
+    return await dev_api.drop(transaction_hash)
 
 
 _COUNT: Final = Argument("count", parse_number, 1)

@@ -7,31 +7,31 @@ from typing import Any, Final
 from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
-from quarkparsec.jsonrpc.node import Owner
+from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.types import Epoch
 
 
-async def client_version(owner: Owner) -> str:
+async def client_version(dev_api: DevApi) -> str:
     """The node's name and version, after the word that hardhat's helpers look for."""
-    return f"anvil/{owner.client_version}"
+    return f"anvil/{dev_api.client_version}"
 
 
-async def metadata(owner: Owner) -> dict[str, Any]:
+async def metadata(dev_api: DevApi) -> dict[str, Any]:
     """The chain and its latest block. Another chain has another `instanceId`."""
-    (genesis,) = await owner.root_blocks([Epoch(0)])
-    head = owner.head()
+    (genesis,) = await dev_api.root_blocks([Epoch(0)])
+    head = dev_api.head()
     return {
-        "clientVersion": await client_version(owner),
-        "chainId": owner.chain_id,
+        "clientVersion": await client_version(dev_api),
+        "chainId": dev_api.chain_id,
         "instanceId": data(genesis.hash),
         "latestBlockNumber": head.number,
         "latestBlockHash": data(head.hash),
     }
 
 
-async def node_info(owner: Owner) -> dict[str, Any]:
+async def node_info(dev_api: DevApi) -> dict[str, Any]:
     """The latest block, and what the next one will be like."""
-    head = owner.head()
+    head = dev_api.head()
     header, base_fee = head.header, quantity(base_fee_after(head))
     return {
         "currentBlockNumber": quantity(head.number),
@@ -40,7 +40,7 @@ async def node_info(owner: Owner) -> dict[str, Any]:
         "transactionOrder": "fees",
         "environment": {
             "baseFee": base_fee,
-            "chainId": owner.chain_id,
+            "chainId": dev_api.chain_id,
             "gasLimit": quantity(header.gas_limit),
             "gasPrice": base_fee,
         },

@@ -14,21 +14,21 @@ from quarkparsec.jsonrpc.arguments.block import BlockReference, Tag
 from quarkparsec.jsonrpc.arguments.call import CallObject
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth import call
-from quarkparsec.jsonrpc.node import Owner
+from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
 
 
-async def in_next_block(owner: Owner, assumed: BlockOverrides) -> BlockOverrides:
+async def in_next_block(dev_api: DevApi, assumed: BlockOverrides) -> BlockOverrides:
     """Add the number and the time of the next block, unless the client assumes others."""
     if assumed.number is None:
-        assumed = replace(assumed, number=owner.head().number + 1)
+        assumed = replace(assumed, number=dev_api.head().number + 1)
     if assumed.timestamp is None:
-        assumed = replace(assumed, timestamp=await owner.next_timestamp())
+        assumed = replace(assumed, timestamp=await dev_api.next_timestamp())
     return assumed
 
 
 async def eth_call(
-    owner: Owner,
+    dev_api: DevApi,
     client: Client,
     wanted: CallObject,
     block: BlockReference,
@@ -37,12 +37,12 @@ async def eth_call(
 ) -> str:
     """The return data of a call in the state after a block. `pending` has the next block's number and time."""
     if block is Tag.PENDING:
-        assumed = await in_next_block(owner, assumed)
-    return await call.call(owner, client, wanted, block, accounts, assumed)
+        assumed = await in_next_block(dev_api, assumed)
+    return await call.call(dev_api, client, wanted, block, accounts, assumed)
 
 
 async def estimate_gas(
-    owner: Owner,
+    dev_api: DevApi,
     client: Client,
     wanted: CallObject,
     block: BlockReference,
@@ -51,8 +51,8 @@ async def estimate_gas(
 ) -> str:
     """The lowest gas limit with which a transaction would succeed in the next block."""
     if isinstance(block, Tag):
-        assumed = await in_next_block(owner, assumed)
-    return await call.estimate_gas(owner, client, wanted, block, accounts, assumed)
+        assumed = await in_next_block(dev_api, assumed)
+    return await call.estimate_gas(dev_api, client, wanted, block, accounts, assumed)
 
 
 METHODS: Final = (

@@ -31,9 +31,9 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
 )
 from quarkparsec.jsonrpc.methods.development.pending import in_next_block
 from quarkparsec.jsonrpc.methods.eth import transactions
-from quarkparsec.jsonrpc.node import CallFailed, Owner
-from quarkparsec.questions.accounts import ReadCode, ReadPendingNonce
-from quarkparsec.questions.blocks import MinedTransaction
+from quarkparsec.jsonrpc.node import CallFailed, DevApi
+from quarkparsec.queries.accounts import ReadCode, ReadPendingNonce
+from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Hash32, Recipient, Wei
 from quarkparsec.wire.development import Impersonate
@@ -46,7 +46,7 @@ def keys() -> Mapping[Recipient, bytes]:
     return {recipient_of(key): key for key in derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)}
 
 
-async def accounts(_owner: Owner) -> list[str]:
+async def accounts(_owner: DevApi) -> list[str]:
     """The development accounts."""
     return [data(recipient) for recipient in keys()]
 
@@ -54,59 +54,59 @@ async def accounts(_owner: Owner) -> list[str]:
 # --- transactions
 
 
-async def send_transaction(owner: Owner, sending: Sending) -> str:
+async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
     """Sign a transaction of a development account, or send one for an impersonated account. Waits for its block."""
-    async with owner.turn_to_sign:
-        raw = await _complete(owner, sending)
-        sent = await transactions.send_raw_transaction(owner, raw)
-    await owner.until_mined(Hash32(keccak(raw)))
-    found = await owner.find_transaction(Hash32(keccak(raw)))
+    async with dev_api.turn_to_sign:
+        raw = await _complete(dev_api, sending)
+        sent = await transactions.send_raw_transaction(dev_api, raw)
+    await dev_api.until_mined(Hash32(keccak(raw)))
+    found = await dev_api.find_transaction(Hash32(keccak(raw)))
     if isinstance(found, MinedTransaction) and not found.receipt.status:
         # Hardhat's tools don't estimate the gas first, and expect the reason here.
         request = sending.call.request._replace(sender=found.entry.sender)
-        await owner.call(request, found.block.epoch)
+        await dev_api.call(request, found.block.epoch)
         raise CallFailed(f"transaction {sent} failed")
     return sent
 
 
-async def send_raw_transaction(owner: Owner, raw: bytes) -> str:
+async def send_raw_transaction(dev_api: DevApi, raw: bytes) -> str:
     """Send a signed transaction, and wait for its block."""
-    (outcome,) = await send_raw_transactions(owner, [[raw]])
+    (outcome,) = await send_raw_transactions(dev_api, [[raw]])
     if isinstance(outcome, QuarkparsecError):
         raise outcome
     return outcome
 
 
 async def send_raw_transactions(
-    owner: Owner, arguments: Sequence[Sequence[bytes]]
+    dev_api: DevApi, arguments: Sequence[Sequence[bytes]]
 ) -> Sequence[str | QuarkparsecError]:
     """Send consecutive transactions of a batch."""
-    outcomes = await transactions.send_raw_transactions(owner, arguments)
+    outcomes = await transactions.send_raw_transactions(dev_api, arguments)
     for outcome in outcomes:
         if isinstance(outcome, str):
-            await owner.until_mined(Hash32(bytes.fromhex(outcome[2:])))
+            await dev_api.until_mined(Hash32(bytes.fromhex(outcome[2:])))
     return outcomes
 
 
-async def _complete(owner: Owner, sending: Sending) -> bytes:
+async def _complete(dev_api: DevApi, sending: Sending) -> bytes:
     """The transaction with what its sender has left out, signed."""
     request = sending.call.request
     sender = request.sender if sending.has_sender else next(iter(keys()))
     request = request._replace(sender=sender)
-    head = owner.head()
+    head = dev_api.head()
     nonce, gas_limit = sending.nonce, sending.gas_limit
     if gas_limit is None:
-        overrides = Overrides(block=await in_next_block(owner, BlockOverrides()))
-        gas_limit = await owner.estimate_gas(request._replace(overrides=overrides), head.number)
+        overrides = Overrides(block=await in_next_block(dev_api, BlockOverrides()))
+        gas_limit = await dev_api.estimate_gas(request._replace(overrides=overrides), head.number)
     if nonce is None:
-        nonce = await owner.ask(ReadPendingNonce(sender))
+        nonce = await dev_api.request(ReadPendingNonce(sender))
     tip, fee_cap = request.max_priority_fee_per_gas, request.max_fee_per_gas
     if not sending.has_fees:
         base_fee = base_fee_after(head)
         tip = max(tip, TIP_MIN) if base_fee else tip
         fee_cap = Wei(2 * base_fee + tip)
     unsigned = Unsigned(
-        owner.chain_id,
+        dev_api.chain_id,
         nonce,
         tip,
         fee_cap,
@@ -116,38 +116,40 @@ async def _complete(owner: Owner, sending: Sending) -> bytes:
         request.data,
         request.access_list,
     )
-    return await _signed(owner, unsigned, sender)
+    return await _signed(dev_api, unsigned, sender)
 
 
-async def _signed(owner: Owner, unsigned: Unsigned, sender: Recipient) -> bytes:
+async def _signed(dev_api: DevApi, unsigned: Unsigned, sender: Recipient) -> bytes:
     """A development account that was given code is impersonated, because its signature doesn't count (EIP-3607)."""
     if sender in keys():
-        code = await owner.ask(ReadCode(sender, owner.head().number))
+        code = await dev_api.request(ReadCode(sender, dev_api.head().number))
         if not code or delegate_of(code) is not None:
             return sign_dynamic_fee(unsigned, keys()[sender])
-    settings = await owner.settings()
+    settings = await dev_api.settings()
     if not (sender in keys() or settings.impersonates_all or sender in settings.impersonated):
         raise Rejected(
             f"unknown account {data(sender)}: the node has no key of it, and it isn't impersonated"
         )
-    return wrap_dynamic_fee(unsigned, stand_in_for(await owner.address(sender)))
+    return wrap_dynamic_fee(unsigned, stand_in_for(await dev_api.address(sender)))
 
 
 # --- messages
 
 
-async def eth_sign(_owner: Owner, recipient: Recipient, message: bytes) -> str:
+async def eth_sign(_owner: DevApi, recipient: Recipient, message: bytes) -> str:
     """Sign a message with the key of a development account (EIP-191)."""
     prefix = f"\x19Ethereum Signed Message:\n{len(message)}".encode()
     return _sign(recipient, keccak(prefix + message))
 
 
-async def personal_sign(owner: Owner, message: bytes, recipient: Recipient, _password: Any) -> str:
+async def personal_sign(
+    dev_api: DevApi, message: bytes, recipient: Recipient, _password: Any
+) -> str:
     """Sign a message with the key of a development account (EIP-191)."""
-    return await eth_sign(owner, recipient, message)
+    return await eth_sign(dev_api, recipient, message)
 
 
-async def sign_typed_data(_owner: Owner, recipient: Recipient, message_hash: Hash32) -> str:
+async def sign_typed_data(_owner: DevApi, recipient: Recipient, message_hash: Hash32) -> str:
     """Sign structured data with the key of a development account (EIP-712)."""
     return _sign(recipient, message_hash)
 
@@ -163,21 +165,21 @@ def _sign(recipient: Recipient, message_hash: Hash32) -> str:
 # --- impersonation
 
 
-async def begin_to_impersonate(owner: Owner, recipient: Recipient) -> bool:
+async def begin_to_impersonate(dev_api: DevApi, recipient: Recipient) -> bool:
     """Send transactions of an account without its key."""
-    await owner.order(Impersonate(recipient, True))
+    await dev_api.order(Impersonate(recipient, True))
     return True
 
 
-async def stop_impersonating(owner: Owner, recipient: Recipient) -> bool:
+async def stop_impersonating(dev_api: DevApi, recipient: Recipient) -> bool:
     """End the impersonation of an account."""
-    await owner.order(Impersonate(recipient, False))
+    await dev_api.order(Impersonate(recipient, False))
     return True
 
 
-async def impersonate_all(owner: Owner, is_allowed: bool) -> bool:
+async def impersonate_all(dev_api: DevApi, is_allowed: bool) -> bool:
     """Choose whether all accounts are impersonated."""
-    await owner.order(Impersonate(None, is_allowed))
+    await dev_api.order(Impersonate(None, is_allowed))
     return True
 
 

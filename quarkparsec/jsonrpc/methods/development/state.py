@@ -10,41 +10,41 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_slot, parse_uint64
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import ADDRESS, parse_wei
-from quarkparsec.jsonrpc.node import Owner
-from quarkparsec.questions.accounts import ReadPendingNonce
+from quarkparsec.jsonrpc.node import DevApi
+from quarkparsec.queries.accounts import ReadPendingNonce
 from quarkparsec.types import Recipient, Slot
 from quarkparsec.wire.development import AccountChange, ChangeAccount
 
 
-async def set_balance(owner: Owner, recipient: Recipient, balance: int) -> bool:
+async def set_balance(dev_api: DevApi, recipient: Recipient, balance: int) -> bool:
     """Set the balance of an account. The supply changes with it."""
-    return await _change(owner, recipient, balance=scalar_bytes(balance))
+    return await _change(dev_api, recipient, balance=scalar_bytes(balance))
 
 
-async def set_nonce(owner: Owner, recipient: Recipient, nonce: int) -> bool:
+async def set_nonce(dev_api: DevApi, recipient: Recipient, nonce: int) -> bool:
     """Set the nonce of an account. It can't go down, as in hardhat's node."""
-    present = await owner.ask(ReadPendingNonce(recipient))
+    present = await dev_api.request(ReadPendingNonce(recipient))
     if nonce < present:
         raise Rejected(
             f"New nonce ({nonce}) must not be smaller than the existing nonce ({present})"
         )
-    return await _change(owner, recipient, nonce=nonce)
+    return await _change(dev_api, recipient, nonce=nonce)
 
 
-async def set_code(owner: Owner, recipient: Recipient, code: bytes) -> bool:
+async def set_code(dev_api: DevApi, recipient: Recipient, code: bytes) -> bool:
     """Set the code of an account, which keeps its storage."""
-    return await _change(owner, recipient, code=code)
+    return await _change(dev_api, recipient, code=code)
 
 
-async def set_storage_at(owner: Owner, recipient: Recipient, slot: Slot, word: Slot) -> bool:
+async def set_storage_at(dev_api: DevApi, recipient: Recipient, slot: Slot, word: Slot) -> bool:
     """Set a word in the storage of an account."""
     words = ((slot, scalar_bytes(int.from_bytes(word, "big"))),)
-    return await _change(owner, recipient, words=words)
+    return await _change(dev_api, recipient, words=words)
 
 
-async def _change(owner: Owner, recipient: Recipient, **values: Any) -> bool:
-    _, shard_key = await owner.address(recipient)
-    await owner.order(ChangeAccount(AccountChange(recipient, shard_key, **values)))
+async def _change(dev_api: DevApi, recipient: Recipient, **values: Any) -> bool:
+    _, shard_key = await dev_api.address(recipient)
+    await dev_api.order(ChangeAccount(AccountChange(recipient, shard_key, **values)))
     return True
 
 

@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
 from quarkparsec.jsonrpc.views.receipt import block_receipts_view
-from quarkparsec.questions.blocks import ReadEntries, ReadReceipts
+from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
 
 _HASH: Final = Argument("block hash", parse_hash)
 _HEIGHT: Final = Argument("block", parse_height)
@@ -31,8 +31,10 @@ async def get_block(node: Node, which: BlockReference, full: bool) -> dict[str, 
     block = await find_block(node, which)
     if block is None:
         return None
-    bodies = await node.ask_all([ReadEntries(*each) for each in participating(block)])
-    return await node.make(transaction_count(block), lambda: block_view(block, bodies, full))
+    bodies = await node.request_all([ReadEntries(*each) for each in participating(block)])
+    return await node.render_view(
+        transaction_count(block), lambda: block_view(block, bodies, full)
+    )
 
 
 async def get_block_receipts(node: Node, which: BlockReference) -> list[dict[str, Any]] | None:
@@ -41,9 +43,9 @@ async def get_block_receipts(node: Node, which: BlockReference) -> list[dict[str
     if block is None:
         return None
     joined = participating(block)
-    bodies = await node.ask_all([ReadEntries(*each) for each in joined])
-    receipts = await node.ask_all([ReadReceipts(*each) for each in joined])
-    return await node.make(
+    bodies = await node.request_all([ReadEntries(*each) for each in joined])
+    receipts = await node.request_all([ReadReceipts(*each) for each in joined])
+    return await node.render_view(
         transaction_count(block) + log_count(block),
         lambda: block_receipts_view(block, bodies, receipts),
     )

@@ -24,7 +24,7 @@ from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.jsonrpc.views.offsets import participating
-from quarkparsec.questions.blocks import ReadReceipts
+from quarkparsec.queries.blocks import ReadReceipts
 from quarkparsec.types import Epoch, Wei
 
 
@@ -77,7 +77,7 @@ async def _rewards(
     node: Node, blocks: Sequence[RootBlock], percentiles: Sequence[float]
 ) -> list[list[str]]:
     joined = [participating(block) for block in blocks]
-    found = iter(await node.ask_all([ReadReceipts(*each) for some in joined for each in some]))
+    found = iter(await node.request_all([ReadReceipts(*each) for some in joined for each in some]))
     receipts = [[receipt for _ in some for receipt in next(found)] for some in joined]
     return [
         block_rewards(block, some, percentiles)

@@ -1,4 +1,4 @@
-"""eth_*: filters, which a client polls for what is new. `news/filters.py` says where they are kept."""
+"""eth_*: filters, which a client polls for what is new. `pubsub/filters.py` says where they are kept."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.logs import find_logs, get_logs
-from quarkparsec.jsonrpc.news.filters import (
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.pubsub.filters import (
     BlockFilter,
     Filter,
     IncomingFilter,
@@ -22,12 +23,11 @@ from quarkparsec.jsonrpc.news.filters import (
     decode_filter,
     encode_filter,
 )
-from quarkparsec.jsonrpc.news.reports import incoming_views
-from quarkparsec.jsonrpc.news.subjects import new_id
-from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.pubsub.kinds import new_id
+from quarkparsec.jsonrpc.pubsub.reports import incoming_views
 from quarkparsec.types import Epoch
-from quarkparsec.wire.queries import Note, WriteNote
-from quarkparsec.wire.seats import network_of
+from quarkparsec.wire.connection_limiter import network_of
+from quarkparsec.wire.queries import StoredFilter, WriteFilter
 
 _GONE: Final = b""
 """The value of the note of a filter that was uninstalled."""
@@ -35,12 +35,14 @@ _GONE: Final = b""
 
 async def new_filter(node: Node, client: Client, query: LogQuery) -> str:
     """Begin to collect the logs of new blocks that match a filter. Returns the filter's id."""
-    return await _create(node, client, LogsFilter(node.bookmarks.at(node.head().number), query))
+    return await _create(
+        node, client, LogsFilter(node.filter_positions.at(node.head().number), query)
+    )
 
 
 async def new_block_filter(node: Node, client: Client) -> str:
     """Begin to collect the hashes of new blocks. Returns the filter's id."""
-    return await _create(node, client, BlockFilter(node.bookmarks.at(node.head().number)))
+    return await _create(node, client, BlockFilter(node.filter_positions.at(node.head().number)))
 
 
 async def new_pending_transaction_filter(node: Node, client: Client, full: bool) -> str:
@@ -51,10 +53,10 @@ async def new_pending_transaction_filter(node: Node, client: Client, full: bool)
 async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list[Any]:
     """What a filter has collected since it was last asked."""
     while True:
-        note = await _find(node, filter_id)
-        before = decode_filter(note.value)
+        stored = await _find(node, filter_id)
+        before = decode_filter(stored.value)
         after, changes = await _changes(node, client, before)
-        if after == before or await _write(node, client, filter_id, note.version + 1, after):
+        if after == before or await _write(node, client, filter_id, stored.version + 1, after):
             if isinstance(changes, TooManyResults):
                 raise changes
             return changes
@@ -70,10 +72,12 @@ async def get_filter_logs(node: Node, client: Client, filter_id: str) -> list[An
 
 async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
     """Forget a filter. Returns whether there was one."""
-    note = await node.read_note(filter_id.encode())
-    if note is None or note.value == _GONE:
+    stored = await node.read_filter(filter_id.encode())
+    if stored is None or stored.value == _GONE:
         return False
-    return await node.write_note(_order(client, filter_id, Note(note.version + 1, _GONE)))
+    return await node.write_filter(
+        _order(client, filter_id, StoredFilter(stored.version + 1, _GONE))
+    )
 
 
 async def _changes(
@@ -83,9 +87,9 @@ async def _changes(
     if isinstance(before, IncomingFilter):
         new = await node.arrivals(before.place)
         return replace(before, place=dict(new.place)), incoming_views(new, full=before.full)
-    known = node.bookmarks.find(before.position)
+    known = node.filter_positions.find(before.position)
     first, last = known + 1, Epoch(min(node.head().number, known + FILTER_BLOCKS_MAX))
-    position = node.bookmarks.at(last)
+    position = node.filter_positions.at(last)
     if first > last:
         return before, []
     if isinstance(before, BlockFilter):
@@ -120,19 +124,21 @@ async def _create(node: Node, client: Client, new: Filter) -> str:
     return filter_id
 
 
-async def _find(node: Node, filter_id: str) -> Note:
-    note = await node.read_note(filter_id.encode())
-    if note is None or note.value == _GONE:
+async def _find(node: Node, filter_id: str) -> StoredFilter:
+    stored = await node.read_filter(filter_id.encode())
+    if stored is None or stored.value == _GONE:
         raise Rejected("filter not found")
-    return note
+    return stored
 
 
 async def _write(node: Node, client: Client, filter_id: str, version: int, state: Filter) -> bool:
-    return await node.write_note(_order(client, filter_id, Note(version, encode_filter(state))))
+    return await node.write_filter(
+        _order(client, filter_id, StoredFilter(version, encode_filter(state)))
+    )
 
 
-def _order(client: Client, filter_id: str, note: Note) -> WriteNote:
-    return WriteNote(filter_id.encode(), network_of(client.network_address), note)
+def _order(client: Client, filter_id: str, stored: StoredFilter) -> WriteFilter:
+    return WriteFilter(filter_id.encode(), network_of(client.network_address), stored)
 
 
 _ID: Final = (Argument("filter id", parse_text),)

@@ -71,7 +71,7 @@ async def _views(node: Node, found: Sequence[MinedLog]) -> list[dict[str, Any]]:
     epochs = sorted({each.block.epoch for each in found})
     blocks = await node.root_blocks(epochs)
     where = {block.number: (mark(block), dict(offsets(block))) for block in blocks}
-    return await node.make(
+    return await node.render_view(
         len(found), lambda: [_view(each, *where[each.block.epoch]) for each in found]
     )
 

@@ -14,7 +14,7 @@ from quarkparsec.chain.fork import PRECOMPILES, Fork
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.questions.blocks import ReadOldestState
+from quarkparsec.queries.blocks import ReadOldestState
 from quarkparsec.types import Epoch, ShardId
 
 _PRECOMPILE_NAMES: Final = (
@@ -69,8 +69,8 @@ async def config(node: Node) -> dict[str, Any]:
 async def capabilities(node: Node) -> dict[str, Any]:
     """The latest block, and the oldest ones whose transactions, logs and states the node still has."""
     head = node.head()
-    questions = [ReadOldestState(ShardId(shard_id)) for shard_id in range(head.shard_count)]
-    oldest = min(max(await node.ask_all(questions)), head.number)
+    queries = [ReadOldestState(ShardId(shard_id)) for shard_id in range(head.shard_count)]
+    oldest = min(max(await node.request_all(queries)), head.number)
     every_block = _kept_since(0, head.number)
     return {
         "head": {"number": quantity(head.number), "hash": data(head.hash)},

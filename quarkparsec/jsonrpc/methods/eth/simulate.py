@@ -29,7 +29,7 @@ async def simulate(
     )
     blocks = await node.simulate(simulation, await resolve_epoch(node, block))
     items = sum(1 + len(call.logs) for each in blocks for call in each.calls)
-    return await node.make(
+    return await node.render_view(
         items, lambda: [simulated_block_view(each, is_full=wanted.is_full) for each in blocks]
     )
 

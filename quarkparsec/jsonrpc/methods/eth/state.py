@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
 from quarkparsec.jsonrpc.views.proof import proof_view
-from quarkparsec.questions.accounts import (
+from quarkparsec.queries.accounts import (
     Prove,
     ProveBeforeSplit,
     ReadAccount,
@@ -31,21 +31,21 @@ _ADDRESS: Final = Argument("address", parse_recipient)
 
 async def get_balance(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The balance of an account in wei."""
-    account = await node.ask(ReadAccount(recipient, await resolve_epoch(node, block)))
+    account = await node.request(ReadAccount(recipient, await resolve_epoch(node, block)))
     return quantity(account.balance if account else 0)
 
 
 async def get_transaction_count(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The nonce of an account; with "pending", the nonce after its transactions in the pool."""
     if block is Tag.PENDING:
-        return quantity(await node.ask(ReadPendingNonce(recipient)))
-    account = await node.ask(ReadAccount(recipient, await resolve_epoch(node, block)))
+        return quantity(await node.request(ReadPendingNonce(recipient)))
+    account = await node.request(ReadAccount(recipient, await resolve_epoch(node, block)))
     return quantity(account.nonce if account else 0)
 
 
 async def get_code(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The code of a contract, or the delegation of a user account (EIP-7702)."""
-    return data(await node.ask(ReadCode(recipient, await resolve_epoch(node, block))))
+    return data(await node.request(ReadCode(recipient, await resolve_epoch(node, block))))
 
 
 async def get_storage_at(
@@ -53,7 +53,7 @@ async def get_storage_at(
 ) -> str:
     """The 32-byte word in a storage slot."""
     epoch = await resolve_epoch(node, block)
-    (word,) = await node.ask(ReadStorage(recipient, epoch, (slot,)))
+    (word,) = await node.request(ReadStorage(recipient, epoch, (slot,)))
     return data(word.to_bytes(32, "big"))
 
 
@@ -67,10 +67,10 @@ async def get_storage_values(
     if count > STORAGE_VALUES_MAX:
         raise RpcError(CLIENT_LIMIT_EXCEEDED, f"too many slots (max {STORAGE_VALUES_MAX})")
     epoch = await resolve_epoch(node, block)
-    questions = [ReadStorage(each, epoch, tuple(slots)) for each, slots in wanted.items()]
+    queries = [ReadStorage(each, epoch, tuple(slots)) for each, slots in wanted.items()]
     return {
         data(recipient): [data(word.to_bytes(32, "big")) for word in words]
-        for recipient, words in zip(wanted, await node.ask_all(questions), strict=True)
+        for recipient, words in zip(wanted, await node.request_all(queries), strict=True)
     }
 
 
@@ -87,15 +87,15 @@ async def get_proof(
     try:
         epoch = await resolve_epoch(node, block)
         if roots := await _roots_if_split(node, epoch):
-            proof = await node.ask(ProveBeforeSplit(recipient, slots, epoch, roots=roots))
+            proof = await node.request(ProveBeforeSplit(recipient, slots, epoch, roots=roots))
         else:
-            proof = await node.ask(Prove(recipient, slots, epoch))
+            proof = await node.request(Prove(recipient, slots, epoch))
     except PrunedHistory:
         if not isinstance(block, Tag):
             raise
         # The shard already has a later block that it can't undo, so that one is the latest.
-        proof = await node.ask(Prove(recipient, slots))
-    return await node.make(len(keys), lambda: proof_view(recipient, keys, proof))
+        proof = await node.request(Prove(recipient, slots))
+    return await node.render_view(len(keys), lambda: proof_view(recipient, keys, proof))
 
 
 async def _roots_if_split(node: Node, epoch: Epoch) -> tuple[Hash32, ...]:

@@ -24,7 +24,7 @@ from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
 from quarkparsec.jsonrpc.views.offsets import mark, offsets, offsets_of
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
-from quarkparsec.questions.blocks import MinedTransaction, ReadEntries
+from quarkparsec.queries.blocks import MinedTransaction, ReadEntries
 from quarkparsec.types import Hash32, Stage
 
 _HASH: Final = Argument("transaction hash", parse_hash)
@@ -100,7 +100,7 @@ async def get_transaction_by_index(
     for shard_id, start in offsets(block):
         count = block.summaries[shard_id].transaction_count
         if index < start.transactions + count:
-            body = await node.ask(ReadEntries(shard_id, block.number))
+            body = await node.request(ReadEntries(shard_id, block.number))
             entry = body[index - start.transactions]
             transaction = decode_transaction(entry.raw, entry.sender)
             return transaction_view(transaction, mark(block), index)
@@ -111,7 +111,9 @@ async def _receipt(node: Node, found: MinedTransaction | None) -> dict[str, Any]
     block = await _block_of(node, found)
     if found is None or block is None:
         return None
-    return await node.make(len(found.receipt.logs), lambda: mined_receipt_view(found, block))
+    return await node.render_view(
+        len(found.receipt.logs), lambda: mined_receipt_view(found, block)
+    )
 
 
 def _not_committed(

@@ -12,8 +12,8 @@ from typing import Final
 from gmpy2 import powmod
 
 from quarkparsec.chain.log import Log
-from quarkparsec.runners.evm.compiled.switch import go_on
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
+from quarkparsec.runners.evm.jit.switch import go_on
 from quarkparsec.runners.py_evm import Halt, Revert, WriteProtection
 from quarkparsec.types import Hash32
 

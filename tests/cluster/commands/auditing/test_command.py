@@ -27,7 +27,7 @@ from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, counter_code, 
 
 pytestmark = pytest.mark.processes
 
-Answer = TypeVar("Answer")
+Response = TypeVar("Response")
 
 SHARD = Path("slave-0") / "shard-0002"
 """The shard with ALICE's account."""
@@ -140,7 +140,7 @@ def audit(data_dir: Path, *flags: str) -> Result:
     return CliRunner().invoke(main, ["--data-dir", str(data_dir), *flags])
 
 
-def with_store(path: Path, change: Callable[[LevelDBStore], Answer]) -> Answer:
+def with_store(path: Path, change: Callable[[LevelDBStore], Response]) -> Response:
     store = LevelDBStore(path)
     answer = change(store)
     store.close()

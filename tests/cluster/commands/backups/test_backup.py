@@ -67,9 +67,9 @@ def restored(path: Path, data_dir: Path, *options: str, dev: bool = False) -> Ru
 def check_receipts(cluster: RunningCluster, receipts: list[Any], block: int) -> None:
     """The cluster has exactly the receipts up to that block."""
     leader(cluster)
-    questions = [("eth_getTransactionReceipt", [each["transactionHash"]]) for each in receipts]
+    queries = [("eth_getTransactionReceipt", [each["transactionHash"]]) for each in receipts]
     wanted = [each if int(each["blockNumber"], 16) <= block else None for each in receipts]
-    assert JsonRpc(cluster.url).ask_all(questions) == wanted
+    assert JsonRpc(cluster.url).request_all(queries) == wanted
 
 
 def work(crowd: Crowd) -> None:

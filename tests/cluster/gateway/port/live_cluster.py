@@ -11,13 +11,13 @@ from typing import Any
 import aiohttp
 import orjson
 
-from cluster.gateway.port.http_server import Answer, HttpServer
-from cluster.gateway.port.news import News
+from cluster.gateway.port.http_server import HttpServer, Response
+from cluster.gateway.port.publisher import Publisher
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.policy import Door
+from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.types import Epoch, Hash32, ShardKey
 from tests.cluster.free_port import free_port
@@ -49,27 +49,29 @@ class LiveCluster(MemoryCluster):
     def receipt_ms(self, transaction_hash: Hash32, epoch: Epoch) -> int | None:
         return None
 
-    async def until_news(self) -> None:
+    async def until_head_changed(self) -> None:
         await self._sealed.wait()
 
 
 @asynccontextmanager
-async def serving(cluster: LiveCluster, door: Door | None = None) -> AsyncIterator[str]:
+async def serving(cluster: LiveCluster, policy: AccessPolicy | None = None) -> AsyncIterator[str]:
     """The URL of the cluster's port."""
 
-    def answer(node: Node) -> Answer:
-        return Service(node, METHODS, together=_together, report_fault=_report).answer
+    def answer(node: Node) -> Response:
+        return Service(node, METHODS, together=_together, report_fault=_report).handle
 
-    def at_key(key: ShardKey) -> Answer:
+    def at_key(key: ShardKey) -> Response:
         return answer(KeyNode(cluster, key))
 
-    news, port = News(cluster), free_port()
-    server = HttpServer(answer(cluster), door or Door(), at_key=at_key, news=news)
+    publisher, port = Publisher(cluster), free_port()
+    server = HttpServer(
+        answer(cluster), policy or AccessPolicy(), at_key=at_key, publisher=publisher
+    )
     await server.start("127.0.0.1", port)
     try:
         yield f"http://127.0.0.1:{port}"
     finally:
-        news.close()
+        publisher.close()
         await server.stop()
 
 
@@ -91,14 +93,14 @@ class Caller:
             return self.early.pop(0)
         return orjson.loads((await self.socket.receive(timeout=20)).data)
 
-    async def ask(self, method: str, *params: object) -> Any:
+    async def request(self, method: str, *params: object) -> Any:
         """The answer to a request."""
         await self.send(method, *params)
         while "method" in (message := orjson.loads((await self.socket.receive(timeout=20)).data)):
             self.early.append(message)
         return message.get("result", message.get("error"))
 
-    async def hear_news(self, count: int) -> list[tuple[str, Any]]:
+    async def hear_notifications(self, count: int) -> list[tuple[str, Any]]:
         """The next notifications: the id of each subscription, and the result."""
         messages = [await self.hear() for _ in range(count)]
         return [(one["params"]["subscription"], one["params"]["result"]) for one in messages]

@@ -17,20 +17,20 @@ from cluster.gateway.port import http_connection, http_server
 from cluster.gateway.port.http_server import Guard, HttpServer, ShowPage
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import (
-    RPC_ANSWER_BYTES_MAX,
     RPC_BODY_BYTES_MAX,
     RPC_BUDGET_PER_SECOND,
+    RPC_RESPONSE_BYTES_MAX,
 )
 from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.pages import Page
-from quarkparsec.jsonrpc.policy import Door
+from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.types import ShardKey
 from tests.cluster.free_port import free_port
 
 JSON = {"Content-Type": "application/json"}
 PAGE = "https://wallet.example"
 
-Answer = Callable[[bytes, Client], Awaitable[bytes]]
+Response = Callable[[bytes, Client], Awaitable[bytes]]
 
 
 @pytest.fixture(autouse=True, params=["with plain requests", "with aiohttp alone"])
@@ -67,15 +67,17 @@ async def echo(body: bytes, client: Client) -> bytes:
 
 @asynccontextmanager
 async def serving(
-    answer: Answer = echo,
-    door: Door | None = None,
+    answer: Response = echo,
+    policy: AccessPolicy | None = None,
     guard: Guard | None = None,
-    at_key: Callable[[ShardKey], Answer] | None = None,
+    at_key: Callable[[ShardKey], Response] | None = None,
     connections_max: int = 100,
     show_page: ShowPage | None = None,
 ) -> AsyncIterator[str]:
     """The URL of a server with this `answer`."""
-    server = HttpServer(answer, door or Door(), guard, at_key, connections_max, show_page)
+    server = HttpServer(
+        answer, policy or AccessPolicy(), guard, at_key, connections_max, show_page
+    )
     port = free_port()
     await server.start("127.0.0.1", port)
     try:
@@ -120,7 +122,7 @@ def test_a_body_without_a_length_is_read_up_to_the_limit() -> None:
 
 
 def test_a_path_is_that_of_the_cluster_or_of_a_key_or_not_found() -> None:
-    def at_key(key: ShardKey) -> Answer:
+    def at_key(key: ShardKey) -> Response:
         async def name(body: bytes, client: Client) -> bytes:
             return b"key %d" % key
 
@@ -152,7 +154,7 @@ def test_a_client_has_a_network_address() -> None:
 
 
 def test_an_answer_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    shorten(monkeypatch, "HTTP_ANSWER_TIMEOUT_MS", 30)
+    shorten(monkeypatch, "HTTP_RESPONSE_TIMEOUT_MS", 30)
 
     async def never(body: bytes, client: Client) -> bytes:
         await asyncio.Event().wait()
@@ -221,8 +223,8 @@ def test_pages_are_for_those_who_may_use_the_port() -> None:
 
 def test_only_listed_origins_may_read_an_answer() -> None:
     async def scene() -> None:
-        door = Door(origins=frozenset({PAGE}))
-        async with serving(door=door) as url, aiohttp.ClientSession() as client:
+        policy = AccessPolicy(origins=frozenset({PAGE}))
+        async with serving(policy=policy) as url, aiohttp.ClientSession() as client:
             for origin, granted in ((PAGE, PAGE), ("https://evil.example", None)):
                 for ask in (client.post, client.options):
                     async with ask(url, data=b"{}", headers={**JSON, "Origin": origin}) as reply:
@@ -316,7 +318,7 @@ def test_a_client_that_does_not_read_is_disconnected_and_its_answer_dropped(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     shorten(monkeypatch, "HTTP_PIECE_TIMEOUT_MS", 500)
-    large = RPC_ANSWER_BYTES_MAX
+    large = RPC_RESPONSE_BYTES_MAX
 
     async def answer(body: bytes, client: Client) -> bytes:
         if not client.add_bytes(large):
@@ -381,7 +383,7 @@ def test_a_stopped_server_releases_its_port() -> None:
     async def scene() -> None:
         async with serving() as url:
             pass
-        server = HttpServer(echo, Door())
+        server = HttpServer(echo, AccessPolicy())
         await server.start("127.0.0.1", int(url.rpartition(":")[2]))
         await server.stop()
 

@@ -10,9 +10,9 @@ from aiohttp import WSCloseCode
 
 from cluster.gateway.port import http_server, websocket
 from cluster.gateway.port.http_server import HttpServer
-from cluster.gateway.port.news import News
+from cluster.gateway.port.publisher import Publisher
 from quarkparsec.jsonrpc.method import Client
-from quarkparsec.jsonrpc.policy import Door
+from quarkparsec.jsonrpc.policy import AccessPolicy
 from tests.cluster.free_port import free_port
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling
 from tests.cluster.gateway.port.test_http_server import plain, run, talk
@@ -35,7 +35,7 @@ class SlowPort:
 
     def __init__(self) -> None:
         self.begun, self.may_end = asyncio.Event(), asyncio.Event()
-        self.server = HttpServer(self._answer, Door(), news=News(LiveCluster()))
+        self.server = HttpServer(self._answer, AccessPolicy(), publisher=Publisher(LiveCluster()))
         self.address = "127.0.0.1", free_port()
         self.url = f"http://127.0.0.1:{self.address[1]}"
 
@@ -108,7 +108,7 @@ def test_a_websocket_closes_with_going_away_after_its_answers(
             stopping = await port.begin_to_stop()
             assert (await idle.socket.receive()).data == WSCloseCode.GOING_AWAY
             if is_in_time:
-                assert (await busy.ask("eth_chainId"))["message"] == websocket.STOPPING
+                assert (await busy.request("eth_chainId"))["message"] == websocket.STOPPING
                 port.may_end.set()
                 assert (await busy.socket.receive()).data == LONG.decode()
             assert (await busy.socket.receive()).data == WSCloseCode.GOING_AWAY

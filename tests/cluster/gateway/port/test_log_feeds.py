@@ -7,10 +7,10 @@ import asyncio
 import pytest
 
 from cluster.gateway.port import log_feeds, outbox
-from cluster.gateway.port.news import News
+from cluster.gateway.port.publisher import Publisher
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
-from quarkparsec.jsonrpc.news.subjects import Logs
+from quarkparsec.jsonrpc.pubsub.kinds import Logs
 from tests.cluster.gateway.port.live_cluster import LiveCluster
 from tests.cluster.gateway.port.test_outbox import Client, outbox_to
 from tests.jsonrpc.cluster import Did, sign, transfer_log
@@ -52,9 +52,9 @@ def test_a_client_that_does_not_read_costs_one_page_and_holds_up_nobody(
 
     async def scene() -> None:
         cluster, sleeper, reader = LiveCluster(), Sleeper(), Client()
-        news = News(cluster)
-        await news.subscribe(outbox_to(sleeper), "0x1", EVERYTHING)
-        await news.subscribe(outbox_to(reader), "0x2", EVERYTHING)
+        publisher = Publisher(cluster)
+        await publisher.subscribe(outbox_to(sleeper), "0x1", EVERYTHING)
+        await publisher.subscribe(outbox_to(reader), "0x2", EVERYTHING)
         for nonce in range(3):
             cluster.seal({1: [Did(sign(nonce=nonce), logs=(transfer_log(1),) * LOGS)]})
             await read(reader, LOGS)
@@ -62,6 +62,6 @@ def test_a_client_that_does_not_read_costs_one_page_and_holds_up_nobody(
             await sleeper.gone.wait()
         assert not reader.is_gone
         assert len(sleeper.unread) < 2 * LOG_PAGE_BYTES
-        news.close()
+        publisher.close()
 
     asyncio.run(scene())

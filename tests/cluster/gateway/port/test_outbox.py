@@ -9,10 +9,10 @@ import pytest
 
 from cluster.gateway.port import outbox as outbox_module
 from cluster.gateway.port.outbox import Outbox
-from cluster.limits import HTTP_PIECE_BYTES, UNREAD_NEWS_BYTES_MAX
-from quarkparsec.jsonrpc.quotas import AnswerRoom
+from cluster.limits import HTTP_PIECE_BYTES, UNREAD_NOTIFICATION_BYTES_MAX
+from quarkparsec.jsonrpc.quotas import MemoryBudget
 
-ROOM_BYTES = 4 * UNREAD_NEWS_BYTES_MAX
+ROOM_BYTES = 4 * UNREAD_NOTIFICATION_BYTES_MAX
 
 
 class Client:
@@ -35,16 +35,16 @@ class Client:
         self.is_gone = True
 
 
-def outbox_to(client: Client, room: AnswerRoom | None = None) -> Outbox:
+def outbox_to(client: Client, budget: MemoryBudget | None = None) -> Outbox:
     transport = cast("asyncio.Transport", client)
-    return Outbox(transport, room or AnswerRoom(ROOM_BYTES), "home")
+    return Outbox(transport, budget or MemoryBudget(ROOM_BYTES), "home")
 
 
-def test_news_is_held_back_until_nobody_holds_them() -> None:
+def test_notifications_is_held_back_until_nobody_holds_them() -> None:
     client = Client()
     outbox = outbox_to(client)
-    with outbox.holding_news():
-        with outbox.holding_news():
+    with outbox.holding_notifications():
+        with outbox.holding_notifications():
             outbox.tell(b"1")
         outbox.tell(b"2")
         assert client.unread == b""
@@ -52,11 +52,11 @@ def test_news_is_held_back_until_nobody_holds_them() -> None:
     assert client.unread == b"123"
 
 
-def test_news_never_interrupt_a_long_answer() -> None:
+def test_notifications_never_interrupt_a_long_answer() -> None:
     async def scene() -> None:
         client = Client()
         outbox = outbox_to(client)
-        answer = asyncio.create_task(outbox.answer(b"a" * (4 * HTTP_PIECE_BYTES)))
+        answer = asyncio.create_task(outbox.respond(b"a" * (4 * HTTP_PIECE_BYTES)))
         received = b""
         while not answer.done():
             await asyncio.sleep(0.001)
@@ -74,19 +74,19 @@ def test_a_client_that_does_not_read_an_answer_is_disconnected(
 ) -> None:
     monkeypatch.setattr(outbox_module, "HTTP_PIECE_TIMEOUT_MS", 30)
     client = Client()
-    asyncio.run(outbox_to(client).answer(b"a" * HTTP_PIECE_BYTES))
+    asyncio.run(outbox_to(client).handle(b"a" * HTTP_PIECE_BYTES))
     assert client.is_gone
 
 
 @pytest.mark.parametrize("is_held", [False, True])
-def test_a_client_that_does_not_read_its_news_is_disconnected(is_held: bool) -> None:
+def test_a_client_that_does_not_read_its_notifications_is_disconnected(is_held: bool) -> None:
     async def scene() -> None:
         client = Client()
         outbox = outbox_to(client)
-        holding: Any = outbox.holding_news()
+        holding: Any = outbox.holding_notifications()
         if is_held:
             holding.__enter__()
-        outbox.tell(bytes(UNREAD_NEWS_BYTES_MAX))
+        outbox.tell(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
         assert not client.is_gone
         outbox.tell(b"1")
         assert client.is_gone
@@ -94,20 +94,22 @@ def test_a_client_that_does_not_read_its_news_is_disconnected(is_held: bool) -> 
     asyncio.run(scene())
 
 
-def test_unread_news_take_room_until_they_are_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unread_notifications_take_budget_until_they_are_read(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(outbox_module, "UNREAD_REVIEW_MS", 5)
 
     async def scene() -> None:
-        room = AnswerRoom(2 * UNREAD_NEWS_BYTES_MAX)
+        budget = MemoryBudget(2 * UNREAD_NOTIFICATION_BYTES_MAX)
         first, second = Client(), Client()
-        outboxes = [outbox_to(client, room) for client in (first, second)]
-        outboxes[0].tell(bytes(UNREAD_NEWS_BYTES_MAX))
-        assert not room.take("home", UNREAD_NEWS_BYTES_MAX)
-        outboxes[1].tell(bytes(UNREAD_NEWS_BYTES_MAX))
+        outboxes = [outbox_to(client, budget) for client in (first, second)]
+        outboxes[0].tell(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
+        assert not budget.take("home", UNREAD_NOTIFICATION_BYTES_MAX)
+        outboxes[1].tell(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
         assert (first.is_gone, second.is_gone) == (False, True)
         first.unread = b""
         await asyncio.sleep(0.05)
-        assert room.take("home", UNREAD_NEWS_BYTES_MAX)
+        assert budget.take("home", UNREAD_NOTIFICATION_BYTES_MAX)
         for outbox in outboxes:
             outbox.close()
 

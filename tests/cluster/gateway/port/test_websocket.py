@@ -12,7 +12,7 @@ import pytest
 
 from cluster.gateway.port import http_server, outbox
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
-from quarkparsec.jsonrpc.policy import Door
+from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.types import Address, Recipient, ShardKey
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 
@@ -23,8 +23,8 @@ NONCE = "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="
 def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
     async def serve() -> None:
         cluster = LiveCluster()
-        door = Door(origins=frozenset({PAGE}))
-        async with asyncio.timeout(60), serving(cluster, door) as url:
+        policy = AccessPolicy(origins=frozenset({PAGE}))
+        async with asyncio.timeout(60), serving(cluster, policy) as url:
             await scene(cluster, url)
 
     asyncio.run(serve())
@@ -75,7 +75,7 @@ def test_a_slow_request_does_not_hold_up_the_next_ones() -> None:
 def test_a_request_that_takes_too_long_is_refused_by_its_id(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(http_server, "HTTP_ANSWER_TIMEOUT_MS", 30)
+    monkeypatch.setattr(http_server, "HTTP_RESPONSE_TIMEOUT_MS", 30)
 
     async def scene(cluster: LiveCluster, url: str) -> None:
         async def never(recipient: Recipient) -> Address:
@@ -109,7 +109,7 @@ def test_a_socket_is_refused_like_a_request(
     async def scene(cluster: LiveCluster, url: str) -> None:
         if status is None:
             async with calling(url + path, headers=headers) as caller:
-                assert await caller.ask("eth_chainId")
+                assert await caller.request("eth_chainId")
             return
         with pytest.raises(aiohttp.WSServerHandshakeError) as refusal:
             async with calling(url + path, headers=headers):
@@ -131,24 +131,24 @@ def test_a_message_that_is_too_large_closes_the_socket() -> None:
     run(scene)
 
 
-def test_a_client_that_does_not_read_its_news_is_disconnected(
+def test_a_client_that_does_not_read_its_notifications_is_disconnected(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(outbox, "UNREAD_NEWS_BYTES_MAX", 100_000)
+    monkeypatch.setattr(outbox, "UNREAD_NOTIFICATION_BYTES_MAX", 100_000)
 
     async def scene(cluster: LiveCluster, url: str) -> None:
         async with calling(url) as reader, calling(url) as sleeper:
-            await reader.ask("eth_subscribe", "newHeads")
+            await reader.request("eth_subscribe", "newHeads")
             for _ in range(SUBSCRIPTIONS_PER_CONNECTION_MAX):
-                await sleeper.ask("eth_subscribe", "newHeads")
+                await sleeper.request("eth_subscribe", "newHeads")
             for _ in range(200):  # 40 MB for the sleeper
                 cluster.seal({0: []})
-                await reader.hear_news(1)
+                await reader.hear_notifications(1)
             heard = 0
             while (await sleeper.socket.receive(timeout=20)).type is aiohttp.WSMsgType.TEXT:
                 heard += 1
             assert heard < 200 * SUBSCRIPTIONS_PER_CONNECTION_MAX
-            assert await reader.ask("eth_chainId")
+            assert await reader.request("eth_chainId")
 
     run(scene)
 

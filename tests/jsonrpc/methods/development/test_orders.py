@@ -82,7 +82,7 @@ def test_a_method_gives_its_orders(
 ) -> None:
     cluster = OwnedCluster()
     cluster.answer = 4
-    assert Door(cluster, methods=DEVELOPMENT_METHODS).ask(method, *arguments) == answer
+    assert Door(cluster, methods=DEVELOPMENT_METHODS).request(method, *arguments) == answer
     assert cluster.orders == orders
 
 

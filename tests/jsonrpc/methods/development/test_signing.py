@@ -70,7 +70,7 @@ def door(cluster: OwnedCluster) -> Door:
 
 
 def test_the_node_has_the_accounts_that_every_tool_knows(door: Door) -> None:
-    accounts = door.ask("eth_accounts")
+    accounts = door.request("eth_accounts")
     assert accounts[:2] == [FIRST, SECOND]
     assert len(accounts) == 10
 
@@ -78,7 +78,7 @@ def test_the_node_has_the_accounts_that_every_tool_knows(door: Door) -> None:
 def test_a_transaction_gets_what_its_sender_left_out_and_the_answer_waits_for_its_block(
     door: Door, cluster: OwnedCluster
 ) -> None:
-    transaction_hash = door.ask("eth_sendTransaction", {"to": SECOND, "value": "0x5"})
+    transaction_hash = door.request("eth_sendTransaction", {"to": SECOND, "value": "0x5"})
     (sent,) = cluster.sent
     assert "0x" + sent.hash.hex() == transaction_hash
     assert decode_transaction(sent.raw).sender.hex() == FIRST[2:]
@@ -91,7 +91,7 @@ def test_the_answer_to_a_failed_transaction_is_the_reason(
     door: Door, cluster: OwnedCluster
 ) -> None:
     fields = {"to": SECOND, "gas": "0x9999", "gasPrice": "0x77359400"}
-    door.ask("eth_sendTransaction", fields)
+    door.request("eth_sendTransaction", fields)
     cluster.seal({0: [Did(cluster.sent[0].raw, status=0)]})
     cluster.outcome = ExecutionReverted(b"why")
     error = door.refusal("eth_sendTransaction", fields)
@@ -103,7 +103,7 @@ def test_the_answer_to_a_failed_transaction_is_the_reason(
 
 def test_a_sender_can_choose_everything(door: Door, cluster: OwnedCluster) -> None:
     chosen = {"from": SECOND, "nonce": "0x7", "gas": "0x9999", "gasPrice": "0x77359400"}
-    door.ask("eth_sendTransaction", chosen | {"data": "0x60"})
+    door.request("eth_sendTransaction", chosen | {"data": "0x60"})
     (sent,) = cluster.sent
     assert (sent.nonce, sent.gas_limit, sent.max_fee_per_gas) == (7, 0x9999, 2 * 10**9)
     assert sent.to is None
@@ -120,7 +120,7 @@ def test_only_an_impersonated_stranger_sends_without_a_key(
         Settings(impersonates_all=True),
     ):
         cluster.present = settings
-        door.ask("eth_sendTransaction", transaction)
+        door.request("eth_sendTransaction", transaction)
         raw = cluster.sent[-1].raw
         assert impersonated_in(raw) == stranger
         assert decode_transaction(raw).sender != stranger, "other chains see another sender"
@@ -129,21 +129,21 @@ def test_only_an_impersonated_stranger_sends_without_a_key(
 def test_a_signed_transaction_is_awaited_too(door: Door, cluster: OwnedCluster) -> None:
     raw = sign()
     assert impersonated_in(raw) is None
-    door.ask("eth_sendRawTransaction", "0x" + raw.hex())
+    door.request("eth_sendRawTransaction", "0x" + raw.hex())
     assert cluster.awaited == [cluster.sent[0].hash]
 
 
 def test_messages_are_signed_as_wallets_do(door: Door) -> None:
     message = encode_defunct(b"hello")
     for signature in (
-        door.ask("eth_sign", SECOND, "0x" + b"hello".hex()),
-        door.ask("personal_sign", "0x" + b"hello".hex(), SECOND, ""),
+        door.request("eth_sign", SECOND, "0x" + b"hello".hex()),
+        door.request("personal_sign", "0x" + b"hello".hex(), SECOND, ""),
     ):
         assert Wallet.recover_message(message, signature=signature).lower() == SECOND
 
 
 def test_structured_data_is_signed_as_wallets_do(door: Door) -> None:
-    signature = door.ask("eth_signTypedData_v4", SECOND, MAIL)
+    signature = door.request("eth_signTypedData_v4", SECOND, MAIL)
     message = encode_typed_data(full_message=MAIL)
     assert Wallet.recover_message(message, signature=signature).lower() == SECOND
 

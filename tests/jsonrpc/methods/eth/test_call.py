@@ -20,18 +20,18 @@ CALL = {"from": ALICE.address, "to": "0x" + TOKEN.hex(), "data": "0x1234"}
 
 def test_a_call_runs_at_the_block_that_is_named(door: Door, cluster: MemoryCluster) -> None:
     cluster.outcome = b"\x2a"
-    block_hash = door.ask("eth_getBlockByNumber", "0x1", False)["hash"]
+    block_hash = door.request("eth_getBlockByNumber", "0x1", False)["hash"]
     for block in ("0x1", block_hash, {"blockHash": block_hash}, {"blockNumber": "0x1"}):
-        assert door.ask("eth_call", CALL, block) == "0x2a"
-    assert door.ask("eth_call", CALL) == "0x2a"
+        assert door.request("eth_call", CALL, block) == "0x2a"
+    assert door.request("eth_call", CALL) == "0x2a"
     assert [epoch for _, epoch in cluster.calls] == [1, 1, 1, 1, 2]
     request, _ = cluster.calls[0]
     assert (request.to, request.data) == (TOKEN, b"\x12\x34")
 
 
 def test_an_estimate_is_a_quantity(door: Door) -> None:
-    assert door.ask("eth_estimateGas", CALL) == "0x5208"
-    assert door.ask("eth_estimateGas", CALL, "pending") == "0x5208"
+    assert door.request("eth_estimateGas", CALL) == "0x5208"
+    assert door.request("eth_estimateGas", CALL, "pending") == "0x5208"
 
 
 @pytest.mark.parametrize("method", ["eth_call", "eth_estimateGas"])
@@ -65,15 +65,15 @@ def test_a_call_for_another_chain_is_refused(door: Door, method: str) -> None:
         "code": -32000,
         "message": "chainId does not match node's (have=1, want=20803)",
     }
-    assert door.ask("eth_call", CALL | {"chainId": "0x5143"}) == "0x"
+    assert door.request("eth_call", CALL | {"chainId": "0x5143"}) == "0x"
 
 
 @pytest.mark.parametrize("method", ["eth_call", "eth_estimateGas"])
 def test_a_call_may_assume_other_accounts_and_another_block(
     door: Door, cluster: MemoryCluster, method: str
 ) -> None:
-    door.ask(method, CALL, "latest", {CALL["to"]: {"balance": "0x1"}}, {"number": "0x7"})
-    door.ask(method, CALL, "latest", {}, None)
+    door.request(method, CALL, "latest", {CALL["to"]: {"balance": "0x1"}}, {"number": "0x7"})
+    door.request(method, CALL, "latest", {}, None)
     account = AccountOverride(TOKEN, balance=to_amount(1))
     assert [request.overrides for request, _ in cluster.calls] == [
         Overrides((account,), BlockOverrides(number=7)),
@@ -84,7 +84,7 @@ def test_a_call_may_assume_other_accounts_and_another_block(
 def test_an_estimate_of_a_creation_needs_code(door: Door) -> None:
     error = door.refusal("eth_estimateGas", {"from": ALICE.address})
     assert error["message"] == "contract creation without any data provided"
-    assert door.ask("eth_estimateGas", {"data": "0x6000"}) == "0x5208"
+    assert door.request("eth_estimateGas", {"data": "0x6000"}) == "0x5208"
 
 
 def test_an_access_list_comes_with_the_gas_and_the_error_of_the_call(
@@ -94,6 +94,6 @@ def test_an_access_list_comes_with_the_gas_and_the_error_of_the_call(
     cluster.accesses = Accesses(((TOKEN, (slot,)),), Gas(30_000), "")
     entry = {"address": CALL["to"], "storageKeys": ["0x" + slot.hex()]}
     answer = {"accessList": [entry], "gasUsed": "0x7530"}
-    assert door.ask("eth_createAccessList", CALL, "latest") == answer
+    assert door.request("eth_createAccessList", CALL, "latest") == answer
     cluster.accesses = cluster.accesses._replace(error="execution reverted")
-    assert door.ask("eth_createAccessList", CALL) == answer | {"error": "execution reverted"}
+    assert door.request("eth_createAccessList", CALL) == answer | {"error": "execution reverted"}

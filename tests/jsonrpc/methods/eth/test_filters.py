@@ -11,7 +11,7 @@ from quarkparsec.errors import TooManyResults
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
 from quarkparsec.jsonrpc.node import MinedLog
 from quarkparsec.jsonrpc.quotas import LogResults
-from quarkparsec.limits import NOTES_MS
+from quarkparsec.limits import FILTER_IDLE_MS
 from quarkparsec.types import Epoch
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import TOKEN, Did, Door, MemoryCluster, sign, transfer_log
@@ -26,29 +26,29 @@ def seal_logs(cluster: MemoryCluster, *amounts: int) -> None:
 
 
 def amounts(door: Door, filter_id: str, method: str = "eth_getFilterChanges") -> list[int]:
-    return [int(log["data"], 16) for log in door.ask(method, filter_id)]
+    return [int(log["data"], 16) for log in door.request(method, filter_id)]
 
 
 def test_a_block_filter_returns_each_new_block_once(door: Door, cluster: MemoryCluster) -> None:
-    filter_id = door.ask("eth_newBlockFilter")
-    assert door.ask("eth_getFilterChanges", filter_id) == []
+    filter_id = door.request("eth_newBlockFilter")
+    assert door.request("eth_getFilterChanges", filter_id) == []
     new = [cluster.seal({0: []}), cluster.seal({2: []})]
-    found = door.ask("eth_getFilterChanges", filter_id)
+    found = door.request("eth_getFilterChanges", filter_id)
     assert found == ["0x" + block.hash.hex() for block in new]
-    assert door.ask("eth_getFilterChanges", filter_id) == []
+    assert door.request("eth_getFilterChanges", filter_id) == []
 
 
 def test_a_long_pause_is_caught_up_in_parts(door: Door, cluster: MemoryCluster) -> None:
-    filter_id = door.ask("eth_newBlockFilter")
+    filter_id = door.request("eth_newBlockFilter")
     for _ in range(FILTER_BLOCKS_MAX + 1):
         cluster.seal({0: []})
-    parts = [len(door.ask("eth_getFilterChanges", filter_id)) for _ in range(3)]
+    parts = [len(door.request("eth_getFilterChanges", filter_id)) for _ in range(3)]
     assert parts == [FILTER_BLOCKS_MAX, 1, 0]
 
 
 def test_a_log_filter_returns_each_new_log_once(door: Door, cluster: MemoryCluster) -> None:
-    ours = door.ask("eth_newFilter", {"address": "0x" + TOKEN.hex()})
-    others = door.ask("eth_newFilter", {"address": "0x" + "99" * 20})
+    ours = door.request("eth_newFilter", {"address": "0x" + TOKEN.hex()})
+    others = door.request("eth_newFilter", {"address": "0x" + "99" * 20})
     seal_logs(cluster, 6, 7)
     seal_logs(cluster, 8)
     assert amounts(door, others) == []
@@ -59,12 +59,12 @@ def test_a_log_filter_returns_each_new_log_once(door: Door, cluster: MemoryClust
 
 
 def test_all_logs_of_a_filter_are_those_of_its_range(door: Door, cluster: MemoryCluster) -> None:
-    filter_id = door.ask("eth_newFilter", {"fromBlock": "0x1", "toBlock": "0x4"})
+    filter_id = door.request("eth_newFilter", {"fromBlock": "0x1", "toBlock": "0x4"})
     for amount in (6, 7, 8):
         seal_logs(cluster, amount)
     assert amounts(door, filter_id, "eth_getFilterLogs") == [1, 2, 3, 4, 5, 6, 7]
     assert amounts(door, filter_id) == [6, 7]
-    blocks = door.ask("eth_newBlockFilter")
+    blocks = door.request("eth_newBlockFilter")
     assert door.refusal("eth_getFilterLogs", blocks) == NOT_FOUND
 
 
@@ -82,7 +82,7 @@ def test_a_poll_returns_as_many_blocks_as_fit(
         return found
 
     monkeypatch.setattr(cluster, "logs", at_most_two)
-    filter_id = door.ask("eth_newFilter", {})
+    filter_id = door.request("eth_newFilter", {})
     seal_logs(cluster, 6)
     seal_logs(cluster, 7)
     seal_logs(cluster, 8, 9, 10)
@@ -96,40 +96,40 @@ def test_a_poll_returns_as_many_blocks_as_fit(
 def test_a_transaction_filter_returns_what_the_pools_accept(
     door: Door, cluster: MemoryCluster, full: bool
 ) -> None:
-    filter_id = door.ask("eth_newPendingTransactionFilter", full)
-    sent = [door.ask("eth_sendRawTransaction", "0x" + sign(nonce=n).hex()) for n in (6, 7)]
-    found = door.ask("eth_getFilterChanges", filter_id)
+    filter_id = door.request("eth_newPendingTransactionFilter", full)
+    sent = [door.request("eth_sendRawTransaction", "0x" + sign(nonce=n).hex()) for n in (6, 7)]
+    found = door.request("eth_getFilterChanges", filter_id)
     assert [each["hash"] if full else each for each in found] == sent
-    assert door.ask("eth_getFilterChanges", filter_id) == []
+    assert door.request("eth_getFilterChanges", filter_id) == []
 
 
 def test_polls_at_the_same_time_share_the_events(door: Door, cluster: MemoryCluster) -> None:
-    filter_id = door.ask("eth_newBlockFilter")
+    filter_id = door.request("eth_newBlockFilter")
     cluster.seal({0: []})
     poll = {"jsonrpc": "2.0", "method": "eth_getFilterChanges", "params": [filter_id]}
-    answers = door.request([{**poll, "id": index} for index in range(5)])
+    answers = door.exchange([{**poll, "id": index} for index in range(5)])
     assert sorted(len(answer["result"]) for answer in answers) == [0, 0, 0, 0, 1]
 
 
 def test_a_filter_is_forgotten_when_it_is_uninstalled_or_not_polled(
     door: Door, cluster: MemoryCluster
 ) -> None:
-    first, second = door.ask("eth_newBlockFilter"), door.ask("eth_newBlockFilter")
-    assert door.ask("eth_uninstallFilter", first) is True
-    assert door.ask("eth_uninstallFilter", first) is False
+    first, second = door.request("eth_newBlockFilter"), door.request("eth_newBlockFilter")
+    assert door.request("eth_uninstallFilter", first) is True
+    assert door.request("eth_uninstallFilter", first) is False
     assert door.refusal("eth_getFilterChanges", first) == NOT_FOUND
-    cluster.now_ms += NOTES_MS
-    assert door.ask("eth_getFilterChanges", second) == []
-    cluster.now_ms += NOTES_MS + 1
+    cluster.now_ms += FILTER_IDLE_MS
+    assert door.request("eth_getFilterChanges", second) == []
+    cluster.now_ms += FILTER_IDLE_MS + 1
     assert door.refusal("eth_getFilterChanges", second) == NOT_FOUND
 
 
 @execution_apis.needed
 def test_the_answers_are_those_of_the_specification(door: Door, cluster: MemoryCluster) -> None:
-    filter_id = door.ask("eth_newFilter", {})
+    filter_id = door.request("eth_newFilter", {})
     seal_logs(cluster, 6)
     assert execution_apis.complaint("eth_newFilter", filter_id) is None
     for method in ("eth_getFilterLogs", "eth_getFilterChanges"):
-        logs = door.ask(method, filter_id)
+        logs = door.request(method, filter_id)
         assert logs
         assert execution_apis.complaint(method, logs) is None

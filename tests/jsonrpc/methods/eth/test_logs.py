@@ -14,7 +14,7 @@ NOBODY = "0x" + "00" * 32
 
 def amounts(door: Door, **query: object) -> list[int]:
     """The amounts in the logs that are found."""
-    return [int(log["data"], 16) for log in door.ask("eth_getLogs", query)]
+    return [int(log["data"], 16) for log in door.request("eth_getLogs", query)]
 
 
 def test_without_a_range_the_latest_block_is_searched(door: Door) -> None:
@@ -41,7 +41,7 @@ def test_a_range_is_searched_in_the_clusters_order(
 
 
 def test_one_block_is_searched_by_its_hash(door: Door) -> None:
-    block_hash = door.ask("eth_getBlockByNumber", "0x1", False)["hash"]
+    block_hash = door.request("eth_getBlockByNumber", "0x1", False)["hash"]
     assert amounts(door, blockHash=block_hash) == [1, 2]
     error = {"code": -32000, "message": "unknown block"}
     assert door.refusal("eth_getLogs", {"blockHash": NOBODY}) == error
@@ -81,7 +81,7 @@ def test_a_range_that_is_too_wide_is_refused(door: Door, cluster: MemoryCluster)
     cluster.roots[-1] = cluster.seal({})
     object.__setattr__(cluster.roots[-1].header, "number", LOG_RANGE_BLOCKS_MAX)
     assert door.refusal("eth_getLogs", width)["code"] == -32005
-    assert len(door.ask("eth_getLogs", width | {"fromBlock": "0x1"})) == 5
+    assert len(door.request("eth_getLogs", width | {"fromBlock": "0x1"})) == 5
 
 
 def test_more_logs_than_one_answer_holds_are_refused(door: Door, cluster: MemoryCluster) -> None:
@@ -101,4 +101,4 @@ def test_more_logs_than_one_answer_holds_are_refused(door: Door, cluster: Memory
 )
 def test_recorded_refusals_of_ranges_are_the_same(door: Door, name: str) -> None:
     request, answer = execution_apis.conversation("eth_getLogs", name)
-    assert door.request(request) == answer
+    assert door.exchange(request) == answer

@@ -25,7 +25,7 @@ def simulated(cluster: MemoryCluster, *errors: str) -> SimulatedBlock:
 
 def test_calls_have_results_beside_their_block(door: Door, cluster: MemoryCluster) -> None:
     cluster.simulated = [simulated(cluster, "", "out of gas", "execution reverted")]
-    (block,) = door.ask("eth_simulateV1", PAYLOAD, "0x1")
+    (block,) = door.request("eth_simulateV1", PAYLOAD, "0x1")
     ((asked, epoch),) = cluster.simulations
     assert (len(asked.blocks[0].calls), asked.traces_transfers, epoch) == (2, True, 1)
     assert asked.client == door.network_address
@@ -47,7 +47,7 @@ def test_whole_transactions_have_the_sender_that_the_call_names(
     door: Door, cluster: MemoryCluster
 ) -> None:
     cluster.simulated = [simulated(cluster, "")]
-    (block,) = door.ask("eth_simulateV1", PAYLOAD | {"returnFullTransactions": True})
+    (block,) = door.request("eth_simulateV1", PAYLOAD | {"returnFullTransactions": True})
     (transaction,) = block["transactions"]
     assert transaction["from"] == "0x" + TOKEN.hex()
     assert transaction["blockHash"] == block["hash"]

@@ -12,27 +12,27 @@ STRANGER = "0x" + "99" * 20
 
 @pytest.mark.parametrize("block", [(), ("latest",), ("pending",), (None,), ("0x2",)])
 def test_the_block_may_be_left_out(door: Door, block: tuple[object, ...]) -> None:
-    assert door.ask("eth_getBalance", ALICE.address, *block) == hex(10**18)
+    assert door.request("eth_getBalance", ALICE.address, *block) == hex(10**18)
 
 
 def test_who_does_not_exist_has_nothing(door: Door) -> None:
-    assert door.ask("eth_getBalance", STRANGER) == "0x0"
-    assert door.ask("eth_getTransactionCount", STRANGER) == "0x0"
-    assert door.ask("eth_getCode", STRANGER) == "0x"
-    assert door.ask("eth_getStorageAt", STRANGER, "0x0") == "0x" + "00" * 32
+    assert door.request("eth_getBalance", STRANGER) == "0x0"
+    assert door.request("eth_getTransactionCount", STRANGER) == "0x0"
+    assert door.request("eth_getCode", STRANGER) == "0x"
+    assert door.request("eth_getStorageAt", STRANGER, "0x0") == "0x" + "00" * 32
 
 
 def test_the_pending_nonce_counts_the_pool_at_once(door: Door) -> None:
-    door.ask("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
-    assert door.ask("eth_getTransactionCount", ALICE.address, "latest") == "0x6"
-    assert door.ask("eth_getTransactionCount", ALICE.address, "pending") == "0x7"
+    door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
+    assert door.request("eth_getTransactionCount", ALICE.address, "latest") == "0x6"
+    assert door.request("eth_getTransactionCount", ALICE.address, "pending") == "0x7"
 
 
 def test_code_and_storage_of_a_contract(door: Door) -> None:
-    assert door.ask("eth_getCode", CONTRACT, "latest") == "0x6000"
+    assert door.request("eth_getCode", CONTRACT, "latest") == "0x6000"
     word = "0x" + "00" * 31 + "07"
-    assert door.ask("eth_getStorageAt", CONTRACT, "0x2", "latest") == word
-    assert door.ask("eth_getStorageAt", CONTRACT, "0x" + "00" * 31 + "02") == word
+    assert door.request("eth_getStorageAt", CONTRACT, "0x2", "latest") == word
+    assert door.request("eth_getStorageAt", CONTRACT, "0x" + "00" * 31 + "02") == word
 
 
 @pytest.mark.parametrize("method", ["eth_getBalance", "eth_getCode", "eth_getTransactionCount"])
@@ -42,15 +42,15 @@ def test_state_of_a_block_that_does_not_exist_is_an_error(door: Door, method: st
 
 
 def test_a_proof_names_the_slots_that_were_asked(door: Door) -> None:
-    proof = door.ask("eth_getProof", CONTRACT, ["0x2", "0x2"])
+    proof = door.request("eth_getProof", CONTRACT, ["0x2", "0x2"])
     assert [(slot["key"], slot["value"]) for slot in proof["storageProof"]] == [("0x2", "0x7")] * 2
     assert proof["accountProof"] == ["0xc180"]
 
 
 def test_proofs_exist_as_far_back_as_the_shard_can_go(door: Door, cluster: MemoryCluster) -> None:
-    assert door.ask("eth_getProof", CONTRACT, [], "0x1")["address"] == CONTRACT
+    assert door.request("eth_getProof", CONTRACT, [], "0x1")["address"] == CONTRACT
     cluster.oldest_state = 2
-    assert door.ask("eth_getProof", CONTRACT, [], "0x2")["address"] == CONTRACT
+    assert door.request("eth_getProof", CONTRACT, [], "0x2")["address"] == CONTRACT
     assert door.refusal("eth_getProof", CONTRACT, [], "0x1")["code"] == 4444
 
 
@@ -58,14 +58,14 @@ def test_the_latest_state_is_proven_even_if_the_shard_is_ahead_for_good(
     door: Door, cluster: MemoryCluster
 ) -> None:
     cluster.oldest_state = 3
-    assert door.ask("eth_getProof", CONTRACT, [], "latest")["address"] == CONTRACT
+    assert door.request("eth_getProof", CONTRACT, [], "latest")["address"] == CONTRACT
 
 
 def test_words_of_several_accounts_come_together(door: Door) -> None:
     two, zero = "0x" + "00" * 31 + "02", "0x" + "00" * 32
     wanted = {CONTRACT: [two, "0x0"], STRANGER: [two]}
     words = {CONTRACT: ["0x" + "00" * 31 + "07", zero], STRANGER: [zero]}
-    assert door.ask("eth_getStorageValues", wanted, "latest") == words
+    assert door.request("eth_getStorageValues", wanted, "latest") == words
 
 
 def test_words_are_refused_if_they_are_none_or_too_many(door: Door) -> None:

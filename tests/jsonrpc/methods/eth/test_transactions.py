@@ -16,7 +16,7 @@ UNKNOWN = "0x" + "de" * 32
 
 def send(door: Door, raw: bytes) -> str:
     """The hash that the node answers."""
-    answer: str = door.ask("eth_sendRawTransaction", "0x" + raw.hex())
+    answer: str = door.request("eth_sendRawTransaction", "0x" + raw.hex())
     return answer
 
 
@@ -28,15 +28,15 @@ def test_a_sent_transaction_is_answered_with_its_hash_and_waits(
 ) -> None:
     raw = sign(nonce=6, **fields)
     assert send(door, raw) == "0x" + keccak(raw).hex()
-    waiting = door.ask("eth_getTransactionByHash", "0x" + keccak(raw).hex())
+    waiting = door.request("eth_getTransactionByHash", "0x" + keccak(raw).hex())
     assert waiting["from"] == ALICE.address.lower()
     assert waiting["blockNumber"] is None
-    assert door.ask("eth_getTransactionReceipt", "0x" + keccak(raw).hex()) is None
+    assert door.request("eth_getTransactionReceipt", "0x" + keccak(raw).hex()) is None
 
 
 def test_what_is_unknown_is_null(door: Door) -> None:
-    assert door.ask("eth_getTransactionByHash", UNKNOWN) is None
-    assert door.ask("eth_getTransactionReceipt", UNKNOWN) is None
+    assert door.request("eth_getTransactionByHash", UNKNOWN) is None
+    assert door.request("eth_getTransactionReceipt", UNKNOWN) is None
 
 
 @pytest.mark.parametrize(
@@ -92,19 +92,19 @@ def test_a_transaction_sent_twice_is_already_known(door: Door) -> None:
 
 def test_a_transaction_is_the_same_by_hash_by_place_and_in_its_block(door: Door) -> None:
     for number in ("0x1", "0x2"):
-        block = door.ask("eth_getBlockByNumber", number, True)
+        block = door.request("eth_getBlockByNumber", number, True)
         for transaction in block["transactions"]:
             place = transaction["transactionIndex"]
-            by_number = door.ask("eth_getTransactionByBlockNumberAndIndex", number, place)
-            by_hash = door.ask("eth_getTransactionByBlockHashAndIndex", block["hash"], place)
-            assert door.ask("eth_getTransactionByHash", transaction["hash"]) == transaction
+            by_number = door.request("eth_getTransactionByBlockNumberAndIndex", number, place)
+            by_hash = door.request("eth_getTransactionByBlockHashAndIndex", block["hash"], place)
+            assert door.request("eth_getTransactionByHash", transaction["hash"]) == transaction
             assert by_number == by_hash == transaction
 
 
 def test_a_place_beyond_the_last_transaction_is_empty(door: Door) -> None:
-    assert door.ask("eth_getTransactionByBlockNumberAndIndex", "0x2", "0x3") is None
-    assert door.ask("eth_getTransactionByBlockNumberAndIndex", "0x7f", "0x0") is None
-    assert door.ask("eth_getTransactionByBlockHashAndIndex", UNKNOWN, "0x0") is None
+    assert door.request("eth_getTransactionByBlockNumberAndIndex", "0x2", "0x3") is None
+    assert door.request("eth_getTransactionByBlockNumberAndIndex", "0x7f", "0x0") is None
+    assert door.request("eth_getTransactionByBlockHashAndIndex", UNKNOWN, "0x0") is None
 
 
 def test_the_answer_about_a_waiting_transaction_comes_with_its_block(
@@ -113,10 +113,10 @@ def test_the_answer_about_a_waiting_transaction_comes_with_its_block(
     raw = sign(nonce=6)
     wanted = send(door, raw)
     cluster.on_wait = lambda: cluster.seal({2: [Did(raw)]})
-    receipt = door.ask("eth_getTransactionReceipt", wanted)
+    receipt = door.request("eth_getTransactionReceipt", wanted)
     assert (receipt["transactionHash"], receipt["blockNumber"]) == (wanted, "0x3")
     assert cluster.waits == [(keccak(raw), door.network_address, RECEIPT_WAIT_MS)]
-    assert door.ask("eth_getTransactionReceipt", wanted) == receipt
+    assert door.request("eth_getTransactionReceipt", wanted) == receipt
     assert len(cluster.waits) == 1
 
 
@@ -125,7 +125,7 @@ def test_only_the_first_members_of_a_batch_wait_for_a_block(
 ) -> None:
     wanted = send(door, sign(nonce=6))
     asked = {"jsonrpc": "2.0", "method": "eth_getTransactionReceipt", "params": [wanted]}
-    answers = door.request([{**asked, "id": each} for each in range(RPC_BATCH_PARALLEL_MAX + 9)])
+    answers = door.exchange([{**asked, "id": each} for each in range(RPC_BATCH_PARALLEL_MAX + 9)])
     assert [answer["result"] for answer in answers] == [None] * (RPC_BATCH_PARALLEL_MAX + 9)
     assert len(cluster.waits) == RPC_BATCH_PARALLEL_MAX
 
@@ -138,8 +138,8 @@ def test_a_transaction_can_be_sent_and_answered_with_its_receipt(
 ) -> None:
     raw = sign(nonce=6)
     cluster.on_wait = lambda: cluster.seal({2: [Did(raw)]})
-    receipt = door.ask("eth_sendRawTransactionSync", "0x" + raw.hex(), *asked)
-    assert receipt == door.ask("eth_getTransactionReceipt", receipt["transactionHash"])
+    receipt = door.request("eth_sendRawTransactionSync", "0x" + raw.hex(), *asked)
+    assert receipt == door.request("eth_getTransactionReceipt", receipt["transactionHash"])
     assert cluster.waits == [(keccak(raw), door.network_address, limit_ms)]
 
 
@@ -168,5 +168,5 @@ def test_nothing_is_told_of_an_epoch_beyond_the_head(door: Door, cluster: Memory
     found = next(mined for mined in cluster.mined.values() if mined.block.epoch == 2)
     wanted = keccak(found.entry.raw)
     cluster.mined[wanted] = found._replace(block=found.block._replace(epoch=Epoch(3)))
-    assert door.ask("eth_getTransactionByHash", "0x" + wanted.hex()) is None
-    assert door.ask("eth_getTransactionReceipt", "0x" + wanted.hex()) is None
+    assert door.request("eth_getTransactionByHash", "0x" + wanted.hex()) is None
+    assert door.request("eth_getTransactionReceipt", "0x" + wanted.hex()) is None

@@ -1,0 +1,42 @@
+"""Checks whether the disk of a folder has enough free space for new work.
+
+A process checks before it accepts new work. So it stops accepting while there is still room to write everything that
+it has accepted, and reads continue. If other programs fill the disk completely, LevelDB fails to write. Then its
+database has to be reopened, which also needs room.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from pathlib import Path
+from typing import Final
+
+from cluster.limits import DISK_LOOK_MS, DISK_RESERVE_BYTES
+from quarkparsec.errors import DiskFull
+
+_MEGABYTE: Final = 2**20
+
+
+def shortage(folder: Path) -> str:
+    """An error message if the disk has too little room for new work, otherwise "".
+
+    Clients see this message, too, so it has no paths.
+    """
+    if shutil.disk_usage(folder).free >= DISK_RESERVE_BYTES:
+        return ""
+    needed = DISK_RESERVE_BYTES // _MEGABYTE
+    return f"the disk of {folder.name} is nearly full: new work needs {needed} MB of free space"
+
+
+def check_room(folder: Path) -> None:
+    """Raise DiskFull unless there is room for new work."""
+    words = shortage(folder)
+    if words:
+        raise DiskFull(words)
+
+
+async def wait_for_room(folder: Path) -> None:
+    """Wait until there is room for new work."""
+    while shortage(folder):  # noqa: ASYNC110 - a disk sends no events
+        await asyncio.sleep(DISK_LOOK_MS / 1000)

@@ -1,0 +1,248 @@
+"""Pubsub: sends notifications to the subscribers of one gateway.
+
+For each kind, or kind of kind, there is a *reporter*: a task that runs while anybody has subscribed. It encodes
+each report once for all of them. Reports of blocks and logs follow the chain without gaps: if a shard is away, its
+logs come later. Subscriptions are independent of the gateway's connections, so they outlive splits, restarted slaves
+and masters.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
+from typing import Final, TypeVar
+
+from cluster.gateway.port.log_feeds import LogFeeds, OwedLogs
+from cluster.gateway.port.observation import ActivityWatch, LiveNode, SupplyWatch
+from cluster.gateway.port.outbox import NotificationPace, Outbox
+from cluster.limits import (
+    ARRIVALS_POLL_MS,
+    NOTIFICATION_RETRY_MS,
+    WATCH_MS_MAX,
+    WATCH_MS_MIN,
+)
+from cluster.logs import REPORT_BUG
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.codec.json_text import to_json
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.jsonrpc.node import NewArrivals
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
+from quarkparsec.jsonrpc.pubsub.frames import notifications
+from quarkparsec.jsonrpc.pubsub.kinds import (
+    Activity,
+    Cluster,
+    Course,
+    Heads,
+    Incoming,
+    Logs,
+    SubscriptionKind,
+    Supply,
+    Syncing,
+)
+from quarkparsec.jsonrpc.pubsub.log_pages import find_pages
+from quarkparsec.jsonrpc.pubsub.reports import (
+    Report,
+    cluster_report,
+    course_report,
+    head_report,
+    incoming_views,
+)
+from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
+from quarkparsec.jsonrpc.views.offsets import log_count
+from quarkparsec.types import Epoch
+
+log = logging.getLogger("pubsub")
+
+Result = TypeVar("Result")
+
+_NOT_SYNCING: Final = b"false"
+
+
+class Publisher:
+    """The subscriptions of one gateway, and the reporters for them."""
+
+    def __init__(self, node: LiveNode) -> None:
+        self._node: Final = node
+        self._subscriptions: Final = Subscriptions[Outbox]()
+        self._feeds: Final = LogFeeds(self._subscriptions)
+        self._reporters: Final[
+            dict[SubscriptionKind | type[SubscriptionKind], asyncio.Task[None]]
+        ] = {}
+
+    def close(self) -> None:
+        """Stop all reporters."""
+        for reporter in self._reporters.values():
+            reporter.cancel()
+        self._feeds.close()
+
+    async def subscribe(
+        self, outbox: Outbox, subscription_id: str, kind: SubscriptionKind
+    ) -> None:
+        """Begin a subscription. From then on, nothing is missed. Raises Unavailable if there are too many."""
+        place: Mapping[str, int] = {}
+        if isinstance(kind, Incoming) and Incoming not in self._reporters:
+            place = (await self._node.arrivals(place)).place
+        since = self._node.filter_positions.at(self._node.last_seen_head().number)
+        self._subscriptions.add(Subscription(subscription_id, outbox, since), kind, outbox.network)
+        if isinstance(kind, Syncing):
+            outbox.tell(notifications(kind.namespace, subscription_id, [_NOT_SYNCING]))
+        elif isinstance(kind, Heads):
+            self._start(Heads, lambda: self._follow(Heads, since, self._tell_head))
+        elif isinstance(kind, Logs):
+            self._start(Logs, lambda: self._follow(Logs, since, self._tell_logs))
+        elif isinstance(kind, Incoming):
+            self._start(Incoming, lambda: self._tell_incoming(place))
+        elif isinstance(kind, Course):
+            look = partial(course_report, self._node, kind.transaction_hash)
+            self._start(kind, lambda: self._watch(kind, look))
+        elif isinstance(kind, Cluster):
+            self._start(kind, lambda: self._watch(kind, partial(cluster_report, self._node)))
+        elif isinstance(kind, Activity):
+            self._start(kind, lambda: self._tell_activity(ActivityWatch(self._node, since)))
+        elif isinstance(kind, Supply):
+            self._start(kind, lambda: self._watch(kind, SupplyWatch(self._node).look))
+
+    def unsubscribe(self, outbox: Outbox, subscription_id: str) -> bool:
+        """End a subscription. Returns False if this client has none with this id."""
+        return self._subscriptions.end(outbox, subscription_id, outbox.network)
+
+    def leave(self, outbox: Outbox) -> None:
+        """A client has left."""
+        self._subscriptions.leave(outbox, outbox.network)
+
+    # --- reporters
+
+    def _start(
+        self,
+        key: SubscriptionKind | type[SubscriptionKind],
+        reporter: Callable[[], Awaitable[None]],
+    ) -> None:
+        """Start the reporter for a kind, or for all of a kind, unless it is running."""
+        if key not in self._reporters:
+            task = self._reporters[key] = asyncio.create_task(self._report(key, reporter))
+            task.add_done_callback(partial(self._ended, key))
+
+    async def _report(
+        self,
+        key: SubscriptionKind | type[SubscriptionKind],
+        reporter: Callable[[], Awaitable[None]],
+    ) -> None:
+        """Run a reporter. Once it has seen that nobody listens, the next subscription starts another one."""
+        try:
+            await reporter()
+        finally:
+            del self._reporters[key]
+
+    def _ended(
+        self, key: SubscriptionKind | type[SubscriptionKind], task: asyncio.Task[None]
+    ) -> None:
+        """After a bug, disconnect those that would miss something."""
+        if task.cancelled() or (fault := task.exception()) is None:
+            return
+        log.error("a reporter has failed; %s", REPORT_BUG, exc_info=fault)
+        kinds = [key] if isinstance(key, SubscriptionKind) else self._subscriptions.kinds(key)
+        for kind in kinds:
+            self._disconnect(kind)
+
+    def _disconnect(self, kind: SubscriptionKind) -> None:
+        """Disconnect the subscribers of a kind. They will connect again, and look for what they have missed."""
+        for subscription in self._subscriptions.of(kind):
+            subscription.listener.disconnect()
+
+    async def _follow(
+        self,
+        kind: type[SubscriptionKind],
+        told: FilterPosition,
+        tell: Callable[[RootBlock], Awaitable[None]],
+    ) -> None:
+        """Tell about every block after a filter position."""
+        while self._subscriptions.kinds(kind):
+            told = await _patiently(partial(self._tell_next, told, tell))
+
+    async def _tell_next(
+        self, told: FilterPosition, tell: Callable[[RootBlock], Awaitable[None]]
+    ) -> FilterPosition:
+        """Wait for the block after a filter position, and tell about it. Returns its own filter position."""
+        filter_positions = self._node.filter_positions
+        while filter_positions.find(told) >= self._node.last_seen_head().number:
+            await self._node.until_head_changed()
+        following = filter_positions.at(Epoch(filter_positions.find(told) + 1))
+        (block,) = await self._node.root_blocks([following.epoch])
+        await tell(block)
+        return following
+
+    async def _tell_head(self, block: RootBlock) -> None:
+        await self._tell(Heads(), [head_report(block)], block.number)
+
+    async def _tell_logs(self, block: RootBlock) -> None:
+        filters = [kind.wanted for kind in self._subscriptions.kinds(Logs)]
+        owed = [
+            OwedLogs(subscription, wanted, found)
+            for wanted, found in (await find_pages(self._node, block, filters)).items()
+            for subscription in self._audience(Logs(wanted), block.number)
+        ]
+        self._feeds.add(owed, log_count(block))
+
+    async def _tell_activity(self, watch: ActivityWatch) -> None:
+        while self._subscriptions.of(Activity()):
+            await self._tell(Activity(), [await _patiently(watch.next_report)])
+
+    async def _tell_incoming(self, place: Mapping[str, int]) -> None:
+        """Tell about every transaction that the pools accept after this place."""
+        while self._subscriptions.kinds(Incoming):
+            await asyncio.sleep(ARRIVALS_POLL_MS / 1000)
+            new = await _patiently(partial(self._node.arrivals, place))
+            place = new.place
+            for kind in self._subscriptions.kinds(Incoming):
+                await self._tell(kind, await self._incoming_reports(new, full=kind.full))
+
+    async def _incoming_reports(self, new: NewArrivals, *, full: bool) -> list[bytes]:
+        def reports() -> list[bytes]:
+            return list(map(to_json, incoming_views(new, full=full)))
+
+        return await self._node.render_view(len(new.entries), reports)
+
+    async def _watch(self, kind: SubscriptionKind, look: Callable[[], Awaitable[Report]]) -> None:
+        """Tell how something is, and tell again after every change."""
+        told: dict[str, bytes] = {}
+        pause = self._node.until_upheaval if isinstance(kind, Cluster) else asyncio.sleep
+        pause_ms: float = WATCH_MS_MIN
+        while self._subscriptions.of(kind):
+            report = await _patiently(look)
+            listening = self._subscriptions.of(kind)
+            for each in listening:
+                if told.get(each.id) != report.encoded:
+                    each.listener.tell(notifications(kind.namespace, each.id, [report.encoded]))
+                    pause_ms = WATCH_MS_MIN
+                if report.is_final:
+                    self.unsubscribe(each.listener, each.id)
+            told = dict.fromkeys((each.id for each in listening), report.encoded)
+            await pause(pause_ms / 1000)
+            pause_ms = min(pause_ms * 1.5, WATCH_MS_MAX)
+
+    async def _tell(
+        self, kind: SubscriptionKind, reports: Sequence[bytes], epoch: Epoch | None = None
+    ) -> None:
+        """Tell all subscribers. Hundreds of them may want to hear of thousands of transactions a second."""
+        pace = NotificationPace()
+        for subscription in self._audience(kind, epoch) if reports else ():
+            await pace.tell(kind.namespace, subscription, reports)
+
+    def _audience(self, kind: SubscriptionKind, epoch: Epoch | None) -> list[Subscription[Outbox]]:
+        """The subscriptions to a kind, except those that began after this block."""
+        return [
+            each
+            for each in self._subscriptions.of(kind)
+            if epoch is None or epoch > self._node.filter_positions.find(each.since)
+        ]
+
+
+async def _patiently(attempt: Callable[[], Awaitable[Result]]) -> Result:
+    """Repeat an attempt until the shards that it needs are available."""
+    while True:
+        try:
+            return await attempt()
+        except QuarkparsecError:
+            await asyncio.sleep(NOTIFICATION_RETRY_MS / 1000)

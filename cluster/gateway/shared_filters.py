@@ -1,0 +1,66 @@
+"""A gateway's access to the filters that all gateways share (quarkparsec/gateway/filter_store.py).
+
+Each filter is kept by two slaves, so it survives the restart of one. The name of the filter decides which.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from cluster.gateway.slaves import Slaves
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Unavailable
+from quarkparsec.wire.queries import FilterResponse, ReadFilter, StoredFilter, WriteFilter, Written
+
+_KEEPERS: Final = 2
+
+
+class SharedFilters:
+    """Reads and writes filters."""
+
+    def __init__(self, slaves: Slaves) -> None:
+        self._slaves: Final = slaves
+
+    async def read(self, name: bytes) -> StoredFilter | None:
+        """The newest version of a filter, or None. Raises Unavailable if a slave that may have it can't be
+        reached."""
+        asking = (self._read(keeper, name) for keeper in self._keepers(name))
+        outcomes = await asyncio.gather(*asking)
+        filters = [each for each in outcomes if isinstance(each, StoredFilter)]
+        if filters:
+            return max(filters, key=lambda stored: stored.version)
+        for outcome in outcomes:
+            if isinstance(outcome, Unavailable):
+                raise outcome
+        return None
+
+    async def write(self, order: WriteFilter) -> bool:
+        """Write a filter. Returns False if somebody else has written a newer one. Raises Unavailable.
+
+        The first slave that answers decides; the other one has a copy.
+        """
+        decided: bool | None = None
+        error = Unavailable("no slave can be reached")
+        for keeper in self._keepers(order.name):
+            try:
+                is_newest = (await self._slaves.request(keeper, order, Written)).is_newest
+            except Unavailable as unreachable:
+                error = unreachable
+                continue
+            decided = is_newest if decided is None else decided
+            if not decided:
+                return False
+        if decided is None:
+            raise error
+        return True
+
+    async def _read(self, keeper: str, name: bytes) -> StoredFilter | Unavailable | None:
+        try:
+            return (await self._slaves.request(keeper, ReadFilter(name), FilterResponse)).stored
+        except Unavailable as error:
+            return error
+
+    def _keepers(self, name: bytes) -> list[str]:
+        ranked = sorted(self._slaves.names, key=lambda slave: keccak(name + slave.encode()))
+        return ranked[:_KEEPERS]

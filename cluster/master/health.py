@@ -1,0 +1,143 @@
+"""Health monitor: the status of each member. The leading master keeps it, and tells gateways and standbys.
+
+quarkparsec/root/health.py puts together what is known. This module brings it the reports of slaves and standbys,
+the gateways that follow this master, and the answers of etcd's members, which are asked every second.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
+
+from cluster.bus.connection import Connection
+from cluster.config import ClusterConfig
+from cluster.driver import now_ms
+from cluster.limits import REPORT_MS, SCRAPE_RELAY_MS
+from cluster.master.etcd import Access, Etcd
+from cluster.metrics.measuring import measure_peer
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId
+from quarkparsec.root.topology import Topology
+from quarkparsec.types import Epoch
+from quarkparsec.versions import RELEASE
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import (
+    Measurement,
+    MemberStatus,
+    SlaveReport,
+    StandbyReport,
+)
+from quarkparsec.wire.session import Role
+
+log = logging.getLogger("master")
+
+
+class HealthMonitor:
+    """What one leading master knows of the others."""
+
+    def __init__(
+        self,
+        config: ClusterConfig,
+        master: str,
+        access: Access | None = None,
+        before: MemberStatus = NOBODY,
+    ) -> None:
+        """`access`: how to reach etcd, if there is one. `before`: what the last leading master said."""
+        self._tracker: Final = HealthTracker(now_ms(), before)
+        self._master: Final = ProcessId("master", master)
+        etcd = [] if config.etcd is None else config.etcd.names
+        self._others: Final = (
+            *(ProcessId("master", each.name) for each in config.masters),
+            *(ProcessId("etcd", name) for name in etcd),
+            *(ProcessId("gateway", each.name) for each in config.gateways),
+        )
+        self._reporters: Final[dict[ProcessId, Connection]] = {}
+        """The connection over which each process has reported last."""
+        self._asking: Final = [
+            asyncio.get_running_loop().create_task(
+                self._ask(ProcessId("etcd", name), access._replace(endpoints=(endpoint,)))
+            )
+            for name, endpoint in zip(etcd, access.endpoints if access else (), strict=True)
+            if access is not None
+        ]
+
+    def close(self) -> None:
+        """Ask nobody any more."""
+        for task in self._asking:
+            task.cancel()
+
+    @property
+    def latest(self) -> MemberStatus:
+        """The result of the last look."""
+        return self._tracker.latest
+
+    def hear(self, connection: Connection, message: Message, head: Epoch) -> None:
+        """A process has reported, or asked to follow this master. `head` is the last root block."""
+        role, name = connection.peer
+        process = ProcessId("gateway", name)
+        if isinstance(message, SlaveReport) and role is Role.SLAVE:
+            process = ProcessId("slave", name)
+            self._tracker.hear_of_replicas(name, head, message.replicas, connection.release)
+        elif isinstance(message, StandbyReport) and role is Role.MASTER:
+            process = ProcessId("master", name)
+            self._tracker.hear(
+                process, lag=max(0, head - message.epoch), release=connection.release
+            )
+            connection.notify(self.latest)
+        else:
+            self._tracker.hear(process, release=connection.release)
+        self._reporters[process] = connection
+
+    def lose(self, connection: Connection) -> None:
+        """A connection was lost."""
+        for process in [each for each, last in self._reporters.items() if last is connection]:
+            del self._reporters[process]
+            self._tracker.lose(process)
+
+    def look(self, topology: Topology) -> bool:
+        """See who is there now. Returns whether anything has changed since the last look."""
+        before = self.latest
+        self._tracker.hear(self._master, leads=True, release=RELEASE)
+        slaves = [ProcessId("slave", each.name) for each in topology.slaves]
+        now = self._tracker.look(
+            now_ms(), int(time.time()), (*self._others, *slaves), topology.groups
+        )
+        _log_absences(before, now)
+        return now != before
+
+    async def measure_others(self, asker: Connection) -> list[Measurement]:
+        """The metrics of the standbys and the gateways, which the gateway that asks can't reach."""
+        others = [
+            measure_peer(connection.request, SCRAPE_RELAY_MS)
+            for process, connection in self._reporters.items()
+            if process.kind != "slave" and connection is not asker
+        ]
+        return [each for some in await asyncio.gather(*others) for each in some or ()]
+
+    async def _ask(self, member: ProcessId, access: Access) -> None:
+        """Ask one member of etcd again and again. Threads do it, because the client blocks."""
+        loop, etcd = asyncio.get_running_loop(), Etcd(access)
+        thread = ThreadPoolExecutor(1, member.name)
+        try:
+            while True:
+                try:
+                    leads = await loop.run_in_executor(thread, etcd.is_leader)
+                except (Rejected, Unavailable):
+                    self._tracker.lose(member)
+                else:
+                    self._tracker.hear(member, leads=leads)
+                await asyncio.sleep(REPORT_MS / 1000)
+        finally:
+            thread.submit(etcd.close)
+            thread.shutdown(wait=False)
+
+
+def _log_absences(before: MemberStatus, now: MemberStatus) -> None:
+    """Name the processes that have left. The master does that for slaves, at once."""
+    were_there = {each.name for each in before.processes if each.away_since_s is None}
+    for each in now.processes:
+        if each.kind != "slave" and each.name in were_there and each.away_since_s is not None:
+            log.warning("%s is away; unless it returns, read its log and restart it", each.name)

@@ -1,0 +1,182 @@
+"""Shard failover: replaces the leaders that are away, and lets the first replicas lead again later.
+
+quarkparsec/root/failover/failure_detector.py decides when a shard needs another leader, and
+quarkparsec/root/failover/shard_failover.py who that is. This module asks the replicas what they have.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Mapping
+from typing import Final
+
+from cluster.bus.connection import Connection
+from cluster.driver import Driver, now_ms
+from cluster.limits import (
+    FAILOVER_POLL_MS,
+    FILL_UP_PAUSE_MS,
+    HANDOVER_MS,
+    HANDOVER_POLL_MS,
+    REPLICA_RESPONSE_MS,
+)
+from cluster.master.moves import MasterMoves
+from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.failure_detector import FailureDetector
+from quarkparsec.root.failover.shard_failover import has_block, is_close, misplaced, next_leader
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.topology import ShardGroup
+from quarkparsec.types import ShardId
+from quarkparsec.wire.replication import ReadReplica, ReplicaState
+
+log = logging.getLogger("master")
+
+
+class ShardFailover:
+    """The leaders of all shards."""
+
+    def __init__(
+        self,
+        machine: RootMachine,
+        driver: Driver,
+        moves: MasterMoves,
+        slaves: Mapping[str, Connection],
+        eligibility: Eligibility,
+        replicas: int,
+    ) -> None:
+        """`slaves` are the connected ones. `replicas`: how many each shard should have."""
+        self._moves: Final = moves
+        self._replicas: Final = replicas
+        self._machine: Final = machine
+        self._driver: Final = driver
+        self._slaves: Final = slaves
+        self._detector: Final = FailureDetector(now_ms(), machine.members)
+        self._eligibility: Final = eligibility
+        self._watching: Final = asyncio.get_running_loop().create_task(self._watch())
+        self._watching.add_done_callback(self._ended)
+
+    def close(self) -> None:
+        """Appoint nobody any more."""
+        self._watching.cancel()
+
+    def _ended(self, watching: asyncio.Task[None]) -> None:
+        """Without this task, shards would stay away. So the master stops with it, and starts again."""
+        if not watching.cancelled() and (error := watching.exception()) is not None:
+            self._driver.fail(error)
+
+    async def _watch(self) -> None:
+        while self._replicas > 1 or any(
+            len(group.replicas) > 1 for group in self._machine.topology.groups
+        ):
+            await asyncio.sleep(FAILOVER_POLL_MS / 1000)
+            due = self._detector.look(now_ms(), self._machine.members)
+            await asyncio.gather(*map(self._care_for, due))
+            if self._detector.shards:
+                continue
+            is_calm = self._detector.is_calm(now_ms())
+            await self._spread(is_calm=is_calm)
+            if is_calm:
+                self._fill_up()
+
+    async def _spread(self, *, is_calm: bool) -> None:
+        """Replace a leader that can't do its work. If it `is_calm`, let the first replica of a shard lead again, so
+        that the leaders are as evenly spread as at the beginning.
+        """
+        groups = self._machine.topology.groups
+        found = misplaced(groups, self._eligibility.able, is_calm=is_calm)
+        if found is None:
+            return
+        shard_id, slave = found
+        if not is_close(await self._ask(slave, shard_id), self._machine.head.number):
+            self._detector.disturb(now_ms())  # it is being copied, or catches up
+            return
+        try:
+            self._driver.run(lambda: self._machine.hold(now_ms(), shard_id))
+        except QuarkparsecError:  # shards are moving or being split
+            return
+        try:
+            async with asyncio.timeout(HANDOVER_MS / 1000):
+                await self._hand_over(shard_id, slave)
+        except (QuarkparsecError, TimeoutError) as failure:
+            words = str(failure) or "the handover took too long"
+            log.warning(
+                "%s can't lead shard %d yet: %s; if this repeats, read its log",
+                slave,
+                shard_id,
+                words,
+            )
+            self._detector.disturb(now_ms())
+            with contextlib.suppress(QuarkparsecError):
+                self._driver.run(lambda: self._machine.release(now_ms(), shard_id))
+
+    def _fill_up(self) -> None:
+        """Give each shard as many replicas as the configuration says, one change after the other."""
+        try:
+            if self._moves.fill_up(self._replicas):
+                self._detector.disturb(now_ms(), FILL_UP_PAUSE_MS)
+        except QuarkparsecError as failure:
+            log.warning(
+                "a shard has the wrong number of replicas: %s; start the slaves that are away, or add one",
+                failure,
+            )
+            self._detector.disturb(now_ms())
+
+    async def _hand_over(self, shard_id: ShardId, slave: str) -> None:
+        """Let a replica lead, once the shard is held and the replica has its last block."""
+        replica: ReplicaState | None = None
+        while replica is None:
+            await asyncio.sleep(HANDOVER_POLL_MS / 1000)
+            member = self._machine.members[shard_id]
+            if not (member.joined or member.is_held):
+                raise Unavailable(member.absence)
+            if member.is_held:
+                state = await self._ask(slave, shard_id)
+                block_hash = self._machine.head.summaries[shard_id].block_hash
+                replica = state if has_block(state, block_hash) else None
+        self._appoint(shard_id, slave, replica)
+        log.info("%s leads shard %d now", slave, shard_id)
+
+    def _appoint(self, shard_id: ShardId, slave: str, replica: ReplicaState) -> None:
+        """Raises Rejected, Unavailable."""
+        self._driver.run(lambda: self._machine.lead(now_ms(), shard_id, slave, replica))
+
+    async def _care_for(self, shard_id: ShardId) -> None:
+        """Find another leader for a shard that has been away for long enough."""
+        group = self._machine.topology.groups[shard_id]
+        if len(group.replicas) == 1:
+            return
+        replicas = await self._ask_all(shard_id, group)
+        able = {name: state for name, state in replicas.items() if name in self._eligibility.able}
+        block_hash = self._machine.head.summaries[shard_id].block_hash
+        is_stuck = self._detector.is_stuck(now_ms(), shard_id)
+        leader = next_leader(group, block_hash, able or replicas, is_stuck=is_stuck)
+        if leader is None or self._machine.topology.groups[shard_id] != group:
+            return
+        try:
+            self._appoint(shard_id, leader, replicas[leader])
+        except QuarkparsecError as refusal:  # it will be tried again
+            log.info("%s can't lead shard %d yet: %s", leader, shard_id, refusal)
+        else:
+            self._detector.appoint(now_ms(), shard_id)
+            log.info("%s leads shard %d now, instead of %s", leader, shard_id, group.leader)
+
+    async def _ask_all(self, shard_id: ShardId, group: ShardGroup) -> dict[str, ReplicaState]:
+        """What the replicas have that answer soon."""
+        names = group.replicas
+        answers = await asyncio.gather(*(self._ask(name, shard_id) for name in names))
+        return {
+            name: state for name, state in zip(names, answers, strict=True) if state is not None
+        }
+
+    async def _ask(self, name: str, shard_id: ShardId) -> ReplicaState | None:
+        """What a replica has; None if its slave is away, refuses, or takes too long."""
+        connection = self._slaves.get(name)
+        if connection is None:
+            return None
+        try:
+            answer = await connection.request(ReadReplica(shard_id), REPLICA_RESPONSE_MS)
+        except QuarkparsecError:
+            return None
+        return answer if isinstance(answer, ReplicaState) else None

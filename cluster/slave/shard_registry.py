@@ -1,0 +1,452 @@
+"""Shard registry: the shards that a slave leads. It opens and closes them as the topology changes.
+
+A replica whose leader is elsewhere belongs to cluster/slave/replicas.py. When a replica begins or ceases to lead, its
+database is closed by one and opened by the other.
+
+The shards of a new chain are created from the genesis file, and only when the slave receives its first topology. If a
+folder is missing later, it was lost. A shard that comes from a split or a move is opened as soon as its folder
+exists, because such a folder is complete from the start.
+
+If a shard fails or can't be opened, the slave's other shards continue. The shard stays down until it is reopened (see
+cluster/slave/down_shards.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable, Coroutine, Sequence
+from functools import partial
+from typing import Any, Final
+
+from cluster.disk.checkpoint import open_database
+from cluster.disk.durable import make_folder
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.shard_folders import ShardFolders
+from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
+from cluster.identity import Identity
+from cluster.limits import POOL_PART_TRANSACTIONS
+from cluster.metrics.slave_meter import SlaveMeter
+from cluster.slave.down_shards import DownShards
+from cluster.slave.open_shard import OpenShard
+from cluster.slave.pooled import to_candidates, to_pooled
+from cluster.slave.replicas import Peers, Replicas
+from cluster.slave.shard_copy import QueryRequest
+from cluster.slave.shard_host import ShardHost
+from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
+from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
+from quarkparsec.replication.leader import FollowerSaid
+from quarkparsec.replication.stream import ToFollower
+from quarkparsec.root.topology import Topology
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.events import HandOver, StartDryRun
+from quarkparsec.types import ShardId
+from quarkparsec.wire.epoch import Down, FromShard
+from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.member_status import (
+    Measurements,
+    ReplicaReport,
+    ReplicaStage,
+)
+from quarkparsec.wire.replication import FollowerReport, PoolPassedOn
+
+log = logging.getLogger("slave")
+
+
+class ShardRegistry:
+    """The shards of one slave: those that it should hold, and those that are open."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        name: str,
+        send: Callable[[FromShard | LaneMessages], None],
+        dry_run: Callable[[ShardHost, StartDryRun], None],
+        peers: Peers,
+        request_master: QueryRequest,
+    ) -> None:
+        self.hosts: Final[dict[ShardId, ShardHost]] = {}
+        """The open shards that this slave leads."""
+        self._identity: Final = identity
+        self._name: Final = name
+        self._send: Final = send
+        self.dry_run: Final = dry_run
+        self.folders: Final = ShardFolders(identity.folder / name)
+        self._meter: Final = SlaveMeter(self.folders.path)
+        self._peers: Final = peers
+        self.replicas: Final = Replicas(
+            identity.genesis,
+            self.folders,
+            peers,
+            request_master,
+            self.half_created,
+            self.reconcile,
+        )
+        """The shards that this slave follows."""
+        self._topology_path: Final = identity.folder / name / TOPOLOGY_FILE
+        self._topology: Topology | None = None
+        self._retiring: Final[dict[ShardId, asyncio.Task[None]]] = {}
+        """Tasks that close shards which have moved away or failed."""
+        self._down_shards: Final = DownShards(
+            self.folders, self._reopen, self._stop_missing, self._report_down
+        )
+        self._handed_over: Final[dict[ShardId, Sequence[Candidate]]] = {}
+        """Transactions for shards that aren't open yet: new halves, and shards that this slave leads from now on."""
+        self._opening: Final[set[ShardId]] = set()
+        """Shards that a thread is opening."""
+        self._opened = asyncio.Event()
+        self._is_closed = False
+
+    # --- the topology
+
+    @property
+    def shards(self) -> tuple[ShardId, ...]:
+        """The shards that this slave should lead. Raises Unavailable before the first topology."""
+        return self._known.shards_of(self._name)
+
+    @property
+    def _known(self) -> Topology:
+        if self._topology is None:
+            raise Unavailable(f"{self._name} doesn't know its shards yet, try again in a moment")
+        return self._topology
+
+    @property
+    def belongs(self) -> bool:
+        """Whether the last known topology includes this slave."""
+        return self._topology is not None and self.knows(self._name)
+
+    def knows(self, name: str) -> bool:
+        """Whether a slave belongs to the cluster. Before the first topology, every slave is accepted."""
+        return self._topology is None or self._topology.slave(name) is not None
+
+    @property
+    def version(self) -> int:
+        """The version of the last known topology, or 0."""
+        return 0 if self._topology is None else self._topology.version
+
+    def remembered(self) -> Topology | None:
+        """The topology that this slave saved last, for the time until the master sends one."""
+        try:
+            return load_topology(self._topology_path)
+        except Corrupt as damage:
+            log.warning("%s; the master will send it again, so there is nothing to do", damage)
+            return None
+
+    def learn(self, topology: Topology) -> None:
+        """Adopt and save a topology. Raises InvalidInput if it is older than the known one."""
+        known = self._topology
+        if known is not None and topology.is_older(known):
+            raise InvalidInput(
+                f"topology {topology.version} is older than the known version, {known.version}"
+            )
+        if known is None and not self._topology_path.exists():
+            self._make_first_folders(topology)
+        if topology != (known or self.remembered()):
+            save_topology(self._topology_path, topology)
+        self._topology = topology
+
+    def reconcile(self) -> None:
+        """Open the shards that this slave leads or follows now. Close all others, and delete what it doesn't hold."""
+        led, followed = set(self.shards), set(self._known.followed_by(self._name))
+        self._close_former(led, followed)
+        for shard_id in self._left_over():
+            self._start_retiring(shard_id, self._delete(shard_id))
+        for shard_id in followed - set(self._retiring) - self._opening:
+            if not self._is_being_created(shard_id):
+                self.replicas.keep(shard_id, self._known.groups[shard_id])
+        for shard_id in self.shards:
+            if (
+                self._is_up(shard_id)
+                or shard_id in self._retiring
+                or shard_id in self._down_shards
+            ):
+                continue
+            if self.folders.shard(shard_id).exists():
+                self._bring_up(shard_id, partial(self._open, shard_id))
+            elif not self._is_being_created(shard_id):
+                self._set_back(shard_id, self._missing(shard_id))
+        for host in self.hosts.values():
+            host.state.share_memory(len(self.shards))
+
+    def _close_former(self, led: set[ShardId], followed: set[ShardId]) -> None:
+        """Close the shards that this slave no longer leads, and those whose leader has changed."""
+        groups = self._known.groups
+        for shard_id, host in list(self.hosts.items()):
+            if shard_id not in led or not host.regroup(groups[shard_id]):
+                if shard_id in followed:
+                    self._pass_on_pool(host, groups[shard_id].leader)
+                elif shard_id in led:
+                    waiting = [item.candidate for item in host.machine.pool.waiting()]
+                    self._handed_over[shard_id] = waiting
+                self._down_shards.forget(shard_id)
+                self._start_retiring(shard_id, self._retire(self.hosts.pop(shard_id)))
+        for shard_id in self._down_shards.shards - led:
+            self._down_shards.forget(shard_id)
+        for shard_id, term in self.replicas.terms().items():
+            if shard_id not in followed or term != groups[shard_id].term:
+                self._start_retiring(shard_id, self.replicas.end(shard_id))
+
+    # --- shards
+
+    async def retired(self, shard_id: ShardId) -> None:
+        """Wait until a shard that was open here is closed, and deleted if it has moved away."""
+        retirement = self._retiring.get(shard_id)
+        if retirement is not None:
+            await asyncio.wait((retirement,))
+
+    async def all_retired(self) -> None:
+        """Wait until all shards that were open here are closed, and deleted if they have moved away."""
+        while self._retiring:
+            await asyncio.wait(self._retiring.values())
+
+    async def reader(self, shard_id: ShardId) -> OpenShard:
+        """Any open replica that is here. Raises Elsewhere, Unavailable."""
+        if shard_id not in self.replicas.terms():
+            return await self.host(shard_id)
+        follower = self.replicas.host(shard_id)
+        if follower is None:
+            raise Unavailable(f"{self._name} is still copying shard {shard_id}")
+        return follower
+
+    def replicated(self) -> list[OpenShard]:
+        """The open shards that have other replicas."""
+        led = [host for host in self.hosts.values() if host.leader is not None]
+        return [*led, *self.replicas.open()]
+
+    async def host(self, shard_id: ShardId) -> ShardHost:
+        """An open shard that this slave leads. Waits for one that is about to open. Raises Elsewhere, Unavailable."""
+        if shard_id in self.hosts:
+            return self.hosts[shard_id]
+        try:
+            async with asyncio.timeout(CATCH_UP_TIMEOUT_MS / 1000):
+                while shard_id not in self.hosts:
+                    self._check_will_open(shard_id)
+                    await self._opened.wait()
+        except TimeoutError as error:
+            raise Unavailable(f"shard {shard_id} is not open yet") from error
+        return self.hosts[shard_id]
+
+    async def make_ready(self) -> None:
+        """Write the databases' logs to tables. Then a split can copy them quickly."""
+        for host in list(self.hosts.values()):
+            await host.in_thread(host.store.flush)
+
+    def report(self) -> list[ReplicaReport]:
+        """What all replicas here do."""
+        held = () if self._topology is None else self._topology.held_by(self._name)
+        return [self._report(shard_id) for shard_id in held]
+
+    def measure(self) -> Measurements:
+        """The metrics of this slave."""
+        replicas: list[OpenShard] = [*self.hosts.values(), *self.replicas.open()]
+        sizes_bytes = {each.shard_id: each.store.size_bytes() for each in replicas}
+        pools = {shard_id: host.machine.pool for shard_id, host in self.hosts.items()}
+        return Measurements(list(self._meter.measure(sizes_bytes, pools)))
+
+    def report_if_down(self, shard_id: ShardId) -> None:
+        """Answer a message from the master to a shard that isn't open: if the shard is down, report it again."""
+        words = self._down_shards.words(shard_id)
+        if words:
+            self._report_down(shard_id, words)
+
+    def close(self) -> None:
+        """Stop all shards and close their databases."""
+        self._is_closed = True
+        self._down_shards.close()
+        self.replicas.close()
+        for host in self.hosts.values():
+            host.close()
+
+    # --- splits
+
+    def is_elsewhere(self, shard_id: ShardId) -> bool:
+        known = self._topology
+        is_known = known is not None and shard_id < known.shard_count
+        return is_known and shard_id not in self._known.held_by(self._name)
+
+    def half_created(self, shard_id: ShardId) -> None:
+        if shard_id in self._known.followed_by(self._name):
+            self.reconcile()
+        elif not self._is_up(shard_id):
+            self._open_in_thread(shard_id)
+
+    def _pass_on_pool(self, host: ShardHost, leader: str) -> None:
+        """Send the waiting transactions to the new leader."""
+        waiting = [to_pooled(item.candidate) for item in host.machine.pool.waiting()]
+        for start in range(0, len(waiting), POOL_PART_TRANSACTIONS):
+            part = waiting[start : start + POOL_PART_TRANSACTIONS]
+            self._peers.tell(leader, PoolPassedOn(host.shard_id, part))
+
+    def take_pool(self, message: PoolPassedOn) -> None:
+        """Take the transactions that were waiting in the pool of the last leader."""
+        host, candidates = self.hosts.get(message.shard_id), to_candidates(message.transactions)
+        if host is not None:
+            host.take_over(candidates)
+        elif message.shard_id in self._known.shards_of(self._name):
+            before = self._handed_over.get(message.shard_id, ())
+            self._handed_over[message.shard_id] = [*before, *candidates]
+
+    def tell_follower(self, order: ToFollower) -> None:
+        self._peers.tell(order.slave, order.message)
+
+    def hear_follower(self, slave: str, report: FollowerReport) -> None:
+        """A follower reports to the leader here."""
+        host = self.hosts.get(report.shard_id)
+        if host is not None and host.leader is not None:
+            host.driver.step(FollowerSaid(slave, report))
+
+    def hand_over(self, effect: HandOver) -> None:
+        host = self.hosts.get(effect.shard_id)
+        if host is None:
+            self._handed_over[effect.shard_id] = effect.candidates
+        else:
+            host.take_over(effect.candidates)
+
+    # --- within
+
+    def _left_over(self) -> list[ShardId]:
+        """Shards that had moved away, and weren't deleted before the last process ended."""
+        if self._topology is None:
+            return []
+        known = range(self._topology.shard_count)
+        held = set(self._topology.held_by(self._name))
+        here = set(self.folders.shards()) - held - set(self._retiring)
+        return sorted(here & set(map(ShardId, known)))
+
+    def _start_retiring(self, shard_id: ShardId, work: Coroutine[Any, Any, None]) -> None:
+        retirement = asyncio.get_running_loop().create_task(work)
+        self._retiring[shard_id] = retirement
+        retirement.add_done_callback(lambda _: self._be_retired(shard_id))
+
+    def _be_retired(self, shard_id: ShardId) -> None:
+        """The database is closed. This slave may hold another replica of the shard now."""
+        self._retiring.pop(shard_id, None)
+        if not self._is_closed:
+            self.reconcile()
+
+    async def _retire(self, host: ShardHost) -> None:
+        await host.retire(Elsewhere(f"shard {host.shard_id} has moved"))
+
+    async def _delete(self, shard_id: ShardId) -> None:
+        log.info("shard %d has moved away; deleting its database", shard_id)
+        await asyncio.to_thread(self.folders.discard, shard_id)
+
+    def _is_up(self, shard_id: ShardId) -> bool:
+        return shard_id in self.hosts or shard_id in self._opening
+
+    def _open(self, shard_id: ShardId) -> LevelDBStore:
+        return open_database(self.folders.shard(shard_id), shard_id, len(self.shards))
+
+    def _open_in_thread(self, shard_id: ShardId) -> None:
+        """Open a shard without blocking the others."""
+        self._opening.add(shard_id)
+        loop = asyncio.get_running_loop()
+        opening = loop.run_in_executor(None, self._open, shard_id)
+        opening.add_done_callback(partial(self._finish_opening, shard_id))
+
+    def _finish_opening(self, shard_id: ShardId, opening: asyncio.Future[LevelDBStore]) -> None:
+        self._opening.discard(shard_id)
+        if self._is_closed:
+            if opening.exception() is None:
+                opening.result().close()
+            return
+        self._bring_up(shard_id, opening.result)
+
+    def _bring_up(self, shard_id: ShardId, open_store: Callable[[], LevelDBStore]) -> None:
+        try:
+            host = self._host_of(shard_id, open_store())
+        except Exception as error:  # noqa: BLE001 - the other shards must continue
+            self._set_back(shard_id, error)
+        else:
+            self.hosts[shard_id] = host
+            self._down_shards.note_open(shard_id)
+            host.state.share_memory(len(self.shards))
+            host.driver.failed.add_done_callback(partial(self._note_failure, host))
+            with contextlib.suppress(
+                Unavailable
+            ):  # it has already stopped; `failed` has the reason
+                host.driver.start()
+            host.take_over(self._handed_over.pop(shard_id, ()))
+        self._opened.set()
+        self._opened = asyncio.Event()
+
+    def _host_of(self, shard_id: ShardId, store: LevelDBStore) -> ShardHost:
+        """Start a shard from its open database. If that fails, close the database, so that it can be reopened."""
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(store.close)
+            group = self._known.groups[shard_id]
+            host = ShardHost(
+                self._identity.genesis, shard_id, store, group, self._send, self, self._meter
+            )
+            on_failure.pop_all()
+        return host
+
+    def _report(self, shard_id: ShardId) -> ReplicaReport:
+        host, words = self.hosts.get(shard_id), self._down_shards.words(shard_id)
+        if host is not None:
+            return ReplicaReport(shard_id, ReplicaStage.LEADING, host.epoch)
+        if words:
+            return ReplicaReport(shard_id, ReplicaStage.STOPPED, 0, words)
+        return self.replicas.report(shard_id)
+
+    # --- shards that are down
+
+    def _note_failure(self, host: ShardHost, failed: asyncio.Future[None]) -> None:
+        """A shard has stopped. Close it, and continue with the others."""
+        if failed.cancelled() or self.hosts.get(host.shard_id) is not host:
+            return
+        del self.hosts[host.shard_id]
+        error = failed.exception() or Unavailable("it was stopped")
+        self._set_back(host.shard_id, error)
+        self._start_retiring(host.shard_id, host.retire(self._down_error(host.shard_id)))
+
+    def _set_back(self, shard_id: ShardId, error: BaseException) -> None:
+        groups = self._known.groups
+        has_others = (
+            len(groups[shard_id % len(groups)].replicas) > 1
+        )  # a new half may not be known yet
+        self._down_shards.record(shard_id, error, has_others=has_others)
+
+    def _stop_missing(self, shard_id: ShardId) -> None:
+        """Stop an open shard whose folder was moved or deleted, because everything it writes now would be lost."""
+        if shard_id in self.hosts:
+            self.hosts[shard_id].driver.fail(self._missing(shard_id))
+
+    def _missing(self, shard_id: ShardId) -> Corrupt:
+        return Corrupt(f"{self.folders.shard(shard_id)} is missing")
+
+    def _reopen(self, shard_id: ShardId) -> None:
+        retirement = self._retiring.get(shard_id)
+        if retirement is not None:
+            retirement.add_done_callback(lambda _: self._reopen(shard_id))
+        elif not self._is_closed and shard_id in self.shards and not self._is_up(shard_id):
+            self._open_in_thread(shard_id)
+
+    def _report_down(self, shard_id: ShardId, words: str) -> None:
+        self._send(Down(shard_id, words))
+
+    def _down_error(self, shard_id: ShardId) -> Unavailable:
+        return Unavailable(f"shard {shard_id} is down: {self._down_shards.words(shard_id)}")
+
+    def _make_first_folders(self, topology: Topology) -> None:
+        """Create the folders of a new chain's shards. The shards are then created from the genesis file."""
+        for shard_id in topology.held_by(self._name):
+            if shard_id < self._identity.genesis.shard_count:
+                make_folder(self.folders.shard(shard_id))
+
+    def _is_being_created(self, shard_id: ShardId) -> bool:
+        """Whether the shard is the new half of one that is here, and its folder doesn't exist yet."""
+        if shard_id < self._identity.genesis.shard_count or self.folders.shard(shard_id).exists():
+            return False
+        whole_id = ShardId(shard_id % (self._known.shard_count // 2))
+        whole = self.hosts.get(whole_id) or self.replicas.host(whole_id)
+        if whole is None:
+            return whole_id in self._opening or whole_id in self._down_shards
+        return whole.shard_count <= shard_id
+
+    def _check_will_open(self, shard_id: ShardId) -> None:
+        if shard_id in self._down_shards:
+            raise self._down_error(shard_id)
+        if self._topology is not None and shard_id not in self.shards:
+            raise Elsewhere(f"{self._name} doesn't lead shard {shard_id}")

@@ -1,0 +1,126 @@
+"""Answers a batch of simple calls.
+
+Asking the slave for a storage word takes longer than most calls run. But the calls of a batch are often alike, such
+as `balanceOf` for many holders. So the first call of each function shows which words the others will probably read
+(shard/lanes/access_prediction.py), and those are asked for together. A wrong prediction changes no answer.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from quarkparsec.calls.cluster_state import AskShard, ClusterState
+from quarkparsec.calls.execution import EVERYWHERE, block_of, view_of
+from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.remote_reader import RemoteReader
+from quarkparsec.errors import Rejected
+from quarkparsec.limits import (
+    FAST_PATH_OUTPUT_BYTES_MAX,
+    READ_AHEAD_CALLS_MIN,
+    READ_AHEAD_WORDS_MAX,
+)
+from quarkparsec.runners.evm.call import CallMessage, CallResult, call
+from quarkparsec.runners.evm.world import OutOfTime
+from quarkparsec.shard.lanes.access_prediction import AccessPredictor
+from quarkparsec.state.journal import Journal
+from quarkparsec.types import Address, Epoch, ShardKey
+from quarkparsec.wire.borrowing import EntryCopy, Need, is_slot
+from quarkparsec.wire.queries import BatchCalls, Outputs
+
+_SELECTOR_BYTES: Final = 4
+
+
+def execute_quickly(
+    chain: ChainParameters,
+    reader: RemoteReader,
+    ask: AskShard,
+    query: BatchCalls,
+    out_of_time: Callable[[], bool],
+) -> Outputs:
+    """Run calls until the time is over. Raises Elsewhere, Unavailable, PrunedHistory."""
+    scene = _Scene(chain, reader, ask, query, out_of_time)
+    outputs: list[bytes | None] = [None] * len(query.calls)
+    with contextlib.suppress(OutOfTime, Rejected):
+        for alike in _by_function(query):
+            for index, result in zip(alike, scene.run([*alike.values()]), strict=True):
+                if result.error is None and len(result.output) <= FAST_PATH_OUTPUT_BYTES_MAX:
+                    outputs[index] = result.output
+    return Outputs(outputs)
+
+
+def _by_function(query: BatchCalls) -> Iterable[dict[int, CallMessage]]:
+    """The calls of each function of a contract, by their positions in the batch."""
+    groups = defaultdict[bytes, dict[int, CallMessage]](dict)
+    for index, (simple, key) in enumerate(query.calls):
+        wanted = CallMessage(simple.sender, simple.to, key, simple.gas_limit, data=simple.data)
+        groups[simple.to + simple.data[:_SELECTOR_BYTES]][index] = wanted
+    return groups.values()
+
+
+class _Scene:
+    """The state and the block of a batch. Its calls share what they have read, because each one is undone."""
+
+    def __init__(
+        self,
+        chain: ChainParameters,
+        reader: RemoteReader,
+        ask: AskShard,
+        query: BatchCalls,
+        out_of_time: Callable[[], bool],
+    ) -> None:
+        self._epoch: Final = Epoch(query.environment.epoch)
+        self._reader: Final = reader
+        self._state: Final = ClusterState(view_of(reader, query, self._epoch), self._epoch, ask)
+        self._journal: Final = _HashingJournal(self._state)
+        self._block: Final = block_of(chain, reader, query.environment)
+        self._out_of_time: Final = out_of_time
+
+    def run(self, alike: Sequence[CallMessage]) -> Iterator[CallResult]:
+        """Run calls of one function. Raises OutOfTime, Rejected."""
+        first, *others = alike
+        hashed = self._journal.pairs = {}
+        result = call(self._journal, first, self._block, self._out_of_time)
+        self._journal.pairs = None
+        yield result
+        if len(others) >= READ_AHEAD_CALLS_MIN:
+            keys = _predict(first, result, hashed, others)
+            self._state.words_here.update(self._reader.words(self._epoch, keys))
+        for each in others:
+            yield call(self._journal, each, self._block, self._out_of_time)
+
+
+def _predict(
+    first: CallMessage,
+    result: CallResult,
+    hashed: Mapping[int, bytes],
+    others: Sequence[CallMessage],
+) -> list[bytes]:
+    """The slots that other calls will probably use, after what the first one has used and hashed."""
+    used = [key for key in sorted(result.accessed) if is_slot(key)]
+    if not 0 < len(used) <= READ_AHEAD_WORDS_MAX:
+        return []
+    predictor = AccessPredictor()
+    predictor.learn(first.unsigned(), [Need(key, first.frame_key) for key in used], hashed)
+    keys = {need.key for each in others for need in predictor.of(each.unsigned())}
+    return sorted(keys.difference(used))
+
+
+class _HashingJournal(Journal):
+    """A journal that can remember what a call hashes, as it does for a transaction under a ticket."""
+
+    def __init__(self, state: ClusterState) -> None:
+        super().__init__(state, EVERYWHERE)
+        self.pairs: dict[int, bytes] | None = None
+        """Collects the pairs of words that calls hash, by their hashes."""
+
+    def begin_transaction(
+        self,
+        frame_key: ShardKey,
+        named: Iterable[Address] = (),
+        borrowed: Iterable[EntryCopy] | None = None,
+    ) -> None:
+        super().begin_transaction(frame_key, named, borrowed)
+        self.hashed = self.pairs

@@ -1,0 +1,94 @@
+"""Resubmission of local transactions: a gateway keeps them, because a shard's pool is only in memory.
+
+When a shard takes part in the epochs again, or has a new leader, the gateway offers it the latest transactions again.
+Those that are in a block by then are refused, which does no harm.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Collection
+from typing import Final
+
+from msgspec import Struct
+
+from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
+from quarkparsec.root.topology import Topology
+from quarkparsec.types import Hash32, ShardId
+
+
+class _Local(Struct, frozen=True, gc=False):
+    raw: bytes
+    shard_id: ShardId
+    shard_count: int
+    """The number of shards at that time."""
+    since_ms: int
+    first_ms: int
+    """Earlier than that if it has been offered again."""
+
+
+class LocalTransactions:
+    """The latest transactions of one gateway, in the order in which they were accepted."""
+
+    def __init__(self) -> None:
+        self._local: Final[OrderedDict[Hash32, _Local]] = OrderedDict()
+
+    def note(
+        self,
+        now_ms: int,
+        transaction_hash: Hash32,
+        raw: bytes,
+        shard_id: ShardId,
+        shard_count: int,
+    ) -> None:
+        """A shard has accepted a transaction."""
+        earlier = self._local.get(transaction_hash)
+        first_ms = now_ms if earlier is None else earlier.first_ms
+        self._local[transaction_hash] = _Local(raw, shard_id, shard_count, now_ms, first_ms)
+        self._local.move_to_end(transaction_hash)
+        oldest = next(iter(self._local.values()))
+        while len(self._local) > RESUBMISSIONS_MAX or now_ms - oldest.since_ms > RESUBMISSION_MS:
+            self._local.popitem(last=False)
+            oldest = next(iter(self._local.values()))
+
+    def admitted_ms(self, transaction_hash: Hash32) -> int | None:
+        """When a shard first accepted a transaction; None if it isn't among these."""
+        local = self._local.get(transaction_hash)
+        return None if local is None else local.first_ms
+
+    def forget(self, transaction_hash: Hash32) -> None:
+        """Forget one transaction."""
+        self._local.pop(transaction_hash, None)
+
+    def clear(self) -> None:
+        """Forget them all."""
+        self._local.clear()
+
+    def of(self, shards: Collection[ShardId]) -> list[bytes]:
+        """The transactions to offer to these shards again. A split may have moved some of them to a new half."""
+        counts = {local.shard_count for local in self._local.values()}
+        wanted = {count: {shard_id % count for shard_id in shards} for count in counts}
+        return [
+            local.raw
+            for local in self._local.values()
+            if local.shard_id in wanted[local.shard_count]
+        ]
+
+
+def with_new_leaders(before: Topology | None, now: Topology) -> list[ShardId]:
+    """The shards whose leader has changed."""
+    if before is None:
+        return []
+    pairs = zip(before.groups, now.groups, strict=False)
+    return [ShardId(shard_id) for shard_id, (old, new) in enumerate(pairs) if old.term != new.term]
+
+
+def that_returned(
+    before: Collection[ShardId] | None, now: Collection[ShardId], shard_count: int
+) -> list[ShardId]:
+    """The shards that take part in the epochs again. `before` and `now`: those that are away.
+
+    `before` is None if the gateway hasn't heard from the master for a while. Then any shard may have been away.
+    """
+    suspects = map(ShardId, range(shard_count)) if before is None else before
+    return [shard_id for shard_id in suspects if shard_id not in now]

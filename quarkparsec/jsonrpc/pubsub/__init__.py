@@ -1,0 +1,1 @@
+"""Pubsub: subscriptions over WebSockets, and filters that clients poll."""

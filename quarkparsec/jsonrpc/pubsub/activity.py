@@ -1,0 +1,119 @@
+"""The chain at work, in a few hundred bytes for each block: what the live page draws.
+
+The transactions of each shard are counted in the root block, so those numbers are exact and cost nothing. Only the
+shards know what has crossed between them, and which transactions they had. They are asked about the latest blocks,
+and if there are many, they take turns. So on a busy chain, flows and transactions are a sample.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, Protocol
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.jsonrpc.views.offsets import transaction_count
+from quarkparsec.jsonrpc.views.transaction import optional_recipient
+from quarkparsec.queries.activity import Glance, ReadGlances, Specimen
+from quarkparsec.shard.blocks.rows import TransactionPlace
+from quarkparsec.types import Epoch, Hash32, ShardId
+
+BLOCKS_MAX: Final = 256
+"""Blocks in a report: five seconds at full speed."""
+
+SUMMARIES_MAX: Final = 4_096
+"""Blocks times shards in a report, which keeps it below 100 KB."""
+
+SHARDS_ASKED_MAX: Final = 16
+"""Each query takes about 0.3 ms of a gateway and a slave."""
+
+FLOWS_MAX: Final = 32
+"""The largest flows of a block. Nobody can tell more arcs apart."""
+
+
+class Timekeeper(Protocol):
+    """What a gateway has seen on its own clock. None means that it wasn't there, or has forgotten."""
+
+    def age_ms(self, epoch: Epoch) -> int | None:
+        """How long ago it heard of a block."""
+
+    def receipt_ms(self, transaction_hash: Hash32, epoch: Epoch) -> int | None:
+        """The time from admitting a transaction to hearing of its block."""
+
+
+def reported_epochs(after: int, head: RootBlock) -> list[Epoch]:
+    """The blocks of the next report. If there are too many, the earlier ones are left out."""
+    count = min(BLOCKS_MAX, SUMMARIES_MAX // head.shard_count, head.number - after)
+    return [Epoch(each) for each in range(head.number - count + 1, head.number + 1)]
+
+
+def glances_at(blocks: Sequence[RootBlock], count: int) -> list[ReadGlances]:
+    """The queries about the last `count` blocks with transactions. Their hashes choose the sample."""
+    places: dict[ShardId, list[TransactionPlace]] = {}
+    lot = 0
+    for block in [each for each in blocks if transaction_count(each)][-count:]:
+        lot = int.from_bytes(block.hash)
+        for shard_id in block.participants:
+            position = lot % max(1, block.summaries[shard_id].transaction_count)
+            places.setdefault(shard_id, []).append(TransactionPlace(block.number, position))
+    chosen = sorted(places, key=lambda shard_id: lot % (2**16 + shard_id))[:SHARDS_ASKED_MAX]
+    return [ReadGlances(shard_id, tuple(places[shard_id])) for shard_id in sorted(chosen)]
+
+
+def activity_views(
+    blocks: Sequence[RootBlock], answers: Mapping[ShardId, Sequence[Glance]], clock: Timekeeper
+) -> list[dict[str, Any]]:
+    """The blocks, with what the shards have said about them."""
+    glances: dict[Epoch, dict[ShardId, Glance]] = {}
+    for shard_id, some in answers.items():
+        for glance in some:
+            glances.setdefault(glance.epoch, {})[shard_id] = glance
+    return [_block_view(block, glances.get(block.number, {}), clock) for block in blocks]
+
+
+def _block_view(
+    block: RootBlock, glances: Mapping[ShardId, Glance], clock: Timekeeper
+) -> dict[str, Any]:
+    working = block.participants if transaction_count(block) else ()  # else it is a heartbeat
+    return {
+        "number": block.number,
+        "ageMs": clock.age_ms(block.number),
+        "shardCount": block.shard_count,
+        "shards": [[each, block.summaries[each].transaction_count] for each in working],
+        "flows": [[*ends, count] for ends, count in _flows(glances).most_common(FLOWS_MAX)],
+        "samples": [
+            _specimen_view(shard_id, one, clock.receipt_ms(one.hash, block.number))
+            for shard_id, glance in glances.items()
+            if (one := glance.specimen)
+        ],
+    }
+
+
+def _flows(glances: Mapping[ShardId, Glance]) -> Counter[tuple[ShardId, ShardId]]:
+    """A credit flows to the shard that gets it, and a ticket to the one that executes it."""
+    executors = {
+        ticket: shard_id
+        for shard_id, each in glances.items()
+        for ticket in each.crossings.executed
+    }
+    flows: Counter[tuple[ShardId, ShardId]] = Counter()
+    for shard_id, glance in glances.items():
+        credited, _, written = glance.crossings
+        flows.update(
+            {(source, shard_id): count for source, count in credited if source != shard_id}
+        )
+        flows.update((shard_id, executors[ticket]) for ticket in written if ticket in executors)
+    return +flows
+
+
+def _specimen_view(shard_id: ShardId, one: Specimen, receipt_ms: int | None) -> dict[str, Any]:
+    return {
+        "shardId": shard_id,
+        "hash": data(one.hash),
+        "from": data(one.sender),
+        "to": optional_recipient(one.to),
+        "value": quantity(int.from_bytes(one.value)),
+        "hasData": one.has_data,
+        "receiptMs": receipt_ms,
+    }

@@ -1,0 +1,77 @@
+"""A census counts all money of a running chain at one root block, a few accounts at a time.
+
+The supply in a root block comes from bookkeeping: that of genesis, less what was burned. The census reads every
+balance from the shards' databases instead. With the pending fees, they must be the supply, to the wei. A shard whose
+state root is that of the last census isn't counted again, so an idle chain costs nothing.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.codec.quantities import quantity
+from quarkparsec.queries.activity import Subtotal, SumBalances
+from quarkparsec.types import ShardId
+
+
+class _ShardSum(NamedTuple):
+    balances: int = 0
+    accounts: int = 0
+
+
+class Census:
+    """The count at one root block."""
+
+    def __init__(self, block: RootBlock, earlier: Census | None = None) -> None:
+        """`earlier`: a complete census whose sums can be trusted."""
+        self.block: Final = block
+        self._sums: Final[dict[ShardId, _ShardSum]] = {}
+        if earlier is not None and earlier.block.shard_count == block.shard_count:
+            for then, now in zip(earlier.block.summaries, block.summaries, strict=True):
+                if _has_same_state(then, now):
+                    self._sums[now.shard_id] = earlier._sums[now.shard_id]
+        self._left: Final = [
+            one.shard_id for one in block.summaries if one.shard_id not in self._sums
+        ]
+        self._after = b""
+
+    def query(self) -> SumBalances | None:
+        """What to ask next; None if the census is complete."""
+        if not self._left:
+            return None
+        return SumBalances(self._left[-1], self.block.number, self.block.shard_count, self._after)
+
+    def take(self, answer: Subtotal) -> None:
+        """Add the answer to that query."""
+        shard_id = self._left[-1] if answer.last else self._left.pop()
+        balances, accounts = self._sums.get(shard_id, _ShardSum())
+        self._sums[shard_id] = _ShardSum(
+            balances + int.from_bytes(answer.balances), accounts + answer.accounts
+        )
+        self._after = answer.last
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether the money that was found is the supply."""
+        return self._balances + self.block.fees_pending == self.block.supply
+
+    def view(self) -> dict[str, Any]:
+        """The result of a complete census."""
+        return {
+            "number": self.block.number,
+            "accounts": sum(each.accounts for each in self._sums.values()),
+            "balances": quantity(self._balances),
+            "feesPending": quantity(self.block.fees_pending),
+            "supply": quantity(self.block.supply),
+        }
+
+    @property
+    def _balances(self) -> int:
+        return sum(each.balances for each in self._sums.values())
+
+
+def _has_same_state(then: ShardSummary, now: ShardSummary) -> bool:
+    if then.header == now.header:
+        return True
+    return then.shard_header().state_root == now.shard_header().state_root

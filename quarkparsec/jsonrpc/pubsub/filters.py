@@ -1,0 +1,60 @@
+"""Filters that clients poll, as geth has them, but at any gateway.
+
+A filter's id never changes, so its position can't be in the id, and a proxy may send each poll to another gateway. So
+gateways leave their filters with the slaves (`gateway/filter_store.py`). A poll reads the filter, collects
+what happened after its position, and writes the new position. If another poll was faster, it starts over. So each
+event is returned once.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from quarkparsec.errors import MALFORMED, Corrupt
+from quarkparsec.jsonrpc.arguments.log_query import LogQuery
+from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
+
+
+class BlockFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """Returns the hashes of new blocks."""
+
+    position: FilterPosition
+    """The last block that was returned."""
+
+
+class LogsFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """Returns the matching logs of new blocks."""
+
+    position: FilterPosition
+    """The last block that was searched."""
+    query: LogQuery
+
+
+class IncomingFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """Returns the transactions that the pools have accepted."""
+
+    place: dict[str, int]
+    """How far the arrivals at each slave have been returned."""
+    full: bool
+    """Whether it returns whole transactions, and not only hashes."""
+
+
+Filter = BlockFilter | LogsFilter | IncomingFilter
+
+_encoder: Final = msgspec.msgpack.Encoder()
+_decoder: Final[msgspec.msgpack.Decoder[Filter]] = msgspec.msgpack.Decoder(Filter)
+
+
+def encode_filter(state: Filter) -> bytes:
+    """Encode a filter."""
+    return _encoder.encode(state)
+
+
+def decode_filter(encoded: bytes) -> Filter:
+    """The inverse of `encode_filter`."""
+    try:
+        return _decoder.decode(encoded)
+    except MALFORMED as error:
+        raise Corrupt(f"a slave has a malformed filter: {error}") from error

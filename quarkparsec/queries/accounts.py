@@ -1,0 +1,269 @@
+"""Queries about accounts: balance and nonce, code, storage, proofs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.errors import Rejected
+from quarkparsec.limits import PROOF_LIGHT_CHANGES_BYTES_MAX, PROOF_LIGHT_SLOTS_MAX
+from quarkparsec.queries.query import (
+    AccountQuery,
+    KeyQuery,
+    Result,
+    Sent,
+    ShardQuery,
+)
+from quarkparsec.queries.shard import Shard
+from quarkparsec.runners.block_context import STUB
+from quarkparsec.state.account import Account
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.proof import Proof
+from quarkparsec.state.view import ShardView, StateView
+from quarkparsec.state.visibility import seen_under
+from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey, Slot
+from quarkparsec.wire.borrowing import EntryCopy
+
+READ_ACCOUNTS_MAX: Final = 200
+"""Accounts in one `ReadAccounts`. Each takes two seeks, while the slave's shards wait."""
+
+SentProof = tuple[bytes, list[bytes], list[tuple[bytes, list[bytes]]]]
+"""The encoded account (b"" if there is none), its proof, and the word and the proof of each slot."""
+
+SentAccountInfo = tuple[bytes, int]
+"""A balance and a nonce."""
+
+
+class AccountInfo(Struct, frozen=True, gc=False):
+    """What wallets want to know of an account."""
+
+    balance: int
+    nonce: int
+
+
+class StateQuery(KeyQuery[Sent, Result], frozen=True):
+    """A query about the state after an epoch."""
+
+    epoch: Epoch
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    @property
+    def as_of(self) -> Epoch:
+        return self.epoch
+
+    def seen(self, view: StateView) -> Account | None:
+        """The account as it appears under the key."""
+        account = view.account(self.recipient, self.key)
+        return None if account is None else seen_under(self.key, account, view.code)
+
+
+class ReadAccount(StateQuery[bytes | None, Account | None], frozen=True):
+    """Read an account; None if it doesn't exist."""
+
+    def handle(self, shard: Shard) -> bytes | None:
+        account = self.seen(shard.view(self.epoch))
+        return None if account is None else account.encode()
+
+    def read(self, sent: bytes | None) -> Account | None:
+        return None if sent is None else Account.decode(sent)
+
+
+class EntriesQuery(ShardQuery[Sent, Result], frozen=True):
+    """A query about some entries of one shard after an epoch."""
+
+    epoch: Epoch
+    recipients: Sequence[Recipient]
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+
+class ReadAccounts(EntriesQuery[list[bytes], list[Account | None]], frozen=True):
+    """Read accounts as one shard sees them, wherever they live; None for those of which it has nothing."""
+
+    def handle(self, shard: Shard) -> list[bytes]:
+        accounts = map(shard.view(self.epoch).account, self.recipients)
+        return [b"" if each is None else each.encode() for each in accounts]
+
+    def read(self, sent: list[bytes]) -> list[Account | None]:
+        return [Account.decode(each) if each else None for each in sent]
+
+
+class ReadAccountInfos(
+    EntriesQuery[list[SentAccountInfo], list[AccountInfo]], frozen=True, tag="ReadPurses"
+):
+    """Read the balances and nonces of accounts that live in one shard."""
+
+    def handle(self, shard: Shard) -> list[SentAccountInfo]:
+        return list(map(_sent_account_info, map(shard.view(self.epoch).account, self.recipients)))
+
+    def read(self, sent: list[SentAccountInfo]) -> list[AccountInfo]:
+        return list(map(_read_account_info, sent))
+
+
+class ReadAccountInfosAtHome(
+    EntriesQuery[list[SentAccountInfo | None], list[AccountInfo | None]],
+    frozen=True,
+    tag="ReadPursesAtHome",
+):
+    """The same for accounts that have their home in one shard; None for contracts that live elsewhere.
+
+    A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
+    """
+
+    def handle(self, shard: Shard) -> list[SentAccountInfo | None]:
+        view = shard.view(self.epoch)
+        return [
+            _sent_account_info(each) if each is None or view.place.owns(each.shard_key) else None
+            for each in map(view.account, self.recipients)
+        ]
+
+    def read(self, sent: list[SentAccountInfo | None]) -> list[AccountInfo | None]:
+        return [None if each is None else _read_account_info(each) for each in sent]
+
+
+def _sent_account_info(account: Account | None) -> SentAccountInfo:
+    return (b"", 0) if account is None else (scalar_bytes(account.balance), account.nonce)
+
+
+def _read_account_info(sent: SentAccountInfo) -> AccountInfo:
+    balance, nonce = sent
+    return AccountInfo(int.from_bytes(balance, "big"), nonce)
+
+
+class ReadCode(StateQuery[bytes, bytes], frozen=True):
+    """Read the code of an account, as contracts with the query's key see it; b"" if it has none."""
+
+    def handle(self, shard: Shard) -> bytes:
+        view = shard.view(self.epoch)
+        account = self.seen(view)
+        if account is None or not account.has_code:
+            return b""
+        is_foreign = self.key not in (None, account.shard_key)
+        if is_foreign and not shard.shows_code_to_all(self.recipient):
+            return STUB
+        return view.code(account.code_hash)
+
+    def read(self, sent: bytes) -> bytes:
+        return sent
+
+
+class ReadStorage(StateQuery[list[bytes], Sequence[int]], frozen=True):
+    """Read the words in some slots of an account."""
+
+    slots: tuple[Slot, ...]
+
+    def handle(self, shard: Shard) -> list[bytes]:
+        view = shard.view(self.epoch)
+        account = self.seen(view)
+        if account is None or account.storage_root == EMPTY_TRIE_ROOT:
+            return [b""] * len(self.slots)
+        holder = view.holder(self.recipient, self.key)
+        return [scalar_bytes(view.storage(holder, slot)) for slot in self.slots]
+
+    def read(self, sent: list[bytes]) -> Sequence[int]:
+        return [int.from_bytes(word, "big") for word in sent]
+
+
+class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
+    """Read what one shard has of an account, as a transaction of another shard would borrow it."""
+
+    shard_key: ShardKey
+    """The shard to ask is the one with this key."""
+    epoch: Epoch
+    slots: tuple[Slot, ...] = ()
+    with_code: bool = False
+
+    @property
+    def place(self) -> ShardKey:
+        return self.shard_key
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    def handle(self, shard: Shard) -> EntryCopy:
+        return self.lent_by(shard.view(self.epoch))
+
+    def lent_by(self, view: ShardView) -> EntryCopy:
+        """The answer from a state that is at hand."""
+        address = Address(self.recipient, self.shard_key)
+        return Journal(view, view.place).lend(address, self.slots, with_code=self.with_code)
+
+    def read(self, sent: EntryCopy) -> EntryCopy:
+        return sent
+
+
+class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True):
+    """Read the nonce after all executable transactions of an account in the pool."""
+
+    def handle(self, shard: Shard) -> int:
+        pending = shard.pending_nonce(self.recipient)
+        if pending is not None:
+            return pending
+        account = shard.view().account(self.recipient)
+        return account.nonce if account else 0
+
+    def read(self, sent: int) -> Nonce:
+        return Nonce(sent)
+
+
+class Prove(KeyQuery[SentProof, Proof], frozen=True):
+    """Prove an account and some of its slots against the state root of its shard after an epoch."""
+
+    slots: tuple[Slot, ...]
+    epoch: Epoch | None = None
+    """None for the shard's last block."""
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch or Epoch(0)
+
+    @property
+    def as_of(self) -> Epoch | None:
+        return self.epoch
+
+    def is_heavy(self, shard: Shard) -> bool:
+        if len(self.slots) > PROOF_LIGHT_SLOTS_MAX:
+            return True
+        return self.epoch is not None and shard.changes_exceed(
+            self.epoch, PROOF_LIGHT_CHANGES_BYTES_MAX
+        )
+
+    def proof_of(self, shard: Shard) -> Proof:
+        """The proof, whatever key the account has."""
+        return shard.prove(self.recipient, self.slots, self.epoch)
+
+    def handle(self, shard: Shard) -> SentProof:
+        proof = self.proof_of(shard)
+        account = proof.account
+        if account is not None and seen_under(self.key, account, shard.view().code) != account:
+            raise Rejected(
+                f"nothing to prove under key {self.key:#010x}: "
+                f"0x{self.recipient.hex()} has key {account.shard_key:#010x} in its shard"
+            )
+        slots = [(scalar_bytes(word), nodes) for word, nodes in proof.slots]
+        return b"" if account is None else account.encode(), proof.nodes, slots
+
+    def read(self, sent: SentProof) -> Proof:
+        account, nodes, slots = sent
+        words = [(int.from_bytes(word, "big"), proof) for word, proof in slots]
+        return Proof(Account.decode(account) if account else None, nodes, words)
+
+
+class ProveBeforeSplit(Prove, frozen=True, kw_only=True):
+    """The same after an epoch that a split has followed: the new half lacks the headers of that time."""
+
+    roots: tuple[Hash32, ...]
+    """The state roots of all shards then."""
+
+    def proof_of(self, shard: Shard) -> Proof:
+        return shard.prove(self.recipient, self.slots, self.epoch, self.roots)

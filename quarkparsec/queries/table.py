@@ -1,0 +1,94 @@
+"""All queries, and the encoding of queries and answers."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Any, Final, Union, get_type_hints
+
+import msgspec
+
+from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.queries.accounts import (
+    Lend,
+    Prove,
+    ProveBeforeSplit,
+    ReadAccount,
+    ReadAccountInfos,
+    ReadAccountInfosAtHome,
+    ReadAccounts,
+    ReadCode,
+    ReadPendingNonce,
+    ReadStorage,
+)
+from quarkparsec.queries.activity import ReadGlances, SumBalances
+from quarkparsec.queries.blocks import (
+    ReadBlock,
+    ReadEntries,
+    ReadOldestState,
+    ReadReceipts,
+    ReadSize,
+    ReadTransaction,
+)
+from quarkparsec.queries.changes import FindNonce, ReadChanges
+from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.queries.shard import Shard
+
+QUERIES: Final = (
+    ReadAccount,
+    ReadAccounts,
+    ReadAccountInfos,
+    ReadAccountInfosAtHome,
+    ReadCode,
+    ReadStorage,
+    ReadPendingNonce,
+    Lend,
+    Prove,
+    ProveBeforeSplit,
+    ReadBlock,
+    ReadEntries,
+    ReadReceipts,
+    ReadTransaction,
+    ReadSize,
+    ReadOldestState,
+    ReadGlances,
+    SumBalances,
+    ReadPoolSize,
+    ReadWaiting,
+    ReadChanges,
+    FindNonce,
+)
+
+_encoder: Final = msgspec.msgpack.Encoder()
+_decoder: Final[msgspec.msgpack.Decoder[Query[Any, Any]]] = msgspec.msgpack.Decoder(Union[QUERIES])
+
+
+def encode_query(query: Query[Any, Any]) -> bytes:
+    """Encode a query."""
+    return _encoder.encode(query)
+
+
+def decode_query(encoded: bytes) -> Query[Any, Any]:
+    """Read a query. Raises InvalidInput."""
+    try:
+        return _decoder.decode(encoded)
+    except MALFORMED as error:
+        raise InvalidInput(f"a malformed query: {error}") from error
+
+
+def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
+    """Answer a query, and encode the answer. Raises the errors of `Query.handle`."""
+    return _encoder.encode(query.handle(shard))
+
+
+def read_response(query: Query[Any, Result], encoded: bytes) -> Result:
+    """Read an answer. Raises InvalidInput."""
+    try:
+        return query.read(_answer_decoder(type(query)).decode(encoded))
+    except MALFORMED as error:
+        raise InvalidInput(f"a malformed answer: {error}") from error
+
+
+@cache
+def _answer_decoder(kind: type[Query[Any, Any]]) -> msgspec.msgpack.Decoder[Any]:
+    return msgspec.msgpack.Decoder(get_type_hints(kind.handle)["return"])

@@ -1,0 +1,54 @@
+"""Failure detector: how long shards have been away, and when one of them needs another leader.
+
+A connection that broke is usually back at once, so a leader that is away has some time to return. If it doesn't join
+for long, it counts as stuck: perhaps it can't reach its followers. When the master starts, all slaves have to connect
+first, which takes longer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from quarkparsec.limits import CALM_MS, FIRST_LEADER_GRACE_MS, LEADER_GRACE_MS, LEADER_STUCK_MS
+from quarkparsec.root.membership import Member
+from quarkparsec.types import ShardId
+
+
+class FailureDetector:
+    """The absences that one leading master has seen."""
+
+    def __init__(self, now_ms: int, members: Iterable[Member]) -> None:
+        at_first_ms = now_ms + FIRST_LEADER_GRACE_MS - LEADER_GRACE_MS
+        self._since = {member.shard_id: at_first_ms for member in members}
+        """Since when each shard has been away."""
+        self._calm_since_ms = now_ms
+        """Since when no shard has been away."""
+
+    @property
+    def shards(self) -> frozenset[ShardId]:
+        """The shards that were away at the last look."""
+        return frozenset(self._since)
+
+    def look(self, now_ms: int, members: Iterable[Member]) -> list[ShardId]:
+        """Note which shards are away now. Returns those that have been away for long enough to get another leader."""
+        away = [member.shard_id for member in members if not (member.joined or member.is_held)]
+        self._since = {shard_id: self._since.get(shard_id, now_ms) for shard_id in away}
+        if away:
+            self._calm_since_ms = now_ms
+        return [shard_id for shard_id in away if now_ms >= self._since[shard_id] + LEADER_GRACE_MS]
+
+    def is_stuck(self, now_ms: int, shard_id: ShardId) -> bool:
+        """Whether the leader of a shard that is away has had enough time to join."""
+        return now_ms >= self._since.get(shard_id, now_ms) + LEADER_STUCK_MS
+
+    def appoint(self, now_ms: int, shard_id: ShardId) -> None:
+        """A shard has a new leader, which gets as much time as the last one."""
+        self._since[shard_id] = now_ms
+
+    def is_calm(self, now_ms: int) -> bool:
+        """Whether all shards have been there for long enough that leaders can be changed without need."""
+        return now_ms - self._calm_since_ms >= CALM_MS
+
+    def disturb(self, now_ms: int, pause_ms: int = CALM_MS) -> None:
+        """Something was changed without need, or that failed. The next change has to wait."""
+        self._calm_since_ms = now_ms - CALM_MS + pause_ms

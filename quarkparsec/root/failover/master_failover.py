@@ -1,0 +1,115 @@
+"""Master failover: whether a master that isn't leading may lead, waits, or first gets what it lacks.
+
+A master may lead only if its database has every entry of the root log (`root_log`). Its rules:
+
+1. Only the first master of the configuration begins a log, and only if its database has never been in one. So masters
+   that start with an empty etcd can't begin two chains.
+2. If the database was in a log and etcd has lost it, or has an older one, this master stops: etcd may have been
+   replaced or restored from a backup. An operator decides.
+3. A database that isn't in the log but has the state with which the log began joins there. That is how the other
+   masters of a new chain begin.
+4. Any other database that isn't in the log has to copy the chain from the leading master.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple, Union
+
+from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.root.root_log import Position, beginning, read_position
+from quarkparsec.store import Reader
+
+REFILL: Final = "python -m cluster log refill"
+LEAVE: Final = "python -m cluster log leave"
+
+
+class LogState(NamedTuple):
+    """What etcd says about the log. Positions are None if there is no log."""
+
+    leader: str
+    """The name of the leading master; "" if none leads."""
+    first: Position | None
+    last: Position | None
+    left_by: str
+    """The master that went on without the log; "" if none did."""
+
+
+class BeginLog(NamedTuple):
+    """Begin a log at this position, then lead."""
+
+    position: Position
+
+
+class Lead(NamedTuple):
+    """The database is complete."""
+
+
+class JoinLog(NamedTuple):
+    """Store this position. The database has the state that belongs to it."""
+
+    position: Position
+
+
+class CatchUp(NamedTuple):
+    """Apply the entries after this position. If they are no longer kept, or don't fit, copy the chain."""
+
+    position: Position
+
+
+class CopyChain(NamedTuple):
+    """Copy the chain from the leading master."""
+
+
+class Wait(NamedTuple):
+    """Nothing can be done here."""
+
+    words: str
+
+
+Step = Union[BeginLog, Lead, JoinLog, CatchUp, CopyChain, Wait]
+
+
+def next_step(mine: Position | None, chain: Reader, log: LogState, *, is_first: bool) -> Step:
+    """What a master does next. `chain` is its database, at `mine`. Raises Corrupt if an operator must decide."""
+    if log.left_by:
+        return _after_leaving(mine, chain, log, is_first=is_first)
+    if log.first is None or log.last is None:
+        return _without_log(mine, chain, is_first=is_first)
+    if mine is None:
+        start = beginning(log.first.number, chain)
+        return JoinLog(start) if start == log.first else CopyChain()
+    if mine.number > log.last.number:
+        raise Corrupt(
+            f"etcd has an older log than this master: it ends at entry {log.last.number}, not {mine.number}. "
+            f"If etcd was restored from a backup, stop all masters and run `{REFILL}` with the newest one"
+        )
+    if mine == log.last:
+        return Lead()
+    return CopyChain() if mine.number == log.last.number else CatchUp(mine)
+
+
+def check_alone(chain: Reader) -> None:
+    """Raise Rejected if a master without a log can't be sure that its chain is complete."""
+    if read_position(chain) is not None:
+        raise Rejected(
+            "this chain is kept by several masters, so another one may have more of it. "
+            f"To go on with this master alone, run `{LEAVE}` first, while etcd is running"
+        )
+
+
+def _without_log(mine: Position | None, chain: Reader, *, is_first: bool) -> Step:
+    if mine is not None:
+        raise Corrupt(
+            "etcd has lost the log of this chain. If etcd's data can't be restored, "
+            f"stop all masters and run `{REFILL}` with the newest one"
+        )
+    if is_first:
+        return BeginLog(beginning(1, chain))
+    return Wait("the first master of the configuration has to begin the log")
+
+
+def _after_leaving(mine: Position | None, chain: Reader, log: LogState, *, is_first: bool) -> Step:
+    """A single master went on without the log. Only that one may come back, and begins a new log."""
+    if mine is None and is_first and log.last is not None:
+        return BeginLog(beginning(log.last.number + 1, chain))
+    return Wait(f"{log.left_by} went on without the log; start it as the first master")

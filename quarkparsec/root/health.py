@@ -1,0 +1,145 @@
+"""Health tracking: the status of each process and replica, from what the leading master has heard.
+
+A process is there as long as it is connected. For whatever doesn't work, the view says since when.
+
+A new leading master continues from what the last one told its standbys. Otherwise every absence would seem to begin
+with the change of masters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.root.topology import ShardGroup
+from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.member_status import (
+    MemberStatus,
+    ProcessKind,
+    ProcessView,
+    ReplicaReport,
+    ReplicaStage,
+    ReplicaView,
+)
+
+NOBODY: Final = MemberStatus([], [])
+
+
+class ProcessId(NamedTuple):
+    """A process that should be there."""
+
+    kind: ProcessKind
+    name: str
+
+
+@dataclass(slots=True)
+class _Present:
+    """What was heard last from a process that is there."""
+
+    leads: bool = False
+    lag: int = 0
+    release: str = ""
+    replicas: dict[ShardId, ReplicaView] = field(default_factory=dict)
+
+
+class HealthTracker:
+    """Everybody that the leading master knows of."""
+
+    def __init__(self, now_ms: int, before: MemberStatus = NOBODY) -> None:
+        """`before` is what the last leading master said. Those who were there have some time to connect."""
+        self.latest = before
+        """The result of the last look."""
+        self._began_ms: Final = now_ms
+        self._present: Final = {
+            ProcessId(each.kind, each.name): _Present(lag=each.lag, release=each.release)
+            for each in before.processes
+            if each.away_since_s is None
+        }
+        for shard_id, views in enumerate(before.replicas):
+            for view in views:
+                if view.stage is not ReplicaStage.AWAY:
+                    slave = self._present[ProcessId("slave", view.slave)]
+                    slave.replicas[ShardId(shard_id)] = view
+        self._awaited: Final = set(self._present)
+        """Those who haven't connected to this master yet."""
+
+    def hear(
+        self, process: ProcessId, *, leads: bool = False, lag: int = 0, release: str = ""
+    ) -> None:
+        """A process is there."""
+        self._awaited.discard(process)
+        self._present[process] = _Present(leads, lag, release)
+
+    def hear_of_replicas(
+        self, slave: str, head: Epoch, replicas: Iterable[ReplicaReport], release: str = ""
+    ) -> None:
+        """A slave reports, while the root chain's last block is `head`."""
+        self.hear(ProcessId("slave", slave), release=release)
+        self._present[ProcessId("slave", slave)].replicas = {
+            each.shard_id: ReplicaView(
+                slave,
+                each.stage,
+                max(0, head - each.epoch) if each.stage.is_working else 0,
+                None,
+                each.words,
+            )
+            for each in replicas
+        }
+
+    def lose(self, process: ProcessId) -> None:
+        """The connection to a process was lost."""
+        self._present.pop(process, None)
+
+    def look(
+        self,
+        now_ms: int,
+        now_s: int,
+        processes: Sequence[ProcessId],
+        groups: Sequence[ShardGroup],
+    ) -> MemberStatus:
+        """Who is there of those who should be, and what the replicas in `groups` do. `now_s` is the wall clock."""
+        if now_ms >= self._began_ms + RESPONSE_TIMEOUT_MS:
+            while self._awaited:
+                self.lose(self._awaited.pop())
+        before = {(each.kind, each.name): each for each in self.latest.processes}
+        views = [self._process(now_s, each, before.get(each)) for each in processes]
+        slaves = {each.name: each for each in views if each.kind == "slave"}
+        replicas = []
+        for number, group in enumerate(groups):
+            shard_id = ShardId(number)
+            known = self.latest.replicas[shard_id : shard_id + 1]
+            last = {each.slave: each for one in known for each in one}
+            replicas.append(
+                [
+                    self._replica(now_s, shard_id, slaves[name], last.get(name))
+                    for name in group.replicas
+                ]
+            )
+        self.latest = MemberStatus(views, replicas)
+        return self.latest
+
+    def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:
+        present = self._present.get(process)
+        if present is not None:
+            return ProcessView(*process, present.leads, present.lag, None, present.release)
+        since_s = None if before is None else before.away_since_s
+        return ProcessView(
+            *process, leads=False, lag=0, away_since_s=now_s if since_s is None else since_s
+        )
+
+    def _replica(
+        self, now_s: int, shard_id: ShardId, slave: ProcessView, before: ReplicaView | None
+    ) -> ReplicaView:
+        if slave.away_since_s is not None:
+            return ReplicaView(slave.name, ReplicaStage.AWAY, 0, slave.away_since_s, "")
+        view = self._present[ProcessId("slave", slave.name)].replicas.get(shard_id)
+        if view is None:
+            view = ReplicaView(slave.name, ReplicaStage.OPENING, 0, None, "")
+        if view.stage.is_working:
+            return view
+        since_s = None if before is None else before.since_s
+        return ReplicaView(
+            view.slave, view.stage, view.lag, now_s if since_s is None else since_s, view.words
+        )

@@ -1,0 +1,99 @@
+"""Restart policy: why a shard has stopped after an error, and when it can be opened again.
+
+Only the failed shard stops. The other shards of its slave continue, and so does the cluster. The remedy depends on
+the error:
+
+    DiskFull       room: the shard resumes as soon as the disk has room again
+    Corrupt        repair: the database contradicts itself or the root chain, and would do so again. The shard is
+                   reopened only when its database has been replaced
+    Incompatible   a restart with the release that wrote the database, which stays as it is
+    Unavailable    time: the shard depends on others, such as its followers. It is reopened after the first delay
+    anything else  time: a bug may not show again. The shard is reopened from its database after a delay, as after
+                   a crash. The delay doubles each time; after several failures in a row, the shard stays down
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from errno import ENOSPC
+from typing import Final, NamedTuple
+
+from quarkparsec.errors import Corrupt, DiskFull, Incompatible, Unavailable
+from quarkparsec.limits import SHARD_RESTART_DELAY_MS, SHARD_RESTARTS_MAX, SHARD_STEADY_MS
+from quarkparsec.types import ShardId
+
+REPAIR_SCRIPT: Final = "scripts/repair.py"
+
+
+class RestartPolicy(Enum):
+    """What a stopped shard needs before it can be reopened."""
+
+    ROOM = auto()
+    REPAIR = auto()
+    TIME = auto()
+    RESTART = auto()
+    """A restart of its slave, by an operator who has read the log."""
+
+
+class ShardFailure(NamedTuple):
+    """Why a shard has stopped."""
+
+    restart_policy: RestartPolicy
+    words: str
+    """For operators: what happened, and what to do."""
+    since_ms: int
+    tries: int = 0
+    """How many times in a row the shard has been reopened after a delay."""
+
+    def is_over(self, now_ms: int, *, has_room: bool, is_replaced: bool) -> bool:
+        """Whether the shard can be reopened.
+
+        `is_replaced`: its database has been replaced since the failure.
+        """
+        match self.restart_policy:
+            case RestartPolicy.ROOM:
+                return has_room
+            case RestartPolicy.TIME:
+                return now_ms - self.since_ms >= SHARD_RESTART_DELAY_MS << (self.tries - 1)
+        return is_replaced
+
+
+def judge(
+    shard_id: ShardId,
+    error: BaseException,
+    now_ms: int,
+    before: ShardFailure | None,
+    *,
+    has_others: bool = False,
+) -> ShardFailure:
+    """Decide what an error means for a shard. `before` is the shard's last failure, if any.
+
+    `has_others`: there are other replicas. One of them takes over, and a damaged one is copied anew.
+    """
+    if isinstance(error, OSError) and error.errno == ENOSPC:
+        error = DiskFull(f"the disk is full: {error}")
+    if isinstance(error, DiskFull):
+        return ShardFailure(
+            RestartPolicy.ROOM, f"{error}; the shard resumes once there is room", now_ms
+        )
+    if isinstance(error, Incompatible):
+        return ShardFailure(RestartPolicy.RESTART, str(error), now_ms)
+    if isinstance(error, Corrupt):
+        advice = f"repair it with {REPAIR_SCRIPT} --shard {shard_id}"
+        advice = (
+            "another replica takes over, and this one is copied anew" if has_others else advice
+        )
+        return ShardFailure(
+            RestartPolicy.REPAIR, f"its database can't be used: {error}; {advice}", now_ms
+        )
+    if isinstance(error, Unavailable):
+        return ShardFailure(
+            RestartPolicy.TIME, f"{error}; the shard will be reopened", now_ms, tries=1
+        )
+    words = f"it failed ({type(error).__name__}: {error})"
+    is_in_a_row = before is not None and now_ms - before.since_ms < SHARD_STEADY_MS
+    tries = 1 + (before.tries if before is not None and is_in_a_row else 0)
+    if tries > SHARD_RESTARTS_MAX:
+        advice = "read its slave's log, then restart the slave"
+        return ShardFailure(RestartPolicy.RESTART, f"{words} repeatedly; {advice}", now_ms, tries)
+    return ShardFailure(RestartPolicy.TIME, f"{words} and will be reopened", now_ms, tries)

@@ -1,0 +1,63 @@
+"""A shard's attempts to join the cluster.
+
+A Welcome answers exactly one attempt. It names the shard's last committed block. So the
+shard learns whether its sealed block was committed: if it isn't the one named, it never will be.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from quarkparsec.effects import Effects
+from quarkparsec.errors import Corrupt
+from quarkparsec.limits import RESEND_MS
+from quarkparsec.shard.blocks.building import BuiltBlock
+from quarkparsec.shard.blocks.sealed_record import SealedRecord
+from quarkparsec.shard.shard_chain import ShardChain
+from quarkparsec.shard.states import Joining
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire import epoch as wire
+
+
+class JoinAttempts:
+    """The join attempts of one incarnation."""
+
+    def __init__(
+        self,
+        shard_id: ShardId,
+        genesis_hash: Hash32,
+        chain: ShardChain,
+        effects: Effects[Any],
+        incarnation: int,
+    ) -> None:
+        self._shard_id: Final = shard_id
+        self._genesis_hash: Final = genesis_hash
+        self._chain: Final = chain
+        self._effects: Final = effects
+        self.last = wire.JoinAttempt(incarnation, 0)
+
+    def begin(self, now_ms: int, record: SealedRecord | None, built: BuiltBlock | None) -> Joining:
+        """Begin a new join attempt. `record` is a sealed block that may have been committed."""
+        self.last = wire.JoinAttempt(self.last.incarnation, self.last.number + 1)
+        return self.request(now_ms, Joining(self.last, record, built))
+
+    def request(self, now_ms: int, joining: Joining) -> Joining:
+        """Send the Join, and repeat it until it is answered."""
+        sealed = joining.record.to_message(self._shard_id) if joining.record else None
+        head, block_hash = self._chain.state.head, self._chain.block_hash
+        self._effects.send(
+            wire.Join(
+                self._shard_id, joining.join_attempt, self._genesis_hash, head, block_hash, sealed
+            )
+        )
+        self._effects.wake_at(now_ms + RESEND_MS)
+        return joining
+
+    def committed(self, joining: Joining, welcome: wire.Welcome) -> SealedRecord | None:
+        """The sealed block, if it was committed. Raises Corrupt if the last committed block is missing here."""
+        if welcome.block_hash == self._chain.block_hash:
+            return None
+        record = joining.record
+        if record is None or welcome.block_hash != record.block.hash:
+            raise Corrupt("the root chain has a block that this shard has lost")
+        return record

@@ -1,0 +1,107 @@
+"""Lane router: which lane a transaction takes, given the shards that are present in a round.
+
+    destination                                              lane
+    this shard                                               1
+    this shard, but it needs something of another one        2
+    another shard, and it may run code there                 2
+    another shard, and it runs no code there                 3
+
+A transaction that needs an absent shard waits in the pool.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from quarkparsec.chain.creation import create_address
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.types import LockType, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.wire.borrowing import Need
+
+
+class LaneRouter(NamedTuple):
+    """One shard among the shards of a round."""
+
+    shard_id: ShardId
+    shard_count: int
+    present: frozenset[ShardId]
+
+    def shard_of_key(self, key: ShardKey) -> ShardId:
+        """The shard that holds a shard key."""
+        return shard_of(key, self.shard_count)
+
+    def destination_of(self, candidate: Candidate) -> ShardId:
+        """The shard that executes a transaction or receives its money."""
+        return self.shard_of_key(candidate.frame_key)
+
+    def can_serve(self, candidate: Candidate) -> bool:
+        """Whether all shards are present that the transaction is known to need."""
+        if len(self.present) == self.shard_count:
+            return True
+        is_there = self.destination_of(candidate) in self.present
+        return is_there and self.can_reach(self.needs_of(candidate))
+
+    def can_reach(self, needs: Iterable[Need]) -> bool:
+        """Whether the shards that have all this are present."""
+        return all(self.shard_of_key(need.shard_key) in self.present for need in needs)
+
+    def elsewhere(self, needs: Iterable[Need]) -> tuple[Need, ...]:
+        """What other present shards have. No transaction waits for an absent one because of a prediction."""
+        others = self.present - {self.shard_id}
+        return tuple([need for need in needs if self.shard_of_key(need.shard_key) in others])
+
+    def is_local(self, candidate: Candidate) -> bool:
+        """Whether lane 1 can try the transaction."""
+        here = self.destination_of(candidate) == self.shard_id
+        return here and not self.needs_of(candidate)
+
+    def is_transfer(self, candidate: Candidate) -> bool:
+        """Whether the transaction only moves money, as far as this shard knows. Lane 3 asks the destination.
+
+        One with data may be a call, unless it is for another account of its sender.
+        """
+        transaction = candidate.transaction
+        return not (
+            transaction.to is None
+            or candidate.runs_code
+            or (transaction.data and transaction.to != transaction.sender)
+            or transaction.authorizations
+        )
+
+    def crosses(self, candidate: Candidate) -> bool:
+        """Whether lane 3 can send the transaction's money to another shard."""
+        return self.destination_of(candidate) != self.shard_id and self.is_transfer(candidate)
+
+    def may_follow_transfer(self, candidate: Candidate) -> bool:
+        """Whether lane 3 can take the transaction after a transfer of the same sender.
+
+        Within the shard, no destination checks the key of a credit. So only payments to a home account qualify. It
+        must be somebody else's, because the sender's next transaction wouldn't see the credit yet.
+        """
+        transaction = candidate.transaction
+        is_for_home = transaction.to_key is None and not candidate.needs
+        if is_for_home and transaction.to != transaction.sender:
+            return self.is_transfer(candidate)
+        return self.crosses(candidate)
+
+    def needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
+        """What the transaction needs outside the shard that executes it, as far as this shard knows."""
+        destination = self.destination_of(candidate)
+        known = [
+            each for each in candidate.needs if self.shard_of_key(each.shard_key) != destination
+        ]
+        return (*known, *self.first_needs_of(candidate))
+
+    def first_needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
+        """What a transaction needs outside the shard that executes it, whatever it does there."""
+        transaction, destination = candidate.transaction, self.destination_of(candidate)
+        origin, needs = transaction.origin_key, tuple[Need, ...]()
+        if self.shard_of_key(origin) != destination:
+            needs += (Need(transaction.sender, origin, LockType.WRITE),)
+        if transaction.to is None:
+            contract = create_address(transaction.sender, transaction.nonce)
+            home = home_key(contract)
+            if self.shard_of_key(home) != destination:
+                needs += (Need(contract, home, LockType.WRITE),)
+        return needs

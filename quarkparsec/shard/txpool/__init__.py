@@ -1,0 +1,1 @@
+"""A shard's txpool (mempool): which transactions it admits, drops when it is full, and offers to a block."""

@@ -1,0 +1,148 @@
+"""The transactions of one sender, in nonce order.
+
+    account nonce 7:     7  8  9 │ 11  12
+                         pending │ queued
+
+*Pending* transactions are executable: their nonces follow the account's without a gap, and the balance covers the
+highest cost of all of them together. Otherwise the first could spend the money of the others, and filling the pool
+with unpayable transactions would be free. *Queued* transactions wait for an earlier nonce or for money. Each nonce
+has at most one transaction.
+
+A transaction's position in `pending` is its nonce − the account's nonce, and `queued` is sorted. No dict uses nonces
+as keys, because senders choose them and could make lookups slow.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+
+from quarkparsec.limits import POOL_ACCOUNT_PENDING_MAX, POOL_ACCOUNT_QUEUED_MAX
+from quarkparsec.shard.txpool.pooled import Pooled
+
+
+class AccountQueue:
+    """Pending and queued transactions of one account, with the account's nonce and balance."""
+
+    __slots__ = ("balance", "nonce", "pending", "pending_cost", "queued", "version")
+
+    def __init__(self, nonce: int, balance: int) -> None:
+        self.nonce = nonce
+        """The account's nonce after the last commit."""
+        self.balance = balance
+        self.pending: list[Pooled] = []
+        self.pending_cost = 0
+        self.queued: list[Pooled] = []
+        self.version = 0
+        """Counts changes, for the pool's eviction order."""
+
+    def __len__(self) -> int:
+        return len(self.pending) + len(self.queued)
+
+    @property
+    def next_nonce(self) -> int:
+        """The nonce after the pending transactions."""
+        return self.nonce + len(self.pending)
+
+    @property
+    def tail(self) -> Pooled:
+        """The transaction with the highest nonce."""
+        return self.queued[-1] if self.queued else self.pending[-1]
+
+    def find(self, nonce: int) -> Pooled | None:
+        """The transaction with this nonce."""
+        if self.nonce <= nonce < self.next_nonce:
+            return self.pending[nonce - self.nonce]
+        index = self._queued_index(nonce)
+        if index < len(self.queued) and self.queued[index].transaction.nonce == nonce:
+            return self.queued[index]
+        return None
+
+    def cost_before(self, nonce: int) -> int:
+        """The highest cost of the pending transactions, without the one that has this nonce."""
+        held = self.find(nonce) if nonce < self.next_nonce else None
+        return self.pending_cost - (held.cost if held else 0)
+
+    def replace(self, held: Pooled, item: Pooled) -> None:
+        """Put `item` in the place of `held`, which has the same nonce."""
+        nonce = item.transaction.nonce
+        if nonce < self.next_nonce:
+            self.pending[nonce - self.nonce] = item
+            self.pending_cost += item.cost - held.cost
+        else:
+            self.queued[self._queued_index(nonce)] = item
+            self._promote()
+
+    def insert(self, item: Pooled) -> None:
+        """Add a transaction with an unused nonce. It is pending if it continues the nonces."""
+        self.queued.insert(self._queued_index(item.transaction.nonce), item)
+        self._promote()
+
+    def remove(self, item: Pooled) -> list[Pooled]:
+        """Remove `item`. The transactions after it become queued; return those that exceed the limit."""
+        index = item.transaction.nonce - self.nonce
+        if index >= len(self.pending):
+            del self.queued[self._queued_index(item.transaction.nonce)]
+            return []
+        self._demote(index)
+        del self.queued[0]
+        return self._trim_queued()
+
+    def advance(self, nonce: int, balance: int) -> list[Pooled]:
+        """Update nonce and balance after a commit. Returns the transactions that have to leave the pool."""
+        executed = nonce - self.nonce
+        stale = self.pending[:executed]
+        del self.pending[:executed]
+        self.pending_cost -= sum(item.cost for item in stale)
+        self.nonce, self.balance = nonce, balance
+        superseded = self._queued_index(nonce)
+        stale += self.queued[:superseded]
+        del self.queued[:superseded]
+        stale += self._drop_unpayable()
+        self._promote()
+        return stale + self._trim_queued()
+
+    def _drop_unpayable(self) -> list[Pooled]:
+        """Fit the pending transactions to the balance. Returns those that cost more than the whole balance."""
+        count = len(self.pending)
+        cost = self.pending_cost
+        while cost > self.balance:
+            count -= 1
+            cost -= self.pending[count].cost
+        if count == len(self.pending):
+            return []
+        self._demote(count)
+        hopeless = [item for item in self.queued if item.cost > self.balance]
+        self.queued = [item for item in self.queued if item.cost <= self.balance]
+        return hopeless
+
+    def _promote(self) -> None:
+        """Move transactions that have become executable from queued to pending."""
+        moved = 0
+        for item in self.queued:
+            full = len(self.pending) >= POOL_ACCOUNT_PENDING_MAX
+            unpayable = self.pending_cost + item.cost > self.balance
+            if full or unpayable or item.transaction.nonce != self.next_nonce:
+                break
+            self.pending.append(item)
+            self.pending_cost += item.cost
+            moved += 1
+        del self.queued[:moved]
+
+    def _demote(self, index: int) -> None:
+        """Move the pending transactions from `index` on back to queued."""
+        demoted = self.pending[index:]
+        del self.pending[index:]
+        self.pending_cost -= sum(item.cost for item in demoted)
+        self.queued[:0] = demoted
+
+    def _trim_queued(self) -> list[Pooled]:
+        excess = self.queued[POOL_ACCOUNT_QUEUED_MAX:]
+        del self.queued[POOL_ACCOUNT_QUEUED_MAX:]
+        return excess
+
+    def _queued_index(self, nonce: int) -> int:
+        return bisect_left(self.queued, nonce, key=_nonce)
+
+
+def _nonce(item: Pooled) -> int:
+    return item.transaction.nonce

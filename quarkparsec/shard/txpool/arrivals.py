@@ -1,0 +1,54 @@
+"""The latest transactions that a slave's pools have accepted, for gateways whose clients want to hear of them.
+
+A transaction may be in a block milliseconds after it arrived, so the pools themselves don't show it. A slave only
+remembers arrivals while somebody asks for them.
+
+Arrivals have increasing numbers, which begin with the time in microseconds. So they still increase after a restart of
+the slave, and whoever asked before it goes on from there.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from itertools import takewhile
+from typing import Final
+
+from quarkparsec.limits import ARRIVALS_BYTES_MAX, ARRIVALS_MS
+from quarkparsec.wire.queries import ArrivalsResponse, IncomingTransaction
+
+_OVERHEAD_BYTES: Final = 200
+"""What an arrival takes besides its transaction."""
+
+
+class Arrivals:
+    """The latest arrivals of one slave."""
+
+    def __init__(self) -> None:
+        self._arrivals: Final[deque[IncomingTransaction]] = deque()
+        self._size_bytes = 0
+        self._last = 0
+        self._wanted_until_ms = 0
+
+    def note(self, now_ms: int, raw: bytes, sender: bytes) -> None:
+        """A pool has accepted a transaction."""
+        if now_ms > self._wanted_until_ms:
+            self._arrivals.clear()
+            self._size_bytes = 0
+            return
+        self._last = max(self._last, now_ms * 1000) + 1
+        self._arrivals.append(IncomingTransaction(self._last, raw, sender))
+        self._size_bytes += len(raw) + _OVERHEAD_BYTES
+        while self._size_bytes > ARRIVALS_BYTES_MAX:
+            self._size_bytes -= len(self._arrivals.popleft().raw) + _OVERHEAD_BYTES
+
+    def after(self, now_ms: int, number: int | None) -> ArrivalsResponse:
+        """The arrivals after this number, as far as they are remembered; none without a number.
+
+        New ones are remembered for a while.
+        """
+        self._wanted_until_ms = now_ms + ARRIVALS_MS
+        self._last = max(self._last, now_ms * 1000)
+        if number is None:
+            return ArrivalsResponse([], self._last)
+        newest_first = takewhile(lambda each: each.number > number, reversed(self._arrivals))
+        return ArrivalsResponse(list(newest_first)[::-1], self._last)

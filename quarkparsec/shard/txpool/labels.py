@@ -1,0 +1,71 @@
+"""Labels: which keys of the shard's state a transaction of lane 1 declares before it runs.
+
+    payment to an account       sender and recipient
+    call with an access list    sender, target, and the listed accounts and slots
+    anything else               the whole shard
+
+A key is a recipient (its account and code) or recipient ‖ slot. The coinbase and the precompiled contracts are warm
+in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and every
+transaction that runs code under a label of keys has that key.
+
+A label is made once, when the transaction enters the pool, from nothing but the transaction and the genesis file. So
+it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another turn (R16), and so
+does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only costs more
+gas.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.transaction import Transaction, warm_keys
+from quarkparsec.ordering.program import NO_KEYS, WHOLE_SHARD, Key, Keys, Label
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.rules import AdmissionRules
+from quarkparsec.state.journal import Journal
+from quarkparsec.types import Recipient
+
+ALWAYS_WARM: Final[Key] = b""
+"""The accounts of the coinbase and of the precompiled contracts."""
+
+
+def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
+    """The label for a candidate's first turn."""
+    transaction, runs_code = candidate.transaction, candidate.runs_code
+    to = transaction.to
+    if to is None or transaction.authorizations:
+        return WHOLE_SHARD
+    if transaction.access_list:
+        return _listed(transaction, to)
+    if runs_code or to in PRECOMPILES[rules.fork]:
+        return WHOLE_SHARD
+    keys = frozenset((transaction.sender, to))
+    return _touching(keys | {ALWAYS_WARM} if rules.coinbase in keys else keys)
+
+
+def is_payment(label: Label) -> bool:
+    """Whether no code may run under this label."""
+    return not label.is_whole and ALWAYS_WARM not in label.may
+
+
+def keys_beyond(journal: Journal, label: Label) -> Keys:
+    """The keys outside its label that the last transaction touched."""
+    if label.is_whole or not journal.accessed:
+        return NO_KEYS
+    return journal.accessed.difference(label.eager)
+
+
+def with_keys(label: Label, keys: Keys) -> Label:
+    """The label extended by these keys."""
+    return label.join(_touching(keys))
+
+
+def _touching(keys: Keys) -> Label:
+    """A label for reading and perhaps writing these keys."""
+    return Label(eager=keys, may=keys)
+
+
+def _listed(transaction: Transaction, to: Recipient) -> Label:
+    listed = [warm_keys(recipient, slots) for recipient, slots in transaction.access_list]
+    return _touching(frozenset((transaction.sender, to, ALWAYS_WARM)).union(*listed))

@@ -1,0 +1,408 @@
+"""The transactions that wait for a block of one shard.
+
+A transaction stays in the pool until a *committed* block has made it stale, so an aborted epoch loses nothing. A
+block works on copies of the candidates, so the pool can change while the block is being built.
+
+The pool limits the number of transactions, their total size, and the transactions of each account. When it is full, a
+new executable transaction can replace the last one of another account if
+
+- that account has queued transactions,
+- or it has more than the guaranteed number, and more than the new transaction's sender,
+- or its last transaction pays less.
+
+Otherwise the new transaction is refused. So neither one account nor many cheap transactions can lock others out.
+
+The pool exists only in memory. A crash may lose transactions, but none that was acknowledged: that takes a receipt.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from heapq import heapify, heappop, heapreplace
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.errors import Rejected
+from quarkparsec.limits import (
+    HEAVY_CANDIDATES_MAX,
+    POOL_ACCOUNT_GUARANTEED,
+    POOL_ACCOUNT_PENDING_MAX,
+    POOL_ACCOUNT_QUEUED_MAX,
+    POOL_BYTES_MAX,
+    POOL_LIFETIME_MS,
+    POOL_TRANSACTIONS_MAX,
+)
+from quarkparsec.shard.candidate import Candidate, DryRun, Invalid, Kind, kind_of
+from quarkparsec.shard.txpool.account_queue import AccountQueue
+from quarkparsec.shard.txpool.eviction import EvictionOrder
+from quarkparsec.shard.txpool.labels import label_of
+from quarkparsec.shard.txpool.pooled import Pooled, greatest_cost
+from quarkparsec.shard.txpool.refusals import Refusals
+from quarkparsec.shard.txpool.rules import (
+    AdmissionRules,
+    check_admissible,
+    check_funds,
+    check_key,
+    check_nonce,
+    check_replacement,
+)
+from quarkparsec.state.account import Account
+from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Wei, shard_of
+from quarkparsec.wire.borrowing import Need
+from quarkparsec.wire.epoch import Work
+
+MayHaveRun = Callable[[Transaction], bool]
+"""Whether a stale transaction may be in the block that was committed, here or in another shard."""
+
+_CROWDED: Final = "account limit exceeded"
+_UNPAYABLE: Final = "insufficient funds for gas * price + value: the account has spent them"
+_SUPERSEDED: Final = "nonce too low: another transaction with the same nonce was committed first"
+
+
+def _always(_: Transaction) -> bool:
+    return True
+
+
+class Capacity(NamedTuple):
+    """The size of a pool."""
+
+    transactions_max: int = POOL_TRANSACTIONS_MAX
+    bytes_max: int = POOL_BYTES_MAX
+
+
+DEFAULT_CAPACITY: Final = Capacity()
+
+
+class Pool:
+    """Pending and queued transactions of all senders of one shard."""
+
+    def __init__(self, rules: AdmissionRules, capacity: Capacity = DEFAULT_CAPACITY) -> None:
+        self._rules: Final = rules
+        self._capacity: Final = capacity
+        self._accounts: dict[Recipient, AccountQueue] = {}
+        self._by_hash: dict[Hash32, Pooled] = {}
+        self._order: Final = EvictionOrder(self._accounts)
+        self.refusals: Final = Refusals()
+        self._bytes = 0
+        self._sequence = 0
+        self._stuck: Set[Hash32] = frozenset()
+        """Transactions that the last block would have included if all shards had been present."""
+
+    # --- contents
+
+    def __len__(self) -> int:
+        return len(self._by_hash)
+
+    def __iter__(self) -> Iterator[Pooled]:
+        """All waiting transactions, in order of arrival."""
+        return iter(self._by_hash.values())
+
+    @property
+    def size_bytes(self) -> int:
+        """The total size of the encoded transactions."""
+        return self._bytes
+
+    @property
+    def fullness(self) -> float:
+        """From 0 to 1, by the limit that is closer."""
+        capacity = self._capacity
+        return max(len(self) / capacity.transactions_max, self._bytes / capacity.bytes_max)
+
+    def count_queued(self) -> int:
+        """How many transactions wait for an earlier nonce or for money."""
+        return sum([len(queue.queued) for queue in self._accounts.values()])
+
+    def find(self, transaction_hash: Hash32) -> Pooled | None:
+        """A waiting transaction, pending or queued."""
+        return self._by_hash.get(transaction_hash)
+
+    def is_queued(self, item: Pooled) -> bool:
+        """Whether a transaction waits for an earlier nonce or for money."""
+        return item.transaction.nonce >= self._accounts[item.transaction.sender].next_nonce
+
+    def waiting(self) -> list[Pooled]:
+        """All waiting transactions, by sequence number."""
+        return sorted(self._by_hash.values(), key=lambda item: item.sequence)
+
+    def pending_nonce(self, sender: Recipient) -> Nonce | None:
+        """The next nonce after the pending transactions of `sender`; None if it has none here."""
+        queue = self._accounts.get(sender)
+        return Nonce(queue.next_nonce) if queue else None
+
+    def work(self, base_fee: Wei) -> Work:
+        """The most urgent work that waits for a block with this base fee."""
+        waiting = Work.NONE
+        for queue in self._accounts.values():
+            waiting = max(waiting, self._work(queue, base_fee))
+            if waiting == Work.READY:
+                break
+        return waiting
+
+    def work_of(self, sender: Recipient, base_fee: Wei) -> Work:
+        """The same for the transactions of one sender."""
+        queue = self._accounts.get(sender)
+        return self._work(queue, base_fee) if queue else Work.NONE
+
+    def candidates(self, base_fee: Wei, count_max: int) -> list[Pooled]:
+        """At most `count_max` pending transactions, in the order in which a block should try them.
+
+        The highest effective tip comes first, then the earliest arrival; each sender's transactions are in nonce
+        order. Each kind has its own maximum, so many slow transactions can't keep payments out.
+        """
+        heads = [
+            _head(queue, 0, base_fee)
+            for queue in self._accounts.values()
+            if _is_payable(queue, 0, base_fee)
+        ]
+        heapify(heads)
+        chosen: list[Pooled] = []
+        left = [count_max, count_max // 2, min(count_max, HEAVY_CANDIDATES_MAX)]
+        while heads and left[Kind.PAYMENT]:
+            _, _, queue, index = heads[0]
+            item = queue.pending[index]
+            kind = kind_of(item.transaction)
+            if not left[kind]:
+                heappop(heads)
+                continue
+            left[kind] -= 1
+            chosen.append(item)
+            index += 1
+            if _is_payable(queue, index, base_fee):
+                heapreplace(heads, _head(queue, index, base_fee))
+            else:
+                heappop(heads)
+        return chosen
+
+    def _work(self, queue: AccountQueue, base_fee: Wei) -> Work:
+        if not queue.pending:
+            return Work.NONE
+        if not _is_payable(queue, 0, base_fee):
+            return Work.PATIENT
+        first = queue.pending[0].candidate
+        if first.transaction.hash in self._stuck or first.dry_run is DryRun.WANTED:
+            return Work.STUCK
+        return Work.HEAVY if kind_of(first.transaction) is Kind.HEAVY else Work.READY
+
+    # --- changes
+
+    def add(
+        self, candidate: Candidate, account: Account | None, now_ms: int, epoch: Epoch
+    ) -> Pooled:
+        """Add a transaction that can be in `epoch` at the earliest. `account` is its sender's account in this shard.
+
+        Raises Rejected.
+        """
+        transaction = candidate.transaction
+        if transaction.hash in self._by_hash:
+            raise Rejected("already known")
+        check_admissible(transaction, self._rules)
+        queue = self._accounts.get(transaction.sender)
+        if queue is None:
+            queue = AccountQueue(account.nonce, account.balance) if account else AccountQueue(0, 0)
+        cost = greatest_cost(transaction)
+        check_key(transaction, account, cost)
+        held = self._check_place(queue, transaction, cost)
+        self._sequence += 1
+        item = Pooled.of(candidate, self._rules, now_ms, self._sequence, epoch)
+        self._put(queue, item, held)
+        return item
+
+    def update(
+        self, recipient: Recipient, nonce: Nonce, balance: Wei, may_have_run: MayHaveRun = _always
+    ) -> None:
+        """Update an account to its committed state, and drop its stale transactions."""
+        queue = self._accounts.get(recipient)
+        if queue is not None:
+            dropped = queue.advance(nonce, balance)
+            for item in dropped:
+                if item.transaction.nonce >= nonce:
+                    is_payable = item.cost <= balance
+                    self.refusals.note(item, _CROWDED if is_payable else _UNPAYABLE)
+                elif not may_have_run(item.transaction):
+                    self.refusals.note(item, _SUPERSEDED)
+            self._forget(dropped)
+            self._settle(recipient, queue)
+
+    def follow(
+        self,
+        accounts: Mapping[Recipient, Account | None],
+        invalid: Iterable[Invalid],
+        learned: Iterable[Candidate] = (),
+        stuck: Set[Hash32] = frozenset(),
+        may_have_run: MayHaveRun = _always,
+    ) -> None:
+        """Follow a committed block: update accounts, drop invalid transactions, and keep what the lanes have learned.
+
+        `stuck`: transactions that wait for a shard that is away.
+        """
+        for recipient, account in accounts.items():
+            if account is not None:
+                self.update(recipient, account.nonce, account.balance, may_have_run)
+        for refused in invalid:
+            self.drop(refused.transaction_hash)
+        for candidate in learned:
+            self._learn(candidate)
+        self._stuck = stuck
+
+    def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> Pooled | None:
+        """Keep what a dry run has found, and return the transaction if it still waits."""
+        item = self._by_hash.get(transaction_hash)
+        if item is not None:
+            known = item.candidate
+            self._learn(replace(known, needs=needs or known.needs, dry_run=DryRun.DONE))
+        return item
+
+    def drop(self, transaction_hash: Hash32) -> None:
+        """Drop an invalid transaction. Later ones of its sender wait for a replacement."""
+        item = self._by_hash.get(transaction_hash)
+        if item is not None:
+            self._remove(item)
+
+    def clear(self) -> None:
+        """Drop everything."""
+        while self._by_hash:
+            self._remove(next(reversed(self._by_hash.values())))
+
+    def expire(self, now_ms: int) -> None:
+        """Drop transactions that have waited too long."""
+        deadline_ms = now_ms - POOL_LIFETIME_MS
+        while self._by_hash:
+            oldest = next(iter(self._by_hash.values()))
+            if oldest.arrived_ms > deadline_ms:
+                break
+            self.refusals.note(oldest, "no block included it in time")
+            self._remove(oldest)
+
+    def take_other_half(self, shard_id: ShardId, shard_count: int) -> tuple[Candidate, ...]:
+        """Remove and return the transactions of the other half after a split. Each sender's are in nonce order."""
+        other_half = [
+            item for item in self if shard_of(item.transaction.origin_key, shard_count) != shard_id
+        ]
+        other_half.sort(key=lambda item: item.transaction.nonce)
+        for item in reversed(other_half):  # highest nonces first, so none is moved to queued
+            self._remove(item)
+        return tuple(replace(item.candidate, dry_run=DryRun.NONE) for item in other_half)
+
+    # --- bookkeeping
+
+    def _learn(self, candidate: Candidate) -> None:
+        """Update what is known about a transaction. After an abandoned run, it goes behind those that pay as much."""
+        transaction = candidate.transaction
+        item = self._by_hash.get(transaction.hash)
+        if item is None:
+            return
+        sequence = item.sequence
+        if candidate.abandoned_gas > item.candidate.abandoned_gas:
+            self._sequence += 1
+            sequence = self._sequence
+        label = label_of(candidate, self._rules)
+        newer = replace(item, label=label, candidate=candidate, sequence=sequence)
+        self._accounts[transaction.sender].replace(item, newer)
+        self._by_hash[transaction.hash] = newer
+
+    def _check_place(
+        self, queue: AccountQueue, transaction: Transaction, cost: int
+    ) -> Pooled | None:
+        """Raise Rejected unless the queue and the pool have room for a transaction. May drop others to make room.
+
+        Returns the transaction that the new one replaces, if any.
+        """
+        check_nonce(transaction, queue.nonce)
+        held = queue.find(transaction.nonce)
+        if held is not None:
+            check_replacement(held.transaction, transaction)
+        executable = transaction.nonce <= queue.next_nonce
+        check_funds(cost, queue.cost_before(transaction.nonce) if executable else 0, queue.balance)
+        if held is None:
+            self._make_room(queue, transaction)
+        elif self._is_full(0, len(transaction.raw) - len(held.transaction.raw)):
+            raise Rejected("txpool is full")
+        return held
+
+    def _put(self, queue: AccountQueue, item: Pooled, held: Pooled | None) -> None:
+        sender = item.transaction.sender
+        self._accounts[sender] = queue
+        if held is None:
+            queue.insert(item)
+        else:
+            queue.replace(held, item)
+            self.refusals.note(held, "replaced by another transaction with the same nonce")
+            self._forget([held])
+        self._by_hash[item.transaction.hash] = item
+        self._bytes += len(item.transaction.raw)
+        self._settle(sender, queue)
+
+    def _remove(self, item: Pooled) -> None:
+        sender = item.transaction.sender
+        queue = self._accounts[sender]
+        excess = queue.remove(item)
+        for each in excess:
+            self.refusals.note(each, _CROWDED)
+        self._forget([item, *excess])
+        self._settle(sender, queue)
+
+    def _forget(self, items: list[Pooled]) -> None:
+        for item in items:
+            del self._by_hash[item.transaction.hash]
+            self._bytes -= len(item.transaction.raw)
+
+    def _settle(self, recipient: Recipient, queue: AccountQueue) -> None:
+        """Update the eviction order after a change of one account."""
+        queue.version += 1
+        if len(queue):
+            self._order.changed(recipient, queue)
+        else:
+            del self._accounts[recipient]
+
+    # --- room
+
+    def _make_room(self, queue: AccountQueue, transaction: Transaction) -> None:
+        """Drop transactions until a new one fits, or raise Rejected."""
+        gapped = transaction.nonce > queue.next_nonce
+        if gapped:
+            crowded = len(queue.queued) >= POOL_ACCOUNT_QUEUED_MAX
+        else:
+            crowded = len(queue.pending) >= POOL_ACCOUNT_PENDING_MAX
+        if crowded:
+            raise Rejected("account limit exceeded")
+        while self._is_full(1, len(transaction.raw)):
+            victim = None if gapped else self._order.first()
+            if victim is None:
+                raise Rejected("txpool is full")
+            _check_precedence(self._accounts[victim], queue, transaction)
+            tail = self._accounts[victim].tail
+            self.refusals.note(tail, "dropped from a full txpool")
+            self._remove(tail)
+
+    def _is_full(self, count: int, size_bytes: int) -> bool:
+        return (
+            len(self._by_hash) + count > self._capacity.transactions_max
+            or self._bytes + size_bytes > self._capacity.bytes_max
+        )
+
+
+def _check_precedence(victim: AccountQueue, queue: AccountQueue, newcomer: Transaction) -> None:
+    """Raise Rejected unless a new transaction in `queue` may replace the victim's last one."""
+    if victim.queued:
+        return
+    if victim is queue:
+        raise Rejected("txpool is full")
+    if len(victim) > max(POOL_ACCOUNT_GUARANTEED, len(queue) + 1):
+        return
+    if newcomer.max_fee_per_gas <= victim.tail.transaction.max_fee_per_gas:
+        raise Rejected("transaction underpriced")
+
+
+def _head(queue: AccountQueue, index: int, base_fee: Wei) -> tuple[int, int, AccountQueue, int]:
+    """A sender's next candidate as a heap entry. Sequence numbers are unique, so queues are never compared."""
+    item = queue.pending[index]
+    transaction = item.transaction
+    tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
+    return -tip, item.sequence, queue, index
+
+
+def _is_payable(queue: AccountQueue, index: int, base_fee: Wei) -> bool:
+    pending = queue.pending
+    return index < len(pending) and pending[index].transaction.max_fee_per_gas >= base_fee

@@ -1,0 +1,62 @@
+"""A waiting transaction. Lane 1 orders and executes it in the same form."""
+
+from __future__ import annotations
+
+from quarkparsec.chain.block import BodyEntry
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.ordering.messages import TransactionCandidate
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.labels import label_of
+from quarkparsec.shard.txpool.rules import AdmissionRules
+from quarkparsec.types import Epoch
+
+
+class Pooled(TransactionCandidate, frozen=True, gc=False):
+    """A transaction with what the pool and the ordering machine need to know."""
+
+    candidate: Candidate
+    cost: int
+    """The most it can take from its sender, in wei."""
+    arrived_ms: int
+    sequence: int
+    """The number of its arrival. It breaks every tie, so the order of a block is deterministic."""
+    epoch: Epoch
+    """The first epoch that can include it."""
+
+    @classmethod
+    def of(
+        cls,
+        candidate: Candidate,
+        rules: AdmissionRules,
+        arrived_ms: int,
+        sequence: int,
+        epoch: Epoch,
+    ) -> Pooled:
+        """Add to a candidate the label for its first turn."""
+        transaction = candidate.transaction
+        return cls(
+            transaction.hash,
+            transaction.sender,
+            transaction.nonce,
+            label_of(candidate, rules),
+            candidate,
+            greatest_cost(transaction),
+            arrived_ms,
+            sequence,
+            epoch,
+        )
+
+    @property
+    def transaction(self) -> Transaction:
+        return self.candidate.transaction
+
+    @property
+    def entry(self) -> BodyEntry:
+        """The transaction as an entry of a block's body."""
+        transaction = self.transaction
+        return BodyEntry(transaction.raw, transaction.sender, self.candidate.frame_key)
+
+
+def greatest_cost(transaction: Transaction) -> int:
+    """The most a transaction can take from its sender: gas limit × fee cap + value."""
+    return transaction.gas_limit * transaction.max_fee_per_gas + transaction.value

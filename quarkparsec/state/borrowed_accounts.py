@@ -1,0 +1,155 @@
+"""Borrowed accounts: those that a journal has for one transaction only.
+
+Most of them are copies of entries that the transaction has borrowed from other shards. The others are
+accounts of this shard that only a transaction with an explicit shard key can see, because their home is elsewhere.
+
+The transaction sees a borrowed account instead of this shard's own entry of the same recipient, which stands aside.
+Borrowed accounts leave when the next transaction begins. There is one exception: if the transaction has created a
+contract at an address that it borrowed, that contract lives here from now on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.state.account import Account
+from quarkparsec.state.entry import Entry
+from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Wei, home_key
+from quarkparsec.wire.borrowing import EntryCopy
+
+CodeOf = Callable[[Entry], bytes]
+
+
+class BorrowedAccounts:
+    """The borrowed accounts of one journal."""
+
+    def __init__(self, entries: dict[Recipient, Entry]) -> None:
+        self.borrowed: Final[dict[Recipient, EntryCopy]] = {}
+        """The copies from other shards, as they came."""
+        self.references: Final[dict[Recipient, Entry]] = {}
+        """References that the transaction has borrowed."""
+        self.codes: Final[dict[Hash32, bytes]] = {}
+        """Codes that came with copies."""
+        self.named: Final[dict[Recipient, ShardKey]] = {}
+        """Accounts that the transaction names together with a shard key."""
+        self.stand_ins: Final[set[Recipient]] = set()
+        """Borrowed accounts that aren't copies, because those are missing (`missing`)."""
+        self._entries: Final = entries
+        """What the transaction sees: the journal's dictionary."""
+        self._present: Final[set[Recipient]] = set()
+        self._aside: Final[dict[Recipient, Entry]] = {}
+        """Residents for which a borrowed account stands in."""
+
+    def admit(self, borrowed_account: Entry) -> None:
+        """Show a borrowed account to the transaction."""
+        recipient = borrowed_account.recipient
+        resident = self._entries.get(recipient)
+        if resident is not None:
+            self._aside[recipient] = resident
+        self._present.add(recipient)
+        self._entries[recipient] = borrowed_account
+
+    def borrow(self, copy: EntryCopy) -> None:
+        """Show an entry of another shard."""
+        self.borrowed[copy.recipient] = copy
+        entry = entry_of(copy)
+        for slot, word in copy.slots:
+            entry.storage[slot] = entry.loaded[slot] = int.from_bytes(word, "big")
+        self.admit(entry)
+
+    def stand_in(self, entry: Entry) -> None:
+        """Show an entry instead of one that is missing."""
+        self.stand_ins.add(entry.recipient)
+        self.admit(entry)
+
+    def is_foreign(self, recipient: Recipient) -> bool:
+        """Whether an account's storage is in another shard."""
+        return recipient in self.borrowed or recipient in self.stand_ins
+
+    def contracts(self) -> Iterator[Entry]:
+        """The contracts that the transaction has borrowed, wholly or as references, as they came."""
+        found = [*map(entry_of, self.borrowed.values()), *self.references.values()]
+        return (entry for entry in found if entry.has_code)
+
+    def refer(self, copy: EntryCopy) -> None:
+        """Remember what another shard knows about an account that doesn't live there either."""
+        self.references[copy.recipient] = entry_of(copy)
+
+    def bring_code(self, code: bytes) -> None:
+        """Keep the code of a copy for this transaction."""
+        if code:
+            self.codes[keccak(code)] = code
+
+    def dismiss(self) -> list[Recipient]:
+        """Forget them all, and return those that live here now."""
+        arrived = []
+        for borrowed_account in self._present:
+            if self._has_moved_in(borrowed_account):
+                arrived.append(borrowed_account)
+            elif borrowed_account in self._aside:
+                self._entries[borrowed_account] = self._aside[borrowed_account]
+            else:
+                del self._entries[borrowed_account]
+        self._present.clear()
+        self._aside.clear()
+        self.borrowed.clear()
+        self.references.clear()
+        self.codes.clear()
+        self.named.clear()
+        self.stand_ins.clear()
+        return arrived
+
+    # --- who lives here
+
+    def is_resident(self, recipient: Recipient) -> bool:
+        """Whether a loaded account lives here."""
+        if recipient in self._present:
+            return recipient in self._aside or self._has_moved_in(recipient)
+        return recipient in self._entries
+
+    def resident(self, recipient: Recipient) -> Entry | None:
+        """The entry of a loaded account that lives here, even if a borrowed account stands in for it."""
+        if recipient in self._present and not self._has_moved_in(recipient):
+            return self._aside.get(recipient)
+        return self._entries.get(recipient)
+
+    def _has_moved_in(self, borrowed_account: Recipient) -> bool:
+        return (
+            borrowed_account in self.borrowed and self._entries[borrowed_account].is_new_contract
+        )
+
+    # --- the way back
+
+    def returned(self, code_of: CodeOf) -> tuple[EntryCopy, ...]:
+        """What the transaction has changed about the entries that it borrowed."""
+        if not self.borrowed:
+            return ()
+        copies = (self._returned(recipient, code_of) for recipient in sorted(self.borrowed))
+        return tuple([copy for copy in copies if copy is not None])
+
+    def _returned(self, recipient: Recipient, code_of: CodeOf) -> EntryCopy | None:
+        copy, entry = self.borrowed[recipient], self._entries[recipient]
+        if entry.is_new_contract:
+            reference = entry.to_account()._replace(
+                nonce=Nonce(1), balance=Wei(0), storage_root=EMPTY_TRIE_ROOT
+            )
+            return EntryCopy(recipient, reference.encode(), code=code_of(entry))
+        changed = [
+            (slot, word) for slot, word in entry.storage.items() if word != entry.loaded[slot]
+        ]
+        account = entry.to_account().encode() if entry.exists else b""
+        if account == copy.account and not changed:
+            return None
+        is_recoded = entry.before is None or entry.before.code_hash != entry.code_hash
+        slots = tuple([(slot, scalar_bytes(word)) for slot, word in sorted(changed)])
+        code = code_of(entry) if is_recoded else b""
+        return EntryCopy(recipient, account, False, slots, code)
+
+
+def entry_of(copy: EntryCopy) -> Entry:
+    """A working copy of a borrowed account, without its slots."""
+    account = Account.decode(copy.account) if copy.account else None
+    return Entry(copy.recipient, account, home_key(copy.recipient))

@@ -1,0 +1,118 @@
+"""Connection limiter: when a port is full, evicts an idle connection of the network that has the most.
+
+Each port takes a limited number of connections. A new one is always admitted, so nobody can lock others out by
+filling the port. If that is one too many, a connection has to leave:
+
+- It belongs to the network with the most connections, so clients with few connections keep them.
+- Among those, a connection that waits for its client leaves before one whose request is in progress.
+- Among those, the one that has been in that state for the longest time leaves.
+
+The new connection is judged by the same rules. It leaves only if its own network has the most connections, and all
+the others of that network have requests in progress.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from ipaddress import IPv6Address, IPv6Network, ip_address
+from typing import Final, Generic, NamedTuple, TypeVar
+
+Connection = TypeVar("Connection", bound=Hashable)
+
+_SITE_BITS: Final = 64
+"""The IPv6 prefix of one household or machine, which may use all addresses in it."""
+
+
+class ConnectionLimiter(Generic[Connection]):
+    """The connections of one port, at most `connections_max`."""
+
+    def __init__(self, connections_max: int) -> None:
+        self._connections_max: Final = connections_max
+        self._networks: Final[dict[Connection, str]] = {}
+        self._taken: Final[dict[str, _Taken[Connection]]] = {}
+
+    def __len__(self) -> int:
+        return len(self._networks)
+
+    def __iter__(self) -> Iterator[Connection]:
+        return iter(self._networks)
+
+    def admit(self, newcomer: Connection, network: str, now_ms: int) -> Connection | None:
+        """Admit a new connection. Returns the connection that is evicted for it, if any."""
+        self._networks[newcomer] = network
+        self._taken.setdefault(network, _Taken({}, {})).waiting[newcomer] = now_ms
+        if len(self) <= self._connections_max:
+            return None
+        leaving = self._next_to_leave()
+        self.leave(leaving)
+        return leaving
+
+    def begin_work(self, connection: Connection, now_ms: int) -> None:
+        """The client has sent a request."""
+        if (network := self._networks.get(connection)) is not None:
+            taken = self._taken[network]
+            taken.waiting.pop(connection, None)
+            taken.working[connection] = now_ms
+
+    def end_work(self, connection: Connection, now_ms: int) -> None:
+        """The answer is ready, and the client can read it and send the next request."""
+        if (network := self._networks.get(connection)) is not None:
+            taken = self._taken[network]
+            taken.working.pop(connection, None)
+            taken.waiting[connection] = now_ms
+
+    def leave(self, connection: Connection) -> None:
+        """The connection is closed. Ignored if it was evicted."""
+        network = self._networks.pop(connection, None)
+        if network is None:
+            return
+        taken = self._taken[network]
+        taken.waiting.pop(connection, None)
+        taken.working.pop(connection, None)
+        if not taken.size:
+            del self._taken[network]
+
+    def _next_to_leave(self) -> Connection:
+        most = max(taken.size for taken in self._taken.values())
+        longest = [taken.longest() for taken in self._taken.values() if taken.size == most]
+        return min(longest, key=lambda turn: turn[:2]).connection
+
+
+class _Candidate(NamedTuple, Generic[Connection]):
+    """A connection, whose turn it is, and since when."""
+
+    is_ours: bool
+    since_ms: int
+    connection: Connection
+
+
+class _Taken(NamedTuple, Generic[Connection]):
+    """The connections of one network and the time of their last change, the earliest first."""
+
+    waiting: dict[Connection, int]
+    """Connections whose client has to act: to send a request, or to read an answer."""
+    working: dict[Connection, int]
+    """Connections with a request in progress."""
+
+    @property
+    def size(self) -> int:
+        return len(self.waiting) + len(self.working)
+
+    def longest(self) -> _Candidate[Connection]:
+        """The next connection to leave."""
+        is_ours = not self.waiting
+        connection, since_ms = next(iter((self.waiting or self.working).items()))
+        return _Candidate(is_ours, since_ms, connection)
+
+
+def network_of(address: str) -> str:
+    """The network of an address: the address itself, or for IPv6 its 64-bit prefix."""
+    try:
+        parsed = ip_address(address.partition("%")[0])
+    except ValueError:
+        return address
+    if not isinstance(parsed, IPv6Address):
+        return address
+    if parsed.ipv4_mapped is not None:
+        return str(parsed.ipv4_mapped)
+    return str(IPv6Network((parsed, _SITE_BITS), strict=False))

@@ -1,0 +1,130 @@
+"""Member status: which processes are there and which are away, and what each replica does.
+
+Every slave and every standby master reports to the leading master once a second. That one puts the reports together
+(root/health.py), and tells the gateways and the standbys. Operators read it in `qp_getCluster`.
+
+What a process has counted and measured is sent only on request, for `/metrics`.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Literal
+
+from msgspec import Struct
+
+from quarkparsec.types import ShardId
+from quarkparsec.wire.epoch import CountField
+from quarkparsec.wire.queries import BusMessage
+
+ProcessKind = Literal["master", "slave", "gateway", "etcd"]
+
+
+class ReplicaStage(Enum):
+    """What a replica does."""
+
+    LEADING = "leading"
+    FOLLOWING = "following"
+    OPENING = "opening"
+    CATCHING_UP = "catching up"
+    COPYING = "copying"
+    STOPPED = "stopped"
+    """Its database can't be used."""
+    AWAY = "away"
+    """Its slave is."""
+
+    @property
+    def is_working(self) -> bool:
+        """Whether it counts as one of the shard's copies."""
+        return self in (ReplicaStage.LEADING, ReplicaStage.FOLLOWING)
+
+
+class ReplicaReport(Struct, frozen=True, array_like=True):
+    """What one replica of a slave does."""
+
+    shard_id: ShardId
+    stage: ReplicaStage
+    epoch: CountField
+    """The last root block that it has applied, if it is open."""
+    words: str = ""
+    """What it waits for, if anything."""
+
+
+class Condition(Struct, frozen=True, array_like=True):
+    """What keeps a slave from leading shards."""
+
+    shortage: str = ""
+    """Why its disk has no room for new work, or ""."""
+    unreachable: tuple[str, ...] = ()
+    """The other slaves that it can't reach."""
+
+
+class SlaveReport(Struct, frozen=True, tag=True):
+    """From a slave to the leading master."""
+
+    replicas: list[ReplicaReport]
+    condition: Condition
+
+
+class StandbyReport(Struct, frozen=True, tag=True):
+    """From a standby master to the leading one: the last root block that it has."""
+
+    epoch: CountField
+
+
+class ReplicaView(Struct, frozen=True, array_like=True):
+    """A replica, as the leading master sees it."""
+
+    slave: str
+    stage: ReplicaStage
+    lag: int
+    """How many root blocks it lacks, if it is working."""
+    since_s: int | None
+    """If it isn't working: since when, in seconds since 1970."""
+    words: str
+    """The reason, if it is known."""
+
+
+class ProcessView(Struct, frozen=True, array_like=True):
+    """A process, as the leading master sees it."""
+
+    kind: ProcessKind
+    name: str
+    leads: bool
+    lag: int
+    """How many root blocks a standby master lacks."""
+    away_since_s: int | None
+    """In seconds since 1970; None if it is there."""
+    release: str = ""
+    """Empty for a process that is away, and for etcd."""
+
+
+class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
+    """All processes, and the replicas of each shard, in shard order. Sent after every change."""
+
+    processes: list[ProcessView]
+    replicas: list[list[ReplicaView]]
+
+
+class ReadMeasurements(BusMessage, frozen=True):
+    """Report your metrics: Measurements. The leading master adds those of the standbys and the other gateways."""
+
+
+class Measurement(Struct, frozen=True, array_like=True):
+    """The value of a metric, for some values of its labels."""
+
+    metric: str
+    labels: tuple[str, ...]
+    value: float
+    """For a histogram, the sum."""
+    buckets: tuple[int, ...] = ()
+    """For a histogram, the count in each bucket."""
+
+
+class Measurements(BusMessage, frozen=True):
+    """The metrics of one or more processes."""
+
+    values: list[Measurement]
+
+
+MemberStatusMessage = SlaveReport | StandbyReport | MemberStatus | ReadMeasurements | Measurements

@@ -1,0 +1,207 @@
+"""Notifications over real WebSockets: each event once, in order, after the answer to the subscription."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine, Sequence
+from typing import Any
+
+import pytest
+
+from cluster.gateway.port import log_feeds, outbox
+from quarkparsec.errors import Unavailable
+from quarkparsec.queries.query import Query
+from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
+from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
+
+
+def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
+    async def serve() -> None:
+        cluster = LiveCluster()
+        async with asyncio.timeout(60), serving(cluster) as url:
+            await scene(cluster, url)
+
+    asyncio.run(serve())
+
+
+def seal_log(cluster: LiveCluster, amount: int) -> None:
+    cluster.seal({1: [Did(sign(nonce=amount), logs=(transfer_log(amount),))]})
+
+
+def test_every_block_after_the_subscription_is_told_in_order() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        cluster.seal({0: []})
+        async with calling(url) as caller, calling(url + "/key/0000000a") as other:
+            ids = [await each.request("eth_subscribe", "newHeads") for each in (caller, other)]
+            for _ in range(3):
+                cluster.seal({0: []})
+            for subscription, each in zip(ids, (caller, other), strict=True):
+                heard = await each.hear_notifications(3)
+                assert [(told, head["number"]) for told, head in heard] == [
+                    (subscription, hex(number)) for number in (2, 3, 4)
+                ]
+
+    run(scene)
+
+
+def test_logs_are_told_to_those_whose_filter_matches() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            other = "0x" + "99" * 20
+            assert await caller.request("eth_subscribe", "logs", {"address": other})
+            ours = await caller.request("eth_subscribe", "logs", {"address": "0x" + TOKEN.hex()})
+            for amount in (1, 2):
+                seal_log(cluster, amount)
+            heard = await caller.hear_notifications(2)
+            assert [(told, int(log["data"], 16)) for told, log in heard] == [(ours, 1), (ours, 2)]
+            expected = await caller.request("eth_getLogs", {"fromBlock": "0x0"})
+            assert [log for _, log in heard] == expected
+
+    run(scene)
+
+
+def test_logs_of_a_shard_that_is_away_are_told_when_it_is_back(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        request_all = cluster.request_all
+        is_away = True
+
+        async def ask_unless_away(queries: Sequence[Query[Any, Any]]) -> Sequence[Any]:
+            if is_away:
+                raise Unavailable("slave-1 can't be reached")
+            return await request_all(queries)
+
+        monkeypatch.setattr(cluster, "request_all", ask_unless_away)
+        async with calling(url) as caller:
+            logs = await caller.request("eth_subscribe", "logs")
+            heads = await caller.request("eth_subscribe", "newHeads")
+            for amount in (1, 2):
+                seal_log(cluster, amount)
+            assert [told for told, _ in await caller.hear_notifications(2)] == [heads, heads]
+            is_away = False
+            heard = await caller.hear_notifications(2)
+            assert [(told, int(log["data"], 16)) for told, log in heard] == [(logs, 1), (logs, 2)]
+
+    run(scene)
+
+
+def test_transactions_are_told_as_soon_as_a_pool_accepts_them() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            brief = await caller.request("eth_subscribe", "newPendingTransactions")
+            full = await caller.request("eth_subscribe", "newPendingTransactions", True)
+            sent = await caller.request("eth_sendRawTransaction", "0x" + sign().hex())
+            heard = dict(await caller.hear_notifications(2))
+            assert heard[brief] == heard[full]["hash"] == sent
+
+    run(scene)
+
+
+def test_the_course_of_a_transaction_is_told_to_its_end() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            transaction = "0x" + sign().hex()
+            sent = await caller.request("eth_sendRawTransaction", transaction)
+            course = await caller.request("qp_subscribe", "transaction", sent)
+            assert [status["stage"] for _, status in await caller.hear_notifications(1)] == [
+                "admitted"
+            ]
+            cluster.seal({0: [Did(sign())]})
+            assert [status["stage"] for _, status in await caller.hear_notifications(1)] == [
+                "committed"
+            ]
+            refusal = await caller.request("qp_unsubscribe", course)
+            assert refusal["message"] == "subscription not found"
+
+    run(scene)
+
+
+def test_the_cluster_is_told_at_once_and_after_each_change() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            await caller.request("qp_subscribe", "cluster")
+            ((_, before),) = await caller.hear_notifications(1)
+            cluster.seal({0: []})
+            view = cluster.cluster_view()._replace(trouble="the disk is full")
+            cluster.cluster_view = lambda: view  # type: ignore[method-assign]
+            ((_, after),) = await caller.hear_notifications(1)
+            assert after == before | {"trouble": "the disk is full"}
+
+    run(scene)
+
+
+def test_nothing_is_told_after_the_end_of_a_subscription() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            first = await caller.request("eth_subscribe", "newHeads")
+            second = await caller.request("eth_subscribe", "newHeads")
+            assert await caller.request("eth_unsubscribe", first) is True
+            cluster.seal({0: []})
+            cluster.seal({0: []})
+            assert [told for told, _ in await caller.hear_notifications(2)] == [second, second]
+
+    run(scene)
+
+
+def test_a_subscription_is_answered_before_its_notifications() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            for _ in range(20):
+                await caller.send("eth_subscribe", "syncing")
+                answer, publisher = await caller.hear(), await caller.hear()
+                assert publisher["params"] == {"subscription": answer["result"], "result": False}
+
+    run(scene)
+
+
+def test_a_block_may_have_more_logs_than_a_search_or_an_outbox(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(outbox, "UNREAD_NOTIFICATION_BYTES_MAX", 2**19)
+
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            await caller.request("eth_subscribe", "logs")
+            cluster.seal({1: [Did(sign(), logs=(transfer_log(1),) * 10_500)]})
+            seal_log(cluster, 2)
+            heard = await caller.hear_notifications(10_501)
+            assert [int(log["logIndex"], 16) for _, log in heard] == [*range(10_500), 0]
+
+    run(scene)
+
+
+def test_a_client_that_wants_the_same_logs_too_often_is_disconnected(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(log_feeds, "REPEATED_LOGS_MAX", 1)
+
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as greedy, calling(url) as modest:
+            for _ in range(2):
+                await greedy.request("eth_subscribe", "logs")
+            await modest.request("eth_subscribe", "logs", {"address": "0x" + "99" * 20})
+            seal_log(cluster, 1)
+            await greedy.hear_notifications(2)
+            cluster.seal({1: [Did(sign(nonce=2), logs=(transfer_log(2), transfer_log(3)))]})
+            while (await greedy.socket.receive(timeout=20)).data is not None:
+                pass
+            assert await modest.request("eth_chainId")
+
+    run(scene)
+
+
+def test_the_subscribers_of_a_reporter_that_fails_are_disconnected(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller, calling(url) as other:
+            await caller.request("eth_subscribe", "newHeads")
+            await other.request("eth_subscribe", "syncing")
+            monkeypatch.setattr(cluster, "root_blocks", None)
+            cluster.seal({0: []})
+            assert (await caller.socket.receive(timeout=20)).data is None
+            assert await other.request("eth_chainId")
+
+    run(scene)
+    assert [message.split(";")[0] for message in caplog.messages] == ["a reporter has failed"]

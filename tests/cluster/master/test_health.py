@@ -1,0 +1,61 @@
+"""Gateways hear from the master who is there, and what the replicas do."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from cluster.bus.connection import connect
+from quarkparsec.wire.member_status import (
+    Condition,
+    ProcessView,
+    ReplicaStage,
+    SlaveReport,
+    StandbyReport,
+)
+from quarkparsec.wire.session import Role
+from tests.cluster.bus.test_connection import Recorder
+from tests.cluster.moving_cluster import running, until
+from tests.cluster.one_loop import make_identity
+
+
+def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -> None:
+    async def scene() -> None:
+        identity = make_identity(tmp_path)
+        async with running(identity) as cluster:
+            root = cluster.router.root
+
+            def slaves() -> list[ProcessView]:
+                return [one for one in root.member_status.processes if one.kind == "slave"]
+
+            await until(
+                lambda: all(one.away_since_s is None for one in slaves()) and slaves() != []
+            )
+            await until(
+                lambda: (
+                    {one.stage for shard in root.member_status.replicas for one in shard}
+                    == {ReplicaStage.LEADING}
+                )
+            )
+
+    asyncio.run(scene())
+
+
+@pytest.mark.parametrize(
+    ("role", "report"),
+    [(Role.GATEWAY, SlaveReport([], Condition())), (Role.SLAVE, StandbyReport(1))],
+)
+def test_a_report_of_another_kind_of_process_ends_its_connection(
+    tmp_path: Path, role: Role, report: SlaveReport | StandbyReport
+) -> None:
+    async def scene() -> None:
+        identity = make_identity(tmp_path)
+        async with running(identity):
+            where, credentials = identity.config.masters[0], identity.credentials(role, "slave-0")
+            stranger = await connect(where.host, where.port, credentials, Recorder())
+            stranger.notify(report)
+            await asyncio.wait_for(stranger.lost.wait(), 10)
+
+    asyncio.run(scene())

@@ -1,0 +1,52 @@
+"""A gateway remembers its latest transactions, and offers them to a new leader."""
+
+from __future__ import annotations
+
+from quarkparsec.gateway.resubmission import LocalTransactions, that_returned, with_new_leaders
+from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
+from quarkparsec.root.topology import SlavePlace, first_topology
+from quarkparsec.types import Hash32, ShardId
+
+SLAVES = tuple(
+    SlavePlace(name, "127.0.0.1", port) for port, name in enumerate(("ann", "bob", "cat"))
+)
+
+
+def hash_of(number: int) -> Hash32:
+    return Hash32(number.to_bytes(32, "big"))
+
+
+def test_a_new_leader_is_offered_only_its_own_shards_transactions_in_order() -> None:
+    local = LocalTransactions()
+    for number in range(6):
+        local.note(0, hash_of(number), bytes((number,)), ShardId(number % 2), 2)
+    assert local.of([ShardId(1)]) == [b"\x01", b"\x03", b"\x05"]
+
+
+def test_a_new_half_is_offered_what_its_whole_had() -> None:
+    local = LocalTransactions()
+    for number in range(4):
+        local.note(0, hash_of(number), bytes((number,)), ShardId(number % 2), 2)
+    assert local.of([ShardId(2), ShardId(4)]) == [b"\x00", b"\x02"]
+
+
+def test_only_the_latest_are_remembered_and_not_for_ever() -> None:
+    local = LocalTransactions()
+    for number in range(RESUBMISSIONS_MAX + 1):
+        local.note(0, hash_of(number), number.to_bytes(3, "big"), ShardId(0), 1)
+    assert len(local.of([ShardId(0)])) == RESUBMISSIONS_MAX
+    local.note(RESUBMISSION_MS + 1, hash_of(0), b"new", ShardId(0), 1)
+    assert local.of([ShardId(0)]) == [b"new"]
+
+
+def test_a_changed_leader_is_noticed_and_a_split_is_not_one() -> None:
+    before = first_topology(SLAVES, 2, 3)
+    assert with_new_leaders(None, before) == []
+    assert with_new_leaders(before, before.divided()) == []
+    assert with_new_leaders(before, before.led(ShardId(1), "ann")) == [1]
+
+
+def test_any_shard_may_have_been_away_while_the_gateway_heard_nothing() -> None:
+    one, two, three = map(ShardId, (1, 2, 3))
+    assert that_returned({one, two}, {two, three}, 4) == [1]
+    assert that_returned(None, {two}, 4) == [0, 1, 3]

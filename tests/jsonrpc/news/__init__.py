@@ -1,1 +1,0 @@
-"""Mirrors `quarkparsec/jsonrpc/news`."""

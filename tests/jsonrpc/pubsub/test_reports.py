@@ -1,0 +1,46 @@
+"""Reports have what the methods answer."""
+
+from __future__ import annotations
+
+import asyncio
+
+import orjson
+
+from quarkparsec.jsonrpc.pubsub.reports import (
+    cluster_report,
+    course_report,
+    head_report,
+)
+from quarkparsec.types import Hash32
+from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
+
+
+def test_a_head_is_the_header_of_its_block(door: Door, cluster: MemoryCluster) -> None:
+    head = orjson.loads(head_report(cluster.head()))
+    block = door.request("eth_getBlockByNumber", "latest", False)
+    assert head.items() <= block.items()
+    assert set(block) - set(head) == {"size", "transactions", "uncles", "withdrawals"}
+
+
+def test_a_course_ends_when_the_transaction_is_committed_or_refused(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    sent = door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
+    transaction_hash = Hash32(bytes.fromhex(sent[2:]))
+    before = asyncio.run(course_report(cluster, transaction_hash))
+    assert (orjson.loads(before.encoded)["stage"], before.is_final) == ("admitted", False)
+    cluster.seal({0: [Did(sign(nonce=6))]})
+    after = asyncio.run(course_report(cluster, transaction_hash))
+    assert (orjson.loads(after.encoded)["stage"], after.is_final) == ("committed", True)
+    assert orjson.loads(after.encoded) == door.request("qp_getTransactionStatus", sent)
+
+
+def test_an_unknown_transaction_may_still_arrive(cluster: MemoryCluster) -> None:
+    assert asyncio.run(course_report(cluster, Hash32(bytes(32)))) == (b"null", False)
+
+
+def test_a_new_block_is_no_notifications_about_the_cluster(cluster: MemoryCluster) -> None:
+    before = asyncio.run(cluster_report(cluster))
+    cluster.seal({0: [Did(sign(nonce=6))]})
+    assert asyncio.run(cluster_report(cluster)) == before
+    assert orjson.loads(before.encoded)["shards"][1]["slave"] == "slave-1"

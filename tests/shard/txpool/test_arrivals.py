@@ -1,0 +1,54 @@
+"""Arrivals: each is told once, as long as somebody asks."""
+
+from __future__ import annotations
+
+import pytest
+
+from quarkparsec.limits import ARRIVALS_MS
+from quarkparsec.shard.txpool import arrivals as arrivals_module
+from quarkparsec.shard.txpool.arrivals import Arrivals
+
+SENDER = b"s" * 20
+
+
+def raws(arrivals: Arrivals, now_ms: int, after: int) -> list[bytes]:
+    return [each.raw for each in arrivals.after(now_ms, after).arrivals]
+
+
+def test_each_arrival_is_told_once_even_within_the_same_millisecond() -> None:
+    arrivals = Arrivals()
+    first = arrivals.after(5, None)
+    assert first.arrivals == []
+    for raw in (b"1", b"2"):
+        arrivals.note(5, raw, SENDER)
+    second = arrivals.after(5, first.last)
+    assert [each.raw for each in second.arrivals] == [b"1", b"2"]
+    arrivals.note(5, b"3", SENDER)
+    assert raws(arrivals, 5, second.last) == [b"3"]
+    assert raws(arrivals, 5, first.last) == [b"1", b"2", b"3"]
+
+
+def test_nothing_is_remembered_unless_somebody_has_asked_lately() -> None:
+    arrivals = Arrivals()
+    arrivals.note(1, b"1", SENDER)
+    assert raws(arrivals, 1, 0) == []
+    arrivals.note(1 + ARRIVALS_MS, b"2", SENDER)
+    arrivals.note(2 + ARRIVALS_MS, b"3", SENDER)
+    assert raws(arrivals, 2 + ARRIVALS_MS, 0) == []
+
+
+def test_after_a_restart_the_numbers_go_on() -> None:
+    before, after = Arrivals(), Arrivals()
+    last = before.after(5, None).last
+    after.after(6, None)
+    after.note(6, b"1", SENDER)
+    assert raws(after, 6, last) == [b"1"]
+
+
+def test_the_oldest_arrivals_make_room(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(arrivals_module, "ARRIVALS_BYTES_MAX", 2_000)
+    arrivals = Arrivals()
+    arrivals.after(1, None)
+    for raw in (b"1" * 700, b"2" * 700, b"3" * 700):
+        arrivals.note(1, raw, SENDER)
+    assert raws(arrivals, 1, 0) == [b"2" * 700, b"3" * 700]
