@@ -74,7 +74,7 @@ def test_a_client_that_does_not_read_an_answer_is_disconnected(
 ) -> None:
     monkeypatch.setattr(outbox_module, "HTTP_PIECE_TIMEOUT_MS", 30)
     client = Client()
-    asyncio.run(outbox_to(client).handle(b"a" * HTTP_PIECE_BYTES))
+    asyncio.run(outbox_to(client).respond(b"a" * HTTP_PIECE_BYTES))
     assert client.is_gone
 
 
