@@ -6,23 +6,24 @@ an error.
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 from typing import Final
 
 import pytest
 
+from tests.settings import PREFIX, setting
+
 
 class Checkout:
     """A checkout of one GitHub repository, at the path that an environment variable names."""
 
-    def __init__(self, repository: str, variable: str) -> None:
-        path = os.environ.get(variable)
+    def __init__(self, repository: str, name: str) -> None:
+        path, variable = setting(name), PREFIX + name
         self.is_there: Final = bool(path)
         self.root: Final = Path(path or "nowhere").resolve()
         if path and not self.root.is_dir():
             raise pytest.UsageError(f"{variable}: there is no folder {path}")
-        reason = f"needs a checkout of {repository}: {variable}=its-path scripts/test"
+        reason = f"needs a checkout of {repository}: {variable}=its-path scripts/test --all"
         self.needed: Final = pytest.mark.skipif(not self.is_there, reason=reason)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import random
 from collections.abc import Iterator
 from typing import Final
@@ -14,10 +13,11 @@ from quarkparsec.jsonrpc.rpc_error import INTERNAL_ERROR
 from tests.attacks.malformed import malformed
 from tests.attacks.target import Target
 from tests.patience import PATIENCE_S
+from tests.settings import amount
 
 pytestmark = pytest.mark.processes
 
-COUNT: Final = int(os.environ.get("MALFORMED_REQUESTS", "10000"))
+COUNT: Final = amount("MALFORMED_REQUESTS", 10000)
 CLIENTS: Final = 32
 SILENCE_S: Final = 0.05
 """After this time without an answer, a client has nothing more to say and hangs up."""

@@ -17,15 +17,11 @@ from typing import Any
 import pytest
 
 from tests.clients.scene import SOMEBODY, Scene
-from tests.clients.toolbox import ALL_CLIENTS, KEYS, NODE, TOKEN, Toolbox, node_needed
+from tests.clients.toolbox import KEYS, NODE, TOKEN, Toolbox, node_needed
 from tests.patience import wait_for
 from tests.processes.running_cluster import RunningCluster
 
-pytestmark = [
-    pytest.mark.processes,
-    node_needed,
-    pytest.mark.skipif(not ALL_CLIENTS, reason="slow: QUARKPARSEC_CLIENTS=all scripts/test"),
-]
+pytestmark = [pytest.mark.processes, node_needed]
 
 
 def hardhat(toolbox: Toolbox, cluster: RunningCluster, script: str, network: str) -> None:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 from typing import TypeVar
 
-RUN_ALL = os.environ.get("QUARKPARSEC_CONFORMANCE") == "all"
+from tests.settings import setting
+
+RUN_ALL = setting("CONFORMANCE") == "all"
 
 Case = TypeVar("Case")
 

@@ -4,13 +4,12 @@ Nobody is told that a packet was dropped. Still, the chain goes on within second
 Nothing acknowledged is lost or changed, everything that clients saw has a serial order in real time, and in the end
 all replicas are equal.
 
-QP_FAULT_ROUNDS sets the number of rounds; the default is a few. The recoveries are printed with
+QUARKPARSEC_FAULT_ROUNDS sets the number of rounds; the default is a few. The recoveries are printed with
 `pytest -s`.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
@@ -24,6 +23,7 @@ from tests.hosts.running_hosts import RunningHosts, url
 from tests.processes import json_rpc
 from tests.processes.crowd import Crowd
 from tests.processes.test_replicas import check_replicas
+from tests.settings import amount
 
 MASTER_PORT, SLAVE_PORT = 18_545, 18_546
 ETCD_PORTS = (2_379, 2_380)
@@ -99,7 +99,7 @@ FAULTS: Final[list[Callable[[RunningHosts], Fault]]] = [
     nobody_hears_it,
     a_host_loses_the_masters,
 ]
-ROUNDS: Final = int(os.environ.get("QP_FAULT_ROUNDS", "3"))
+ROUNDS: Final = amount("FAULT_ROUNDS", 3)
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900 + 60 * ROUNDS)]
 

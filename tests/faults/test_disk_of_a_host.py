@@ -1,6 +1,6 @@
 """One of three hosts has a disk of its own, which fills up or loses its power. The others go on.
 
-QP_FAULT_ROUNDS sets the number of power cuts; the default is one.
+QUARKPARSEC_FAULT_ROUNDS sets the number of power cuts; the default is one.
 """
 
 from __future__ import annotations
@@ -19,10 +19,11 @@ from tests.faults.disk_image import DiskImage, mounted_image, run, try_unmount
 from tests.faults.rounds import Rounds
 from tests.faults.test_full_disk import fill
 from tests.patience import wait_for
+from tests.processes.failover import gateways, leader
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import gateways, leader
+from tests.settings import amount
 
-ROUNDS: Final = max(1, int(os.environ.get("QP_FAULT_ROUNDS", "0")) // 4)
+ROUNDS: Final = max(1, amount("FAULT_ROUNDS", 0) // 4)
 SIZE_BYTES: Final = DISK_RESERVE_BYTES + 512 * 2**20
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900 + 60 * ROUNDS)]

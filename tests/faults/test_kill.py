@@ -4,12 +4,11 @@ Nothing acknowledged is lost or changed, no nonce is used twice or skipped, and 
 that clients saw has a serial order in real time, and after every round the balances add up to the wei. At the end,
 all blocks since genesis are replayed, and give the same roots.
 
-QP_FAULT_ROUNDS sets the number of rounds; the default is a few.
+QUARKPARSEC_FAULT_ROUNDS sets the number of rounds; the default is a few.
 """
 
 from __future__ import annotations
 
-import os
 import random
 import time
 from collections.abc import Sequence
@@ -24,9 +23,10 @@ from quarkparsec.types import Epoch
 from tests.patience import wait_for
 from tests.processes.crowd import Crowd
 from tests.processes.running_cluster import RunningCluster
+from tests.settings import amount
 
-ROUNDS = int(os.environ.get("QP_FAULT_ROUNDS", "3"))
-SEED = int(os.environ.get("QP_FAULT_SEED", "1"))
+ROUNDS = amount("FAULT_ROUNDS", 3)
+SEED = amount("FAULT_SEED", 1)
 CLIENTS, HASTY = 8, 3
 EVERYTHING = "everything"
 VICTIMS: Sequence[str] = ("master-0", "slave-0", "slave-1", EVERYTHING)

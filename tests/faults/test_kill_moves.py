@@ -6,7 +6,6 @@ move is left. Everything that `test_kill` checks holds, too.
 
 from __future__ import annotations
 
-import os
 import random
 import time
 from pathlib import Path
@@ -18,8 +17,9 @@ from tests.patience import wait_for
 from tests.processes.crowd import Crowd
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
+from tests.settings import amount
 
-ROUNDS = int(os.environ.get("QP_FAULT_ROUNDS", "3"))
+ROUNDS = amount("FAULT_ROUNDS", 3)
 CLIENTS, HASTY = 8, 3
 LONGEST_MOVE_S = 1.2
 SLAVES = ("slave-0", "slave-1")

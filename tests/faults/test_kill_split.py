@@ -3,7 +3,7 @@
 Afterwards, the whole cluster has either as many shards as before or twice as many, and continues by itself. If the
 split didn't happen, it can be requested again. Everything that `test_kill` checks holds, too.
 
-QP_FAULT_ROUNDS sets the number of rounds; the default is a few.
+QUARKPARSEC_FAULT_ROUNDS sets the number of rounds; the default is a few.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ write.
 The chain goes on by itself. Nothing acknowledged is lost or changed, and everything that clients saw has a serial
 order in real time. So no process that woke up ever wrote or showed something old as the latest.
 
-QP_FAULT_ROUNDS sets the number of rounds, QP_FAULT_SEED chooses the victims. The default is a few.
+QUARKPARSEC_FAULT_ROUNDS sets the number of rounds, QUARKPARSEC_FAULT_SEED chooses the victims. The default is a few.
 The recoveries are printed with `pytest -s`.
 """
 
@@ -27,9 +27,10 @@ from tests.faults.test_damage import ruin
 from tests.faults.test_kill import SEED
 from tests.faults.test_kill_split import ask_until_split
 from tests.patience import wait_for
+from tests.processes.failover import etcd_leader, gateways, leader, paused
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import etcd_leader, gateways, leader, paused
+from tests.settings import amount
 
 HOSTS: Final = 3
 KINDS: Final = ("slave", "master", "etcd", "gateway")
@@ -185,7 +186,7 @@ FAULTS: Final[list[Callable[[Scene], None]]] = [
     a_member_of_etcd_loses_its_data,
 ]
 
-ROUNDS: Final = int(os.environ.get("QP_FAULT_ROUNDS", "5"))
+ROUNDS: Final = amount("FAULT_ROUNDS", 5)
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900 + 60 * ROUNDS)]
 

@@ -29,13 +29,14 @@ from tests.faults.test_kill import SEED, check_books
 from tests.faults.test_kill_split import ask_once
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
+from tests.processes.failover import leader
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.operator import Operator
 from tests.processes.payers import FEES, pay
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import leader
+from tests.settings import amount
 
-CUTS: Final = int(os.environ.get("QUARKPARSEC_POWER_CUTS", "6"))
+CUTS: Final = amount("POWER_CUTS", 6)
 MOMENTS: Final = (
     *("first start", "log switch", "move", "split", "flush", "compaction"),
     *("log switch", "split", "move", "log switch"),

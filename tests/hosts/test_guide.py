@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from pathlib import Path
 from typing import Any
@@ -37,7 +36,6 @@ def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
         guide.interrupt()
 
 
-@pytest.mark.skipif(not os.environ.get("RESTORE_HOSTS"), reason="slow; set RESTORE_HOSTS=1")
 def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
     with Network(3) as network:
         guide = Guide(network, tmp_path)

@@ -18,11 +18,11 @@ from cluster.config import load_config
 from cluster.master.etcd import Access, Etcd, get
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for
+from tests.processes.failover import gateways, leader, paused, replace_leader, until_replaced
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.payers import pay
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.running_gateway import running_gateway
-from tests.processes.succession import gateways, leader, paused, replace_leader, until_replaced
 from tests.processes.test_wallets import ALICE, BOB, FEES, send
 
 pytestmark = pytest.mark.processes

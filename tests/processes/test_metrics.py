@@ -17,9 +17,9 @@ from cluster.metrics.catalogue import Metric
 from tests.cluster.metrics.queries import ALERTS, TARGETS, Scrape
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.contracts import REMEMBERS_SENDER
+from tests.processes.failover import gateways, leader, paused
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import gateways, leader, paused
 from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, send
 
 pytestmark = pytest.mark.processes

@@ -18,10 +18,10 @@ from quarkparsec.types import ShardKey, home_key
 from tests.cluster.commands.backups.test_backup import restored
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
+from tests.processes.failover import leader, replace_leader
 from tests.processes.json_rpc import BATCH_MAX, UNAVAILABLE, Query
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import leader, replace_leader
 from tests.processes.test_wallets import FEES, GAS_PRICE, send
 from tests.processes.wallet import recipient, somebody, spelled
 from tests.runners.assembler import assemble, deploying

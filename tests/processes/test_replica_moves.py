@@ -10,10 +10,10 @@ import pytest
 from tests.faults.test_kill import check_books, pending_fees
 from tests.patience import wait_for
 from tests.processes.crowd import Crowd
+from tests.processes.failover import gateways, leader, paused
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.running_slave import running_slave
-from tests.processes.succession import gateways, leader, paused
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 

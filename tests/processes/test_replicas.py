@@ -19,48 +19,27 @@ from tests.cluster.commands.auditing.test_command import a_wei_more, audit, with
 from tests.faults.test_kill import check_books
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
+from tests.processes.failover import leader, paused
 from tests.processes.json_rpc import JsonRpc
 from tests.processes.operator import Operator
 from tests.processes.payers import Payers, pay
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import leader, paused
 from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, send
 
 pytestmark = pytest.mark.processes
 
 REPLICAS: Final = 3
 SHARDS: Final = 8
-"""After the first test."""
+"""After the split."""
 OWN_ROWS: Final = b"p:"
 """Rows with this prefix are about the replica itself."""
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
-    data = tmp_path_factory.mktemp("replicas") / "data"
-    with RunningCluster(data, "--replicas", str(REPLICAS)) as running:
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[RunningCluster]:
+    with RunningCluster(tmp_path / "data", "--replicas", str(REPLICAS)) as running:
         leader(running)
         yield running
-
-
-def test_the_shards_of_a_new_chain_split_and_go_on(cluster: RunningCluster) -> None:
-    operator, rpc = Operator(cluster), JsonRpc(cluster.url)
-    for account in ACCOUNTS:
-        pay(rpc, account, account.address, 1)
-    operator.reshard(SHARDS)
-    for account in ACCOUNTS:
-        pay(rpc, account, account.address, 1)
-    operator.wait_until_swept()
-
-
-def test_payments_continue_when_a_leading_slave_is_killed(cluster: RunningCluster) -> None:
-    wait_for(lambda: first_replicas_lead(cluster), "the first replicas don't lead")
-    victim = leaders(cluster)[0]
-    with Payers(cluster, CAROL) as payers:
-        cluster.kill(victim)
-        wait_for(lambda: victim not in leaders(cluster), "nobody else leads")
-        wait_for(lambda: first_replicas_lead(cluster), "the first replicas don't lead again")
-    payers.check()
 
 
 def test_operators_see_who_is_away_and_since_when(cluster: RunningCluster) -> None:
@@ -80,7 +59,37 @@ def test_operators_see_who_is_away_and_since_when(cluster: RunningCluster) -> No
     wait_for(lambda: not away(), "somebody is still away")
 
 
-def test_lost_replicas_are_copied_anew_and_take_part_in_a_split(cluster: RunningCluster) -> None:
+def test_replicas_stay_equal_through_a_split_a_failover_and_lost_databases(cluster) -> None:
+    split_between_payments(cluster)
+    kill_a_leader_during_payments(cluster)
+    lose_two_replicas(cluster)
+    wait_for(lambda: len(set(leaders(cluster))) == REPLICAS, "the leaders aren't spread")
+    cluster.stop()
+    check_replicas(cluster.data_dir, SHARDS)
+    check_that_the_audit_names_bad_replicas(cluster)
+
+
+def split_between_payments(cluster: RunningCluster) -> None:
+    operator, rpc = Operator(cluster), JsonRpc(cluster.url)
+    for account in ACCOUNTS:
+        pay(rpc, account, account.address, 1)
+    operator.reshard(SHARDS)
+    for account in ACCOUNTS:
+        pay(rpc, account, account.address, 1)
+    operator.wait_until_swept()
+
+
+def kill_a_leader_during_payments(cluster: RunningCluster) -> None:
+    wait_for(lambda: first_replicas_lead(cluster), "the first replicas don't lead")
+    victim = leaders(cluster)[0]
+    with Payers(cluster, CAROL) as payers:
+        cluster.kill(victim)
+        wait_for(lambda: victim not in leaders(cluster), "nobody else leads")
+        wait_for(lambda: first_replicas_lead(cluster), "the first replicas don't lead again")
+    payers.check()
+
+
+def lose_two_replicas(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     receipt = send(w3, ALICE, to=BOB.address, value=1, **FEES)
     first, second, _ = leaders(cluster)[:3]
@@ -93,13 +102,7 @@ def test_lost_replicas_are_copied_anew_and_take_part_in_a_split(cluster: Running
     assert w3.eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
 
 
-def test_all_replicas_are_equal_at_the_end(cluster: RunningCluster) -> None:
-    wait_for(lambda: len(set(leaders(cluster))) == REPLICAS, "the leaders aren't spread")
-    cluster.stop()
-    check_replicas(cluster.data_dir, SHARDS)
-
-
-def test_the_audit_says_which_replica_is_damaged_or_missing(cluster: RunningCluster) -> None:
+def check_that_the_audit_names_bad_replicas(cluster: RunningCluster) -> None:
     check_books(cluster.data_dir, whole=True)
     with_store(folder(cluster, "slave-2", 0), a_wei_more)  # a follower
     shutil.rmtree(folder(cluster, "slave-0", 1))

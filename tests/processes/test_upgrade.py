@@ -2,12 +2,11 @@
 
 The next release is a copy of this code with a higher protocol, a new field, a new notice and a new request.
 
-QP_UPGRADES sets how many of the nine processes are upgraded. The default is one of each kind.
+QUARKPARSEC_UPGRADES sets how many of the nine processes are upgraded. The default is one of each kind.
 """
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 import sys
@@ -34,10 +33,11 @@ from tests.faults.rounds import Rounds
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.settings import amount
 
 pytestmark = pytest.mark.processes
 
-UPGRADES: Final = int(os.environ.get("QP_UPGRADES", "3"))
+UPGRADES: Final = amount("UPGRADES", 3)
 NEXT: Final = "99.0.0"
 REFUSAL: Final = f"has data format 99, from a newer release; release {RELEASE} reads only format"
 

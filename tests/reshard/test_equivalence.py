@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from typing import NamedTuple
 from unittest.mock import patch
 
@@ -16,8 +15,9 @@ from tests.reshard import programs
 from tests.reshard.scenery import entries
 from tests.reshard.shards import Ending, Shards
 from tests.reshard.signing import Wish
+from tests.settings import amount
 
-ROUNDS = int(os.environ.get("QUARKPARSEC_RESHARD_ROUNDS", "60"))
+ROUNDS = amount("RESHARD_ROUNDS", 60)
 
 
 class Run(NamedTuple):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from unittest.mock import patch
 
 import pytest
@@ -19,10 +18,11 @@ from tests.reshard.shards import Shards
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
 from tests.serializability.violation import require
+from tests.settings import amount
 from tests.shard.programs import calling
 from tests.simulation.sabotage_lanes import PATCHES
 
-ROUNDS = int(os.environ.get("QUARKPARSEC_RESHARD_ROUNDS", "60"))
+ROUNDS = amount("RESHARD_ROUNDS", 60)
 
 UNREHEARSED_RUNS_MAX = 8 * ABANDONED_RUNS_MAX
 """Without dry runs, a deep program may need more runs than usual. But each run must find something new."""

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import os
 from typing import Final
 
 import pytest
 
 from quarkparsec.types import ShardId
+from tests.settings import setting
 from tests.simulation.faults import Faults
 from tests.simulation.small_work import SEED, work
 from tests.simulation.world import MASTER, Machines, World
 
 PROCESSES: Final = (MASTER, "shard 0", "shard 1", "shard 2", "shard 3")
-IS_DEEP: Final = "SIMULATION_SEEDS" in os.environ
+IS_DEEP: Final = setting("SIMULATION_SEEDS") is not None
 """Run each step with and without a power cut. By default, they alternate."""
 
 

@@ -6,18 +6,18 @@ because a master that crashes may forget a split that it has accepted.
 
 from __future__ import annotations
 
-import os
 from typing import Final
 
 import pytest
 
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.stored import read_place
+from tests.settings import setting
 from tests.simulation.faults import Faults
 from tests.simulation.split_work import GROUPS, SEED, SHARD_COUNT, work
 from tests.simulation.world import MASTER, Machines, World
 
-IS_DEEP: Final = "SIMULATION_SEEDS" in os.environ
+IS_DEEP: Final = setting("SIMULATION_SEEDS") is not None
 """Run every step, with and without a power cut. By default, run some steps and alternate."""
 MASTER_STRIDE: Final = 1 if IS_DEEP else 7
 SHARD_STRIDE: Final = 1 if IS_DEEP else 14

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from typing import Final
 
 import pytest
@@ -19,6 +18,7 @@ from quarkparsec.wire.development import (
     Settings,
     TakeSnapshot,
 )
+from tests.settings import setting
 from tests.simulation.contracts import TILL
 from tests.simulation.playground import SHARDS, Playground
 from tests.simulation.scenery import factory_of, ledger_of
@@ -26,7 +26,7 @@ from tests.simulation.wallet import wallets
 
 ALICE, BOB = (each[0] for each in wallets(SHARDS, 3).values())
 RICH: Final = 10**30
-STRIDE: Final = 1 if "SIMULATION_SEEDS" in os.environ else 9
+STRIDE: Final = 1 if setting("SIMULATION_SEEDS") is not None else 9
 """Every so many steps, a process crashes."""
 
 

@@ -3,7 +3,6 @@ not at all."""
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Set
 from random import Random
 from typing import Any, Final
@@ -16,10 +15,11 @@ from quarkparsec.moving.states import SlaveDown, WritingTopology
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveStage
+from tests.settings import setting
 from tests.simulation.moving.facts import MASTER, SLAVES, Wrong
 from tests.simulation.moving.world import Crash, World
 
-IS_DEEP: Final = "SIMULATION_SEEDS" in os.environ
+IS_DEEP: Final = setting("SIMULATION_SEEDS") is not None
 SEEDS: Final = range(100 if IS_DEEP else 6)
 PAIRS: Final = 20_000 if IS_DEEP else 1_000
 """Runs in which two processes crash."""

@@ -1,20 +1,19 @@
 """With three masters and three replicas of each shard, nothing is lost, and the chain goes on.
 
-SIMULATION_SEEDS=2000 runs that many seeds instead of a few.
+QUARKPARSEC_SIMULATION_SEEDS=2000 runs that many seeds instead of a few.
 """
 
 from __future__ import annotations
 
-import os
-
 import pytest
 
 from tests.plants import expect
+from tests.settings import amount
 from tests.simulation.replicas.planted import PLANTED
 from tests.simulation.replicas.world import ReplicatedWorld
 from tests.simulation.symptoms import REPLICA_SYMPTOMS
 
-SEEDS = int(os.environ.get("SIMULATION_SEEDS", "12"))
+SEEDS = amount("SIMULATION_SEEDS", 12)
 SEEDS_PER_TEST = 4
 SEEDS_UNTIL_FOUND = 40
 

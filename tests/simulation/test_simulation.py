@@ -1,6 +1,6 @@
 """The promises hold in every simulated run, and the checkers notice planted bugs.
 
-SIMULATION_SEEDS=20000 runs that many seeds instead of 60, and finds each planted bug with and without shuffling. Add
+QUARKPARSEC_SIMULATION_SEEDS=20000 runs that many seeds instead of 60, and finds each planted bug with and without shuffling. Add
 a failing seed to seeds/.
 """
 
@@ -16,12 +16,13 @@ import pytest
 
 from quarkparsec.chain.genesis import Shuffle
 from tests.plants import expect
+from tests.settings import amount
 from tests.simulation.planted import FOUND_BY, PLANTED
 from tests.simulation.symptoms import SYMPTOMS
 from tests.simulation.world import SHUFFLES, Outcome, simulate
 
 SEEDS_BY_DEFAULT = 60
-SEEDS = int(os.environ.get("SIMULATION_SEEDS", SEEDS_BY_DEFAULT))
+SEEDS = amount("SIMULATION_SEEDS", SEEDS_BY_DEFAULT)
 SEEDS_PER_TEST = 15
 SEEDS_UNTIL_FOUND = 500
 

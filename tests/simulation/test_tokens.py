@@ -1,23 +1,23 @@
 """A token in Lua keeps its supply, to the last unit, in every block, despite crashes, lost messages and splits.
 
-SIMULATION_SEEDS runs that many seeds instead of 30.
+QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 30.
 """
 
 from __future__ import annotations
 
-import os
 from random import Random
 
 import pytest
 
 from tests.plants import expect
+from tests.settings import amount
 from tests.simulation.sabotage_rows import ROW_PATCHES
 from tests.simulation.symptoms import ROW_SYMPTOMS
 from tests.simulation.tokens import token_traffic
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, Outcome, World
 
-SEEDS = int(os.environ.get("SIMULATION_SEEDS", "30"))
+SEEDS = amount("SIMULATION_SEEDS", 30)
 SEEDS_PER_TEST = 15
 SEEDS_UNTIL_FOUND = 200
 

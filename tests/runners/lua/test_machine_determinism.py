@@ -1,6 +1,6 @@
 """A program does the same in every process, whatever has run there before.
 
-`LUA_PROGRAMS=100000 pytest tests/runners/lua/test_machine_determinism.py` tries more programs than the usual 200.
+`QUARKPARSEC_LUA_PROGRAMS=100000 pytest tests/runners/lua/test_machine_determinism.py` tries more programs than the usual 200.
 """
 
 from __future__ import annotations
@@ -14,9 +14,10 @@ from pathlib import Path
 import pytest
 
 from quarkparsec.runners.lua.translator import Refusal, Translator
+from tests.settings import amount
 
 ROOT = Path(__file__).parents[3]
-PROGRAMS = int(os.environ.get("LUA_PROGRAMS", "200"))
+PROGRAMS = amount("LUA_PROGRAMS", 200)
 
 
 def outcomes(count: int, past: int, bug: str = "") -> list[str]:

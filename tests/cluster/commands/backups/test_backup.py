@@ -30,11 +30,11 @@ from quarkparsec.wire.copies import Row
 from tests.cluster.commands.backups.test_backup_file import read
 from tests.cluster.local.test_layout import ORDINARY
 from tests.processes.crowd import ACCOUNTS, Crowd
+from tests.processes.failover import leader
 from tests.processes.json_rpc import JsonRpc
 from tests.processes.operator import Operator
 from tests.processes.payers import pay
 from tests.processes.running_cluster import RunningCluster
-from tests.processes.succession import leader
 
 pytestmark = pytest.mark.processes
 
