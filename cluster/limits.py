@@ -88,9 +88,9 @@ STOP_TIMEOUT_MS: Final = 10_000
 LAST_BREATH_MS: Final = 3_000
 """A killed process may take this long to release its data directory, because it has a lot of memory."""
 
-COPY_TRIES_MAX: Final = 20
-"""Attempts to copy a database while compactions still change it. A compaction takes milliseconds, and they end when
-nobody writes."""
+COPY_TRIES_MAX: Final = 100
+"""Attempts to copy a database while compactions still change it. A busy database replaces files many times a second,
+and an attempt takes milliseconds."""
 
 CONNECT_TIMEOUT_MS: Final = 2_000
 """A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""

@@ -33,26 +33,21 @@ from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.codec import rlp
 from quarkparsec.errors import (
     InvalidInput,
-    QuarkparsecError,
     Unavailable,
 )
 from quarkparsec.jsonrpc.arguments.block import is_committed
 from quarkparsec.jsonrpc.node import (
-    Accesses,
-    Acknowledged,
-    CallRequest,
     ClusterView,
     Made,
     MinedLog,
     NewArrivals,
     ShardLoad,
     ShardStatus,
-    Simulation,
     SlaveStatus,
     TransactionStatus,
 )
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
-from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
+from quarkparsec.jsonrpc.quotas import LogResults
 from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadSize
 from quarkparsec.queries.query import Query, Result
@@ -61,7 +56,6 @@ from quarkparsec.root.blocks import swept_percent
 from quarkparsec.types import (
     Address,
     Epoch,
-    Gas,
     Hash32,
     Recipient,
     ShardId,
@@ -70,12 +64,10 @@ from quarkparsec.types import (
 from quarkparsec.wire import queries
 from quarkparsec.wire.development import CarriedOut, Drop, Order, ReadSettings, Settings
 from quarkparsec.wire.operations import Moves, Operation, Reshard, Resharded
-from quarkparsec.wire.simulation import SimulatedBlock
-from quarkparsec.wire.traces import Trace, TraceOptions
 
 
 class ClusterNode:
-    """An `Operator` and an `DevApi` that uses a router and an admission."""
+    """An `Operator` and a `DevApi` that uses a router and an admission."""
 
     def __init__(
         self, identity: Identity, router: Router, admission: Admission, version: str
@@ -86,13 +78,17 @@ class ClusterNode:
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search)
-        self._calls: Final = RemoteCalls(router)
-        self.read_cache: Final = ReadCache(router)
-        self._filters: Final = SharedFilters(router.slaves)
-        self._traces: Final = RemoteTraces(router, self._calls)
         self._workbench: Final = Workbench()
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
+        self.read_cache: Final = ReadCache(router)
+        calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
+        traces = RemoteTraces(router, calls)
+        self.submit = admission.submit
+        self.read_filter, self.write_filter = filters.read, filters.write
+        self.call, self.estimate_gas = calls.call, calls.estimate_gas
+        self.list_accesses, self.simulate = calls.list_accesses, calls.simulate
+        self.traces, self.trace_call = traces.of_block, traces.of_call
 
     def close(self) -> None:
         """Stop the thread for large answers."""
@@ -204,9 +200,6 @@ class ClusterNode:
 
     # --- transactions and logs
 
-    async def submit(self, raws: Sequence[bytes]) -> Sequence[Acknowledged | QuarkparsecError]:
-        return await self._admission.submit(raws)
-
     async def find_transaction(
         self, transaction_hash: Hash32
     ) -> MinedTransaction | BodyEntry | None:
@@ -263,42 +256,6 @@ class ClusterNode:
             (log for part in parts for log in part),
             key=lambda log: (log.block.epoch, log.block.shard_id, log.log_index),
         )
-
-    # --- filters
-
-    async def read_filter(self, name: bytes) -> queries.StoredFilter | None:
-        return await self._filters.read(name)
-
-    async def write_filter(self, order: queries.WriteFilter) -> bool:
-        return await self._filters.write(order)
-
-    # --- execution
-
-    async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
-        return await self._calls.call(request, epoch)
-
-    async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
-        return await self._calls.estimate_gas(request, epoch)
-
-    async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
-        return await self._calls.list_accesses(request, epoch)
-
-    async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
-        return await self._calls.simulate(wanted, epoch)
-
-    # --- traces
-
-    async def traces(
-        self,
-        block: RootBlock,
-        wanted: MinedTransaction | None,
-        options: TraceOptions,
-        results: TraceResults,
-    ) -> Sequence[Trace]:
-        return await self._traces.of_block(block, wanted, options, results)
-
-    async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
-        return await self._traces.of_call(request, epoch, options)
 
     # --- operators
 

@@ -33,7 +33,6 @@ from cluster.logs import REPORT_BUG
 from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.open_files import allow_open_files
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.fast_path import fast_paths_of
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
@@ -42,7 +41,7 @@ from quarkparsec.jsonrpc.methods.table import METHODS, methods_of
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
-from quarkparsec.jsonrpc.service import Service
+from quarkparsec.jsonrpc.service import Answers, Service
 from quarkparsec.types import ShardKey
 from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
@@ -185,13 +184,11 @@ def _answer(
     cluster: ClusterNode,
     meter: GatewayMeter | None = None,
 ) -> Response:
-    fast_paths = fast_paths_of(cluster.read_cache) if node is cluster else {}  # not under a key
     service = Service(
         node,
         methods,
         together=_together,
         report_fault=_report_fault,
-        fast_paths=fast_paths,
         counts=meter.requests if meter else None,
     )
 
@@ -207,7 +204,7 @@ def _answer(
     return answer
 
 
-async def _together(work: Sequence[Coroutine[Any, Any, list[bytes]]]) -> Sequence[list[bytes]]:
+async def _together(work: Sequence[Coroutine[Any, Any, Answers]]) -> Sequence[Answers]:
     return await asyncio.gather(*work)
 
 

@@ -19,13 +19,13 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import (
     Accesses,
     CallFailed,
-    CallRequest,
     ContractElsewhere,
     ExecutionReverted,
     Simulation,
     SimulationBlock,
     SimulationRefused,
 )
+from quarkparsec.runners.call_message import CallMessage, encode_call
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, shard_of
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.queries import (
@@ -35,7 +35,6 @@ from quarkparsec.wire.queries import (
     EstimateGas,
     ListAccesses,
     ReadOnlyCall,
-    UnsignedCall,
 )
 from quarkparsec.wire.simulation import (
     PlannedBlock,
@@ -57,23 +56,23 @@ class RemoteCalls:
     def __init__(self, router: Router) -> None:
         self._router: Final = router
 
-    async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
         environment = await self._environment(epoch)
         return (await self._run(ReadOnlyCall, request, environment)).output
 
-    async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
+    async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         """The lowest gas limit with which a call succeeds. Raises the same errors as `Node.call`."""
         environment = _in_next_second(await self._environment(epoch))
         return Gas((await self._run(EstimateGas, request, environment)).gas_used)
 
-    async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
+    async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         """What a call accesses. Raises the same errors as `Node.list_accesses`."""
         environment = await self._environment(epoch)
         answer, _ = await self._ask(ListAccesses, AccessesResponse, request, environment)
         return Accesses(answer.access_list, answer.gas_used, answer.error)
 
-    async def trace(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def trace(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
         """Run a call under the eyes of a tracer. Raises Rejected, Unavailable."""
         environment = await self._environment(epoch)
         kind = partial(TraceCall, options=options)
@@ -111,7 +110,7 @@ class RemoteCalls:
     async def _run(
         self,
         kind: type[ReadOnlyCall | EstimateGas],
-        request: CallRequest,
+        request: CallMessage,
         environment: BlockEnvironment,
     ) -> CallResponse:
         answer, key = await self._ask(kind, CallResponse, request, environment)
@@ -125,7 +124,7 @@ class RemoteCalls:
         self,
         kind: Callable[..., ReadOnlyCall | EstimateGas | ListAccesses | TraceCall],
         answer_kind: type[Response],
-        request: CallRequest,
+        request: CallMessage,
         environment: BlockEnvironment,
     ) -> tuple[Response, ShardKey]:
         """The answer, and the key of the call's frames. If shards are split or moved meanwhile, start over."""
@@ -134,7 +133,7 @@ class RemoteCalls:
             (key,) = await self._router.keys_of_calls([request])
             shard_count = self._router.root.head().shard_count
             shard_id = shard_of(key, shard_count)
-            call, client = _unsigned(request, key), request.client
+            call, client = encode_call(request, key), request.client
             query = kind(shard_id, shard_count, call, environment, client, request.overrides)
             return await self._router.slaves.request_replica(shard_id, query, answer_kind), key
 
@@ -169,7 +168,7 @@ def _planned(
                 block.overrides,
                 tuple(
                     [
-                        PlannedCall(_unsigned(call.request, key), call.nonce, call.gas_limit)
+                        PlannedCall(encode_call(call.request, key), call.nonce, call.gas_limit)
                         for call, key in zip(block.calls, keys, strict=False)
                     ]
                 ),
@@ -188,25 +187,6 @@ def _in_next_second(environment: BlockEnvironment) -> BlockEnvironment:
     """
     return msgspec.structs.replace(
         environment, timestamp=max(environment.timestamp + 1, int(time.time()))
-    )
-
-
-def _unsigned(request: CallRequest, key: ShardKey) -> UnsignedCall:
-    return UnsignedCall(
-        sender=request.sender,
-        to=request.to or b"",
-        frame_key=key,
-        gas_limit=request.gas_limit,
-        max_fee_per_gas=to_amount(request.max_fee_per_gas),
-        max_priority_fee_per_gas=to_amount(request.max_priority_fee_per_gas),
-        value=to_amount(request.value),
-        data=request.data,
-        access_list=[(recipient, list(slots)) for recipient, slots in request.access_list],
-        authorizations=[
-            (to_amount(a.chain_id), a.recipient, a.nonce, a.parity, to_amount(a.r), to_amount(a.s))
-            for a in request.authorizations
-        ],
-        key=request.key,
     )
 
 

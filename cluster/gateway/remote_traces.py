@@ -14,10 +14,10 @@ from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.offsets import offsets, transaction_count
 from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.traces import PastBlock, Trace, TraceOptions, Traces, TraceTransactions
 
@@ -59,7 +59,7 @@ class RemoteTraces:
             ):  # an error refers to this frame, so the list would keep their traces alive
                 parts.pop().cancel()
 
-    async def of_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def of_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
         """The trace of a call. Raises Rejected, Unavailable."""
         return await self._calls.trace(request, epoch, options)
 

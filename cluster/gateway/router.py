@@ -22,7 +22,6 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
 from quarkparsec.gateway.placement import Placement
-from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
@@ -31,6 +30,7 @@ from quarkparsec.queries.accounts import ReadAccount, ReadCode
 from quarkparsec.queries.query import Query
 from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.root.topology import Topology
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import LogsResponse, QueryRequest, ReadLogs, Response, Submission
@@ -86,7 +86,7 @@ class Router:
         locations = await self.locate(self.placement.recipients_of(transactions))
         return self.placement.submissions(transactions, locations, shard_count)
 
-    async def keys_of_calls(self, calls: Sequence[CallRequest]) -> list[ShardKey]:
+    async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
         """The key of the frames of each call."""
         deciding = (self.placement.deciding(call.to, call.access_list) for call in calls)
         recipients = dict.fromkeys(recipient for some in deciding for recipient in some)

@@ -39,7 +39,7 @@ from cluster.config import (
     save_config,
 )
 from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
-from cluster.disk.copying import is_database
+from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology

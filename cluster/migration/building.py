@@ -12,8 +12,7 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from cluster.disk.checkpoint import copy_database
-from cluster.disk.copying import is_database, still
+from cluster.disk.checkpoint import copy_database, is_database, still
 from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.locating import candidates

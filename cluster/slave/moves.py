@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Final
 
 from cluster.slave.lane_links import LaneLinks
-from cluster.slave.shard_copy import QueryRequest, ShardCopy
+from cluster.slave.shard_copy import SendRequest, ShardCopy
 from cluster.slave.shard_host import ShardHost
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.snapshots import Snapshots
@@ -50,7 +50,7 @@ class SlaveMoves:
         registry: ShardRegistry,
         lanes: LaneLinks,
         given: Iterable[ShardId],
-        request_master: QueryRequest,
+        request_master: SendRequest,
         tell_master: Callable[[Message], None],
     ) -> None:
         """`given` are the shards that this slave holds according to the saved topology."""

@@ -15,9 +15,9 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
-from cluster.disk.checkpoint import divide_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
+from cluster.disk.splitting import split_database
 from cluster.driver import Driver
 from cluster.limits import HEAVY_QUERIES_MAX
 from quarkparsec.chain.genesis import Genesis
@@ -165,7 +165,7 @@ class OpenShard(ABC):
             created(effect.shard_id)
             self.driver.step(DatabaseSplit(effect.shard_id))
 
-        self.driver.do(lambda: divide_database(self.store.path, half, effect.born), then)
+        self.driver.do(lambda: split_database(self.store.path, half, effect.born), then)
 
     async def _until(self, holds: Callable[[], bool]) -> None:
         if holds():

@@ -15,8 +15,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncGenerator
-from typing import Final
+from collections.abc import Awaitable, Callable, Mapping
+from inspect import isawaitable
+from typing import Any, Final
 
 from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
@@ -33,6 +34,7 @@ from cluster.slave.open_shard import OpenShard
 from cluster.slave.scrubber import Scrubber
 from cluster.slave.shard_host import ShardHost
 from cluster.slave.shard_registry import ShardRegistry
+from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
@@ -40,9 +42,9 @@ from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.transaction_status import acknowledge, find_transaction, furthest, status_of
+from quarkparsec.shard.transaction_status import acknowledge
 from quarkparsec.shard.txpool.arrivals import Arrivals
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, Stage
+from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.development import Drop
@@ -93,6 +95,7 @@ class Slave:
         self._filters: Final = FilterStore()
         self._shortage = ""
         """What the last report said about the disk."""
+        self._handlers: Final = self._request_handlers()
 
     def start(self) -> None:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
@@ -159,27 +162,11 @@ class Slave:
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         self._check_may_ask(connection.peer, message)
-        if isinstance(message, queries.Admit):
-            return await self._admit(message)
-        if isinstance(message, queries.ReadArrivals):
-            return self._arrivals.after(_wall_clock_ms(), message.after)
-        if isinstance(message, queries.ReadFilter):
-            return queries.FilterResponse(self._filters.read(now_ms(), message.name))
-        if isinstance(message, queries.WriteFilter):
-            return queries.Written(self._filters.write(now_ms(), message))
-        if isinstance(message, queries.FindTransaction):
-            return await self._find(Hash32(message.hash), Epoch(message.epoch))
-        if isinstance(message, queries.FindStatus):
-            return await self._find_status(Hash32(message.hash), Epoch(message.epoch))
-        if isinstance(message, ReadMeasurements):
-            return self.registry.measure()
-        if isinstance(message, MakeReady):
-            await self.registry.make_ready()
-            return queries.Nothing()
+        if (handler := self._handlers.get(type(message))) is not None:
+            response = handler(message)
+            return await response if isawaitable(response) else response
         if isinstance(message, queries.AtShard):
-            host = await self._host(message)
-            with host.in_use():
-                return await self._handle_for_shard(host, message)
+            return await self._handle_for_shard(message)
         raise InvalidInput(f"a slave doesn't answer {type(message).__name__}")
 
     def closed(self, connection: Connection) -> None:
@@ -231,18 +218,40 @@ class Slave:
             await host.split_into(query.shard_count)
         return host
 
-    async def _handle_for_shard(self, host: OpenShard, message: Message) -> Message:
-        if isinstance(message, SandboxQuery):
-            return await self._calls.handle(host, message)
-        if isinstance(message, CopyQuery) and isinstance(host, ShardHost):
-            return await self.moves.handle(host, message)
-        if isinstance(message, ReadReplica):
-            return host.has()
-        if isinstance(message, Drop) and isinstance(host, ShardHost):
-            host.drop(Hash32(message.hash))
-            return queries.Nothing()
-        if isinstance(message, queries.QueryRequest):
-            return await host.handle(message)
+    def _request_handlers(self) -> Mapping[type, Callable[[Any], Message | Awaitable[Message]]]:
+        """What answers each request that isn't about one shard."""
+        lookup = TransactionLookup(self.registry)
+        return {
+            queries.Admit: self._admit,
+            queries.FindTransaction: lookup.find,
+            queries.FindStatus: lookup.find_status,
+            queries.ReadArrivals: lambda it: self._arrivals.after(_wall_clock_ms(), it.after),
+            queries.ReadFilter: lambda it: queries.FilterResponse(
+                self._filters.read(now_ms(), it.name)
+            ),
+            queries.WriteFilter: lambda it: queries.Written(self._filters.write(now_ms(), it)),
+            ReadMeasurements: lambda _: self.registry.measure(),
+            MakeReady: self._make_ready,
+        }
+
+    async def _make_ready(self, _: MakeReady) -> queries.Nothing:
+        await self.registry.make_ready()
+        return queries.Nothing()
+
+    async def _handle_for_shard(self, message: queries.AtShard) -> Message:
+        host = await self._host(message)
+        with host.in_use():
+            if isinstance(message, queries.QueryRequest):
+                return await host.handle(message)
+            if isinstance(message, SandboxQuery):
+                return await self._calls.handle(host, message)
+            if isinstance(message, CopyQuery) and isinstance(host, ShardHost):
+                return await self.moves.handle(host, message)
+            if isinstance(message, ReadReplica):
+                return host.has()
+            if isinstance(message, Drop) and isinstance(host, ShardHost):
+                host.drop(Hash32(message.hash))
+                return queries.Nothing()
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
     async def _ask_for_call(self, query: PassedOn) -> Message:
@@ -252,9 +261,7 @@ class Slave:
         holder = self.lanes.holder(ShardId(query.shard_id))
         if holder != self._name:
             return await self.lanes.request(holder, query)
-        host = await self._host(query)
-        with host.in_use():
-            return await host.handle(query)
+        return await self._handle_for_shard(query)
 
     async def _admit(self, message: queries.Admit) -> queries.Admitted:
         """Put transactions into the pools, provided that all their shards are open and the disk has room."""
@@ -293,65 +300,6 @@ class Slave:
 
     def _is_here(self, host: ShardHost) -> bool:
         return self.registry.hosts.get(host.shard_id) is host and not host.is_shut
-
-    async def _find(self, transaction_hash: Hash32, epoch: Epoch) -> queries.TransactionResponse:
-        version, heads = self.registry.version, list[int]()
-        found: queries.FoundTransaction | None = None
-        async with contextlib.aclosing(self._ready(epoch)) as hosts:
-            async for host in hosts:
-                with host.in_use():
-                    found = find_transaction(host.machine, host.blocks(), transaction_hash)
-                heads.append(host.machine.root_head.epoch)
-                if found is not None:
-                    break
-        self._check_unmoved(found, version)
-        lowest, highest = min(heads, default=epoch), max(heads, default=epoch)
-        return queries.TransactionResponse(found, lowest, highest, version)
-
-    async def _find_status(self, transaction_hash: Hash32, epoch: Epoch) -> queries.StatusResponse:
-        version, heads = self.registry.version, list[int]()
-        found: queries.FoundStatus | None = None
-        async with contextlib.aclosing(self._ready(epoch)) as hosts:
-            async for host in hosts:
-                with host.in_use():
-                    status = status_of(host.machine, host.blocks(), transaction_hash)
-                heads.append(host.machine.root_head.epoch)
-                found = furthest((found, status))
-                if found is not None and found.stage is Stage.COMMITTED:
-                    break
-        self._check_unmoved(found, version)
-        lowest, highest = min(heads, default=epoch), max(heads, default=epoch)
-        return queries.StatusResponse(found, lowest, highest, version)
-
-    async def _ready(self, epoch: Epoch) -> AsyncGenerator[ShardHost, None]:
-        """The shards, each as soon as it can see everything that it holds and has applied `epoch`.
-
-        When a shard is split, its new half gets some of the transactions in its pool. The new half has the greater
-        number and may open during the search. So the shards are taken in ascending order, and new ones are included.
-        If a shard stays down, the transaction may be there, so it isn't unknown: then this raises Unavailable at the
-        end.
-        """
-        seen: set[ShardId] = set()
-        away: Unavailable | None = None
-        while remaining := set(self.registry.shards) - seen:
-            shard_id = min(remaining)
-            seen.add(shard_id)
-            try:
-                host = await self.registry.host(shard_id)
-            except Unavailable as error:
-                away = error
-                continue
-            with host.in_use():
-                await host.caught_up()
-                await host.reached(epoch)
-                yield host
-        if away is not None:
-            raise away
-
-    def _check_unmoved(self, found: object, version: int) -> None:
-        """Raise Elsewhere if nothing was found and shards have moved: the transaction may have moved with them."""
-        if found is None and self.registry.version != version:
-            raise Elsewhere("shards have moved during the search")
 
     def _step(self, message: FromMaster | LaneMessages) -> None:
         host = self.registry.hosts.get(message.shard_id)

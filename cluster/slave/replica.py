@@ -21,11 +21,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.checkpoint import open_database
 from cluster.disk.shard_folders import ShardFolders
+from cluster.disk.splitting import open_database
 from cluster.limits import DISK_LOOK_MS, REPLICA_RETRY_MS
 from cluster.slave.follower_host import FollowerHost
-from cluster.slave.shard_copy import QueryRequest, ShardCopy
+from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Unavailable
 from quarkparsec.types import ShardId
@@ -45,8 +45,8 @@ class Replica:
         shard_id: ShardId,
         term: int,
         folders: ShardFolders,
-        request_leader: QueryRequest,
-        request_master: QueryRequest,
+        request_leader: SendRequest,
+        request_master: SendRequest,
         tell_leader: Callable[[FollowerReport], None],
         half_created: Callable[[ShardId], None],
         copied: Callable[[], None],

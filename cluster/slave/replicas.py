@@ -9,7 +9,7 @@ from typing import Any, Final, Protocol
 from cluster.disk.shard_folders import ShardFolders
 from cluster.slave.follower_host import FollowerHost
 from cluster.slave.replica import Replica
-from cluster.slave.shard_copy import QueryRequest
+from cluster.slave.shard_copy import SendRequest
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
@@ -36,7 +36,7 @@ class Replicas:
         genesis: Genesis,
         folders: ShardFolders,
         peers: Peers,
-        request_master: QueryRequest,
+        request_master: SendRequest,
         half_created: Callable[[ShardId], None],
         copied: Callable[[], None],
     ) -> None:

@@ -25,8 +25,8 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.store import Batch
 from quarkparsec.sync.block_follower import BEFORE_ALL, BlockFollower
+from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import (
     BlocksAfter,
@@ -34,10 +34,8 @@ from quarkparsec.wire.copies import (
     ReadBlocksAfter,
     ReadPool,
     ReadRootHashes,
-    ReadRows,
     RootHashes,
     Rows,
-    unpack_rows,
 )
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.moves import CopyProgress, MoveId, MoveStage
@@ -45,7 +43,7 @@ from quarkparsec.wire.queries import Encoded
 from quarkparsec.wire.root_queries import ReadRootBlock
 
 Response = TypeVar("Response")
-QueryRequest = Callable[[Message], Awaitable[Message]]
+SendRequest = Callable[[Message], Awaitable[Message]]
 """Sends a request to another process. Raises Unavailable."""
 
 
@@ -58,8 +56,8 @@ class ShardCopy:
         shard_id: ShardId,
         move: MoveId,
         path: Path,
-        ask_source: QueryRequest,
-        request_master: QueryRequest,
+        ask_source: SendRequest,
+        request_master: SendRequest,
     ) -> None:
         self._genesis: Final = genesis
         self._shard_id: Final = shard_id
@@ -72,7 +70,7 @@ class ShardCopy:
         self._store: LevelDBStore | None = None
         self._follower: BlockFollower | None = None
         self._stage = MoveStage.COPYING
-        self._rows = self._bytes = self._total_bytes = 0
+        self._snapshot: Final = SnapshotClient(shard_id, move)
         self.pool: list[Candidate] = []
         """The transactions in the shard's pool, once the copy is complete."""
 
@@ -83,9 +81,9 @@ class ShardCopy:
             self._shard_id,
             self._move,
             self._stage,
-            self._rows,
-            self._bytes,
-            max(self._total_bytes, self._bytes),
+            self._snapshot.row_count,
+            self._snapshot.size_bytes,
+            self._snapshot.total_bytes,
         )
 
     async def make(self) -> None:
@@ -130,22 +128,11 @@ class ShardCopy:
     # --- the snapshot
 
     async def _fetch(self) -> None:
-        await self._in_thread(self._open_store)
-        after = b""
-        while True:
-            rows = await self._ask(ReadRows(self._shard_id, self._move, after), Rows)
-            self._total_bytes = rows.total_bytes
-            await self._in_thread(self._put, rows.packed)
-            if not rows.last:
-                break
-            after = rows.last
+        while (request := self._snapshot.request) is not None:
+            await self._in_thread(self._put, await self._ask(request, Rows))
 
-    def _put(self, packed: bytes) -> None:
-        batch: Batch = dict(unpack_rows(packed))
-        if self._store is not None:
-            self._store.write(batch, sync=False)
-        self._rows += len(batch)
-        self._bytes += len(packed)
+    def _put(self, piece: Rows) -> None:
+        self._open_store().write(self._snapshot.take(piece), sync=False)
 
     async def _named_state_root(self) -> Hash32:
         """The state root of the copy's last block, after checking that this block is on the root chain."""

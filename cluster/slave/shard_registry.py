@@ -20,10 +20,10 @@ from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any, Final
 
-from cluster.disk.checkpoint import open_database
 from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
+from cluster.disk.splitting import open_database
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
 from cluster.identity import Identity
 from cluster.limits import POOL_PART_TRANSACTIONS
@@ -32,7 +32,7 @@ from cluster.slave.down_shards import DownShards
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.pooled import to_candidates, to_pooled
 from cluster.slave.replicas import Peers, Replicas
-from cluster.slave.shard_copy import QueryRequest
+from cluster.slave.shard_copy import SendRequest
 from cluster.slave.shard_host import ShardHost
 from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
@@ -64,7 +64,7 @@ class ShardRegistry:
         send: Callable[[FromShard | LaneMessages], None],
         dry_run: Callable[[ShardHost, StartDryRun], None],
         peers: Peers,
-        request_master: QueryRequest,
+        request_master: SendRequest,
     ) -> None:
         self.hosts: Final[dict[ShardId, ShardHost]] = {}
         """The open shards that this slave leads."""

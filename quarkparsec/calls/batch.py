@@ -22,7 +22,8 @@ from quarkparsec.limits import (
     READ_AHEAD_CALLS_MIN,
     READ_AHEAD_WORDS_MAX,
 )
-from quarkparsec.runners.evm.call import CallMessage, CallResult, call
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.call import CallResult, call
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.state.journal import Journal
@@ -55,7 +56,9 @@ def _by_function(query: BatchCalls) -> Iterable[dict[int, CallMessage]]:
     """The calls of each function of a contract, by their positions in the batch."""
     groups = defaultdict[bytes, dict[int, CallMessage]](dict)
     for index, (simple, key) in enumerate(query.calls):
-        wanted = CallMessage(simple.sender, simple.to, key, simple.gas_limit, data=simple.data)
+        wanted = CallMessage(
+            simple.sender, simple.to, simple.gas_limit, data=simple.data, frame_key=key
+        )
         groups[simple.to + simple.data[:_SELECTOR_BYTES]][index] = wanted
     return groups.values()
 

@@ -10,12 +10,12 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.chain.log import LogFilter
-from quarkparsec.chain.transaction import Authorization
 from quarkparsec.errors import Elsewhere, Rejected
 from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.call_message import CallMessage, decode_call
 from quarkparsec.runners.evm.access_list import list_accesses
-from quarkparsec.runners.evm.call import CallMessage, CallResult, call
+from quarkparsec.runners.evm.call import CallResult, call
 from quarkparsec.runners.evm.estimate import AlwaysFails, estimate_gas
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import check_target
@@ -25,8 +25,9 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.store import Reader
-from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
+from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId
 from quarkparsec.wire import queries
+from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.queries import AccessesResponse, CallResponse
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
@@ -72,7 +73,7 @@ def scene_of(
 ) -> tuple[Journal, CallMessage, BlockContext]:
     """The state and the block that a call sees, and the call itself."""
     epoch = Epoch(query.environment.epoch)
-    wanted = to_call(query.call)
+    wanted = decode_call(query.call)
     transaction = wanted.unsigned()
     view, lend = shards_of(reader, ask, query, transaction.named)
     check_target(Journal(view, view.place), transaction, chain.fork)
@@ -147,7 +148,7 @@ def block_of(
         number=environment.epoch,
         timestamp=environment.timestamp,
         gas_limit=chain.gas_limit,
-        base_fee=_wei(environment.base_fee),
+        base_fee=from_amount(environment.base_fee),
         coinbase=chain.coinbase,
         prevrandao=Hash32(environment.prevrandao),
         block_hash=lambda number: _root_hash(reader, number, environment.epoch),
@@ -162,29 +163,6 @@ def _root_hash(reader: Reader, number: int, last: int) -> Hash32 | None:
     return BlockStore(reader).root_hash(number) if number <= last else None
 
 
-def to_call(unsigned: queries.UnsignedCall) -> CallMessage:
-    """Read an unsigned call."""
-    return CallMessage(
-        sender=Recipient(unsigned.sender),
-        to=Recipient(unsigned.to) if unsigned.to else None,
-        frame_key=ShardKey(unsigned.frame_key),
-        gas_limit=Gas(unsigned.gas_limit),
-        value=_wei(unsigned.value),
-        data=unsigned.data,
-        max_fee_per_gas=_wei(unsigned.max_fee_per_gas),
-        max_priority_fee_per_gas=_wei(unsigned.max_priority_fee_per_gas),
-        access_list=tuple(
-            (Recipient(recipient), tuple(map(Slot, slots)))
-            for recipient, slots in unsigned.access_list
-        ),
-        authorizations=tuple(
-            Authorization(_wei(chain_id), Recipient(recipient), nonce, parity, _wei(r), _wei(s))
-            for chain_id, recipient, nonce, parity, r, s in unsigned.authorizations
-        ),
-        key=None if unsigned.key is None else ShardKey(unsigned.key),
-    )
-
-
 def _to_answer(journal: Journal, result: CallResult) -> CallResponse:
     """The answer for the gateway. Raises Rejected if it is too large."""
     if len(result.output) > CALL_OUTPUT_BYTES_MAX:
@@ -193,7 +171,3 @@ def _to_answer(journal: Journal, result: CallResult) -> CallResponse:
         return CallResponse(result.output, result.gas_used, "")
     stubs = [(contract, journal.key_of_code(contract)) for contract in result.stubs[:1]]
     return CallResponse(result.output, result.gas_used, result.error, *stubs)
-
-
-def _wei(encoded: bytes) -> Wei:
-    return Wei(int.from_bytes(encoded, "big"))

@@ -20,7 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from quarkparsec.calls.cluster_state import ClusterState
-from quarkparsec.calls.execution import EVERYWHERE, TIMED_OUT, block_of, shards_of, to_call
+from quarkparsec.calls.execution import EVERYWHERE, TIMED_OUT, block_of, shards_of
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny
@@ -38,13 +38,8 @@ from quarkparsec.limits import (
     SIMULATED_BYTES_MAX,
 )
 from quarkparsec.runners.block_context import BLOB_BASE_FEE_MIN, BlockContext
-from quarkparsec.runners.evm.call import (
-    CallMessage,
-    FeeCapTooLow,
-    GasTooLow,
-    call_and_keep,
-    check_fees,
-)
+from quarkparsec.runners.call_message import CallMessage, decode_call
+from quarkparsec.runners.evm.call import FeeCapTooLow, GasTooLow, call_and_keep, check_fees
 from quarkparsec.runners.evm.world import MONEY, OutOfTime
 from quarkparsec.runners.outcome import FAILURE, SUCCESS
 from quarkparsec.runners.validity import (
@@ -107,7 +102,7 @@ def simulate(
     """Run the blocks of a query. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     try:
         epoch, planned = Epoch(query.environment.epoch), planned_blocks(query)
-        calls = (to_call(each.call) for block in planned for each in block.calls)
+        calls = (decode_call(each.call) for block in planned for each in block.calls)
         named = {address for call in calls for address in call.unsigned().named}
         view, lend = shards_of(reader, ask, query, named)
         state = ClusterState(view, epoch, lend, named)
@@ -205,7 +200,7 @@ class _Simulation:
         if wanted > gas_left:
             words = f"block gas limit reached: remaining: {gas_left}, required: {wanted}"
             raise Refused(BLOCK_GAS_EXCEEDED, words)
-        call = to_call(planned.call)
+        call = decode_call(planned.call)
         call = call._replace(
             gas_limit=Gas(min(wanted, self._gas_left)), frame_key=self._frame_key(call, block)
         )

@@ -9,64 +9,66 @@ fast path leaves it to the method. So all errors, retries and waits are in one p
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from functools import partial
-from typing import Any, Protocol
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.arguments.block import BlockReference, Tag
 from quarkparsec.jsonrpc.arguments.call import CallObject
+from quarkparsec.jsonrpc.limits import FAST_PATH_REQUESTS_MAX
 from quarkparsec.jsonrpc.method import Client
+from quarkparsec.jsonrpc.node import Node
 from quarkparsec.limits import FAST_PATH_INPUT_BYTES_MAX
 from quarkparsec.queries.accounts import AccountInfo
 from quarkparsec.types import Recipient
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import SimpleCall
 
-FastPath = Callable[[Sequence[Sequence[Any]]], Awaitable[Sequence[str | None]]]
-"""The arguments of one client's requests for one method → the result of each, or None if the method has to run."""
+Requests = Sequence[Sequence[Any]]
+"""The arguments of one client's requests for one method."""
+
+SIZES: Final = range(1, FAST_PATH_REQUESTS_MAX + 1)
+"""How many requests take a fast path together."""
 
 
-class CachedReader(Protocol):
-    """Reads the state after the latest block. What it can't read quickly is missing in its answers."""
-
-    async def account_infos(
-        self, recipients: Sequence[Recipient]
-    ) -> Mapping[Recipient, AccountInfo]:
-        """The balances and nonces of some accounts."""
-
-    async def outputs(
-        self, client: str, calls: Sequence[SimpleCall]
-    ) -> Mapping[SimpleCall, bytes]:
-        """What the calls of a client return."""
+async def balances(node: Node, requests: Requests) -> list[str | None]:
+    """The results of eth_getBalance that the read cache has."""
+    return [
+        None if each is None else quantity(each.balance)
+        for each in await _account_infos(node, requests)
+    ]
 
 
-def fast_paths_of(reader: CachedReader) -> Mapping[str, FastPath]:
-    """The fast paths, by method."""
-    return {
-        "eth_getBalance": partial(
-            _read_account_infos, reader, lambda account_info: account_info.balance
-        ),
-        "eth_getTransactionCount": partial(
-            _read_account_infos, reader, lambda account_info: account_info.nonce
-        ),
-        "eth_call": partial(_call, reader),
-    }
+async def nonces(node: Node, requests: Requests) -> list[str | None]:
+    """The results of eth_getTransactionCount that the read cache has."""
+    return [
+        None if each is None else quantity(each.nonce)
+        for each in await _account_infos(node, requests)
+    ]
 
 
-async def _read_account_infos(
-    reader: CachedReader, part: Callable[[AccountInfo], int], requests: Sequence[Sequence[Any]]
-) -> list[str | None]:
-    wanted = [recipient if block is Tag.LATEST else None for recipient, block in requests]
-    found = await reader.account_infos(list(filter(None, wanted)))
-    return [quantity(part(found[each])) if each and each in found else None for each in wanted]
-
-
-async def _call(reader: CachedReader, requests: Sequence[Sequence[Any]]) -> list[str | None]:
+async def outputs(node: Node, requests: Requests) -> list[str | None]:
+    """The results of eth_call that the read cache has."""
     client: Client = requests[0][0]
     wanted = [_simple(*arguments) for _, *arguments in requests]
-    found = await reader.outputs(client.network_address, list(filter(None, wanted)))
+    found: Mapping[SimpleCall, bytes] = {}
+    if node.read_cache is not None:
+        with suppress(QuarkparsecError):
+            found = await node.read_cache.outputs(
+                client.network_address, list(filter(None, wanted))
+            )
     return [data(found[each]) if each and each in found else None for each in wanted]
+
+
+async def _account_infos(node: Node, requests: Requests) -> list[AccountInfo | None]:
+    wanted = [recipient if block is Tag.LATEST else None for recipient, block in requests]
+    found: Mapping[Recipient, AccountInfo] = {}
+    if node.read_cache is not None:
+        with suppress(QuarkparsecError):
+            found = await node.read_cache.account_infos(list(filter(None, wanted)))
+    return [found.get(each) if each else None for each in wanted]
 
 
 def _simple(wanted: CallObject, block: BlockReference, *overrides: Any) -> SimpleCall | None:

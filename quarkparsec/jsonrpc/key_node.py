@@ -13,41 +13,27 @@ confuses its networks gets an error.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, Final
 
-from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.chain_ids import key_chain_id
-from quarkparsec.chain.fork import Fork
-from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
-    CallRequest,
-    ClusterView,
-    Made,
-    MinedLog,
-    NewArrivals,
     Node,
     Simulation,
-    TransactionStatus,
 )
-from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
-from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
-from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.queries.query import Query, Result
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import (
     RECIPIENT_BYTES,
-    Address,
     Epoch,
     Gas,
-    Hash32,
     Recipient,
     ShardKey,
 )
-from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -70,6 +56,9 @@ def parse_path(path: str) -> ShardKey | None:
 class KeyNode:
     """A `Node` for one shard key, on top of the cluster's."""
 
+    read_cache: Final = None
+    """The cache knows nothing of keys."""
+
     def __init__(self, cluster: Node, key: ShardKey) -> None:
         self._cluster: Final = cluster
         self._key: Final = key
@@ -78,34 +67,9 @@ class KeyNode:
     def chain_id(self) -> int:
         return key_chain_id(self._cluster.chain_id, self._key)
 
-    @property
-    def client_version(self) -> str:
-        return self._cluster.client_version
-
-    @property
-    def fork(self) -> Fork:
-        return self._cluster.fork
-
-    @property
-    def filter_positions(self) -> FilterPositions:
-        return self._cluster.filter_positions
-
-    def entropy(self) -> bytes:
-        return self._cluster.entropy()
-
-    def head(self) -> RootBlock:
-        return self._cluster.head()
-
-    def last_seen_head(self) -> RootBlock:
-        return self._cluster.last_seen_head()
-
-    def cluster_view(self) -> ClusterView:
-        return self._cluster.cluster_view()
-
-    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
-        return await self._cluster.render_view(items, view)
-
-    # --- shards
+    def __getattr__(self, name: str) -> Any:
+        """Whatever doesn't depend on the key is the cluster's: blocks, receipts, logs, filters."""
+        return getattr(self._cluster, name)
 
     async def request(self, query: Query[Any, Result]) -> Result:
         return await self._cluster.request(query.under(self._key))
@@ -113,63 +77,19 @@ class KeyNode:
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         return await self._cluster.request_all([query.under(self._key) for query in queries])
 
-    async def address(self, recipient: Recipient) -> Address:
-        return await self._cluster.address(recipient)
-
-    # --- root blocks
-
-    async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
-        return await self._cluster.root_blocks(epochs)
-
-    async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
-        return await self._cluster.root_block_by_hash(block_hash)
-
-    # --- transactions and logs
-
     async def submit(self, raws: Sequence[bytes]) -> Sequence[Acknowledged | QuarkparsecError]:
         refusals = [self._refusal(raw) for raw in raws]
         ours = [raw for raw, refusal in zip(raws, refusals, strict=True) if refusal is None]
         outcomes = iter(await self._cluster.submit(ours))
         return [next(outcomes) if refusal is None else refusal for refusal in refusals]
 
-    async def find_transaction(
-        self, transaction_hash: Hash32
-    ) -> MinedTransaction | BodyEntry | None:
-        return await self._cluster.find_transaction(transaction_hash)
-
-    async def committed(
-        self, transaction_hash: Hash32, client: str, limit_ms: int
-    ) -> MinedTransaction | None:
-        return await self._cluster.committed(transaction_hash, client, limit_ms)
-
-    async def transaction_status(self, transaction_hash: Hash32) -> TransactionStatus | None:
-        return await self._cluster.transaction_status(transaction_hash)
-
-    async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
-        return await self._cluster.arrivals(after)
-
-    async def logs(
-        self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
-    ) -> Sequence[MinedLog]:
-        return await self._cluster.logs(wanted, first, last, results)
-
-    # --- filters
-
-    async def read_filter(self, name: bytes) -> StoredFilter | None:
-        return await self._cluster.read_filter(name)
-
-    async def write_filter(self, order: WriteFilter) -> bool:
-        return await self._cluster.write_filter(order)
-
-    # --- execution
-
-    async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
         return await self._cluster.call(self._own(request), epoch)
 
-    async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
+    async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         return await self._cluster.estimate_gas(self._own(request), epoch)
 
-    async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
+    async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         return await self._cluster.list_accesses(self._own(request), epoch)
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
@@ -183,23 +103,12 @@ class KeyNode:
         ]
         return await self._cluster.simulate(wanted._replace(blocks=tuple(blocks)), epoch)
 
-    # --- traces
-
-    async def traces(
-        self,
-        block: RootBlock,
-        wanted: MinedTransaction | None,
-        options: TraceOptions,
-        results: TraceResults,
-    ) -> Sequence[Trace]:
-        return await self._cluster.traces(block, wanted, options, results)
-
-    async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def trace_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
         return await self._cluster.trace_call(self._own(request), epoch, options)
 
     # --- within
 
-    def _own(self, request: CallRequest) -> CallRequest:
+    def _own(self, request: CallMessage) -> CallMessage:
         return request._replace(key=self._key) if request.key is None else request
 
     def _refusal(self, raw: bytes) -> QuarkparsecError | None:

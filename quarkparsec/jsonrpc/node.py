@@ -29,12 +29,14 @@ from msgspec import Struct
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import Log, LogFilter
-from quarkparsec.chain.transaction import AccessList, Authorization
+from quarkparsec.chain.transaction import AccessList
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
+from quarkparsec.queries.accounts import AccountInfo
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import (
     Address,
     Epoch,
@@ -45,13 +47,12 @@ from quarkparsec.types import (
     ShardId,
     ShardKey,
     Stage,
-    Wei,
 )
 from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.member_status import MemberStatus
 from quarkparsec.wire.operations import Moves, Operation
-from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
-from quarkparsec.wire.queries import StoredFilter, WriteFilter
+from quarkparsec.wire.overrides import Overrides
+from quarkparsec.wire.queries import SimpleCall, StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -125,33 +126,10 @@ class MinedLog(NamedTuple):
     log: Log
 
 
-class CallRequest(NamedTuple):
-    """An unsigned transaction for eth_call or eth_estimateGas."""
-
-    sender: Recipient
-    to: Recipient | None
-    """None runs `data` as init code."""
-    gas_limit: Gas
-    """At most limits.CALL_GAS_MAX."""
-    max_fee_per_gas: Wei
-    """0 runs the call without fees. The base fee is then taken as 0, as in geth."""
-    max_priority_fee_per_gas: Wei
-    value: Wei
-    data: bytes
-    access_list: AccessList
-    authorizations: tuple[Authorization, ...]
-    key: ShardKey | None = None
-    """The shard key of sender and target, if it is explicit."""
-    client: str = ""
-    """The IP address that it came from. Calls of different clients take turns."""
-    overrides: Overrides = NO_OVERRIDES
-    """What it assumes about accounts and its block."""
-
-
 class SimulationCall(NamedTuple):
     """One call of a simulation. Its request's gas limit and overrides don't count."""
 
-    request: CallRequest
+    request: CallMessage
     nonce: int | None
     """None takes the sender's next one."""
     gas_limit: int | None
@@ -251,6 +229,20 @@ class ClusterView(NamedTuple):
     """Why the chain accepts no new work, and what to do about it; "" if it does."""
 
 
+class CachedReader(Protocol):
+    """Reads the state after the latest block. What it can't read quickly is missing in its answers."""
+
+    async def account_infos(
+        self, recipients: Sequence[Recipient]
+    ) -> Mapping[Recipient, AccountInfo]:
+        """The balances and nonces of some accounts."""
+
+    async def outputs(
+        self, client: str, calls: Sequence[SimpleCall]
+    ) -> Mapping[SimpleCall, bytes]:
+        """What the calls of a client return."""
+
+
 class Node(Protocol):
     """A cluster, as the public port sees it."""
 
@@ -269,6 +261,10 @@ class Node(Protocol):
     @property
     def filter_positions(self) -> FilterPositions:
         """Says where clients that follow the chain go on."""
+
+    @property
+    def read_cache(self) -> CachedReader | None:
+        """The cache for the fast paths, if this node has one."""
 
     def entropy(self) -> bytes:
         """32 unpredictable bytes."""
@@ -346,13 +342,13 @@ class Node(Protocol):
 
     # --- execution
 
-    async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
         """The return data of a call. Raises ExecutionReverted, CallFailed or Rejected."""
 
-    async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
+    async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         """The lowest gas limit with which the call succeeds. Raises the same errors as `call`."""
 
-    async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
+    async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         """What a call accesses. Raises Rejected if it can't start."""
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
@@ -372,7 +368,7 @@ class Node(Protocol):
         Each shard's part is reported to `results` as it arrives. If that raises an error, the other shards stop.
         """
 
-    async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def trace_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
         """The trace of a call. Raises Rejected if it can't begin."""
 
 

@@ -3,13 +3,10 @@
 All exceptions end here. Expected ones become errors with geth's messages. Any other becomes "internal error", and its
 details go to the operator, never to the client.
 
-A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a method can run many requests at once
-(eth_sendRawTransaction), consecutive requests count as one member. So a sender's transactions reach the pool in
-order, and in a single message. Once the answers exceed `RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are
-refused without running.
-
-A request tries the fast path of its method first, if there is one (`fast_path`). If all requests of a batch have the
-same method, they try it together.
+A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a method can run many requests at once,
+consecutive ones count as one member. So a sender's transactions reach the pool in order and in a single message, and
+reads reach the read cache together. What such a run leaves unanswered runs alone next. Once the answers exceed
+`RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are refused without running.
 
 The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
@@ -19,9 +16,9 @@ answer, which leaves the room to requests that are nearly done.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
-from types import MappingProxyType
+from itertools import chain
 from typing import Any, Final, NamedTuple, Union
 
 from msgspec import Struct
@@ -29,9 +26,7 @@ from msgspec.structs import replace
 
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import read_arguments
-from quarkparsec.jsonrpc.fast_path import FastPath
 from quarkparsec.jsonrpc.limits import (
-    FAST_PATH_REQUESTS_MAX,
     RPC_BATCH_MAX,
     RPC_BATCH_PARALLEL_MAX,
     RPC_BATCH_RESPONSE_BYTES_MAX,
@@ -60,7 +55,10 @@ from quarkparsec.jsonrpc.rpc_error import (
     method_not_found,
 )
 
-Together = Callable[[Sequence[Coroutine[Any, Any, list[bytes]]]], Awaitable[Sequence[list[bytes]]]]
+Answers = list[bytes | None]
+"""The encoded answer to each of some requests; None for one that still has to run."""
+
+Together = Callable[[Sequence[Coroutine[Any, Any, Answers]]], Awaitable[Sequence[Answers]]]
 """Runs coroutines concurrently and returns their results in order, like asyncio.gather."""
 
 ReportFault = Callable[[str, Exception], None]
@@ -73,15 +71,18 @@ _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
 
 class _Call(Struct, frozen=True):
+    position: int
+    """Its place in the batch."""
     id: Id
     is_notification: bool
     method: Method
     arguments: list[Any]
-    fast_path: FastPath | None
-    """None if there is none, or if it has been tried."""
+    run_many: RunMany | None
+    """The method's, unless that has left this call unanswered."""
 
 
 class _Refusal(NamedTuple):
+    position: int
     id: Id
     is_notification: bool
     error: RpcError
@@ -109,11 +110,9 @@ class Service:
         *,
         together: Together,
         report_fault: ReportFault,
-        fast_paths: Mapping[str, FastPath] = MappingProxyType({}),
         counts: RequestCounts | None = None,
     ) -> None:
         self._counts = counts or RequestCounts()
-        self._fast_paths = fast_paths
         self._node = node
         self._methods = methods
         self._together = together
@@ -129,7 +128,10 @@ class Service:
             return self._encode_error(None, error)
         if type(message) is list:
             return await self._handle_batch(message, client)
-        answer = await self._handle_one(self._prepare(message, client))
+        request = self._prepare(0, message, client)
+        (answer,) = await self._run(request if isinstance(request, _Refusal) else [request])
+        while answer is None:
+            (answer,) = await self._run(_alone(request))
         client.add_bytes(len(answer))
         check_budget(client)
         return answer
@@ -140,59 +142,35 @@ class Service:
         if len(messages) > RPC_BATCH_MAX:
             return self._encode_error(None, invalid_request("batch too large"))
         hurried = client._replace(may_wait=False)
-        first, others = messages[:RPC_BATCH_PARALLEL_MAX], messages[RPC_BATCH_PARALLEL_MAX:]
-        prepared = [self._prepare(message, client) for message in first]
-        prepared += [self._prepare(message, hurried) for message in others]
-        calls = [each for each in prepared if isinstance(each, _Call) and each.fast_path]
-        if len(calls) == len(prepared) and len({each.fast_path for each in calls}) == 1:
-            answers = await self._handle_alike(calls, client)
-        else:
-            answers = await self._handle_in_waves(_units(prepared), client)
+        prepared = [
+            self._prepare(
+                position, message, client if position < RPC_BATCH_PARALLEL_MAX else hurried
+            )
+            for position, message in enumerate(messages)
+        ]
+        answers, spent_bytes = [_SILENCE] * len(prepared), 0
+        waiting = deque(_units(prepared))
+        while waiting:
+            wave = [waiting.popleft() for _ in range(min(len(waiting), RPC_BATCH_PARALLEL_MAX))]
+            if spent_bytes > RPC_BATCH_RESPONSE_BYTES_MAX:
+                wave = [_too_large(call) for unit in wave for call in _members(unit)]
+            results = await self._together([self._in_turn(unit, client) for unit in wave])
+            check_budget(client)
+            unanswered: list[_Unit] = []
+            for request, answer in zip(chain(*map(_members, wave)), chain(*results), strict=True):
+                if answer is None:
+                    unanswered.append(_alone(request))
+                else:
+                    answers[request.position] = answer
+                    spent_bytes += len(answer)
+            waiting.extendleft(reversed(unanswered))
         heard = [answer for answer in answers if answer]
         return encode_batch(heard) if heard else _SILENCE
 
-    async def _handle_alike(self, calls: list[_Call], client: Client) -> list[bytes]:
-        """Answer requests that have the same fast path. Those that it leaves out run as usual."""
-        quick: list[bytes | None] = []
-        for start in range(0, len(calls), FAST_PATH_REQUESTS_MAX):
-            some = calls[start : start + FAST_PATH_REQUESTS_MAX]
-            async with client.batch_turn:
-                results = zip(some, await self._take_fast_path(some), strict=True)
-            quick += [self._encode(call, result) if result else None for call, result in results]
-            client.add_bytes(sum(map(len, filter(None, quick[start:]))))
-            check_budget(client)
-        left = (call for call, answer in zip(calls, quick, strict=True) if answer is None)
-        units: list[_Unit] = [[replace(call, fast_path=None)] for call in left]
-        spent_bytes = sum(map(len, filter(None, quick)))
-        slow = iter(await self._handle_in_waves(units, client, spent_bytes))
-        return [next(slow) if answer is None else answer for answer in quick]
-
-    async def _take_fast_path(self, calls: list[_Call]) -> Sequence[str | None]:
-        """The results of the fast path that some requests have; None for those whose method has to run."""
-        if (fast_path := calls[0].fast_path) is not None:
-            try:
-                return await fast_path([call.arguments for call in calls])
-            except Exception as error:  # noqa: BLE001 the method says what is wrong
-                self._expected(calls, error)
-        return [None] * len(calls)
-
-    async def _handle_in_waves(
-        self, units: list[_Unit], client: Client, spent_bytes: int = 0
-    ) -> list[bytes]:
-        answers: list[bytes] = []
-        for start in range(0, len(units), RPC_BATCH_PARALLEL_MAX):
-            wave = units[start : start + RPC_BATCH_PARALLEL_MAX]
-            if spent_bytes + sum(map(len, answers)) > RPC_BATCH_RESPONSE_BYTES_MAX:
-                wave = [_too_large(call) for unit in wave for call in _members(unit)]
-            for some in await self._together([self._in_turn(unit, client) for unit in wave]):
-                answers += some
-            check_budget(client)
-        return answers
-
-    def _prepare(self, message: object, client: Client) -> _Call | _Refusal:
+    def _prepare(self, position: int, message: object, client: Client) -> _Call | _Refusal:
         request = read_request(message)
         if not isinstance(request, Request):
-            return _Refusal(request.id, False, invalid_request())
+            return _Refusal(position, request.id, False, invalid_request())
         method = self._methods.get(request.method)
         self._counts.methods["unknown" if method is None else method.name] += 1
         try:
@@ -202,45 +180,34 @@ class Service:
             arguments = read_arguments(method.arguments, request.params)
         except RpcError as error:
             _drop_frames(error)
-            return _Refusal(request.id, request.is_notification, error)
+            return _Refusal(position, request.id, request.is_notification, error)
         if method.sees_client:
             arguments.insert(0, client)
         return _Call(
-            request.id,
-            request.is_notification,
-            method,
-            arguments,
-            self._fast_paths.get(method.name),
+            position, request.id, request.is_notification, method, arguments, method.run_many
         )
 
-    async def _in_turn(self, unit: _Unit, client: Client) -> list[bytes]:
+    async def _in_turn(self, unit: _Unit, client: Client) -> Answers:
         """The answers to a unit's requests; none if there is no room for them."""
         async with client.batch_turn:
-            if isinstance(unit, list) and len(unit) > 1 and (run_many := unit[0].method.run_many):
-                answers = await self._handle_many(run_many, unit)
-            else:
-                answers = [await self._handle_one(each) for each in _members(unit)]
-            return answers if client.add_bytes(sum(map(len, answers))) else []
+            answers = await self._run(unit)
+            return answers if client.add_bytes(sum(map(len, filter(None, answers)))) else []
 
-    async def _handle_one(self, call: _Call | _Refusal) -> bytes:
-        if isinstance(call, _Refusal):
-            return self._encode(call, call.error)
+    async def _run(self, unit: _Unit) -> Answers:
+        if isinstance(unit, _Refusal):
+            return [self._encode(unit, unit.error)]
+        first = unit[0]
         try:
-            quick = call.fast_path and (await self._take_fast_path([call]))[0]
-            outcome = quick or await call.method.run(self._node, *call.arguments)
-            return self._encode(call, self._expected([call], outcome))
-        except Exception as error:  # noqa: BLE001 no exception may get past this point
-            return self._encode(call, self._expected([call], error))
-
-    async def _handle_many(self, run_many: RunMany, calls: list[_Call]) -> list[bytes]:
-        try:
-            outcomes = await run_many(self._node, [call.arguments for call in calls])
+            if first.run_many is None or len(unit) not in first.method.many:
+                outcome = await first.method.run(self._node, *first.arguments)
+                return [self._encode(first, self._expected(unit, outcome))]
+            outcomes = await first.run_many(self._node, [call.arguments for call in unit])
             return [
-                self._encode(call, self._expected(calls, outcome))
-                for call, outcome in zip(calls, outcomes, strict=True)
+                None if outcome is None else self._encode(call, self._expected(unit, outcome))
+                for call, outcome in zip(unit, outcomes, strict=True)
             ]
         except Exception as error:  # noqa: BLE001 no exception may get past this point
-            return [self._encode(call, self._expected(calls, error)) for call in calls]
+            return [self._encode(call, self._expected(unit, error)) for call in unit]
 
     def _expected(self, calls: list[_Call], outcome: object) -> object:
         """Return a result unchanged, and an exception as the error that the client gets."""
@@ -280,11 +247,22 @@ def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
         last = units[-1] if units else None
         if isinstance(request, _Refusal):
             units.append(request)
-        elif isinstance(last, list) and request.method.run_many and _same(last[0], request):
+        elif isinstance(last, list) and _may_join(last, request):
             last.append(request)
         else:
             units.append([request])
     return units
+
+
+def _may_join(calls: list[_Call], call: _Call) -> bool:
+    method = call.method
+    return (
+        method is calls[0].method and method.run_many is not None and len(calls) + 1 in method.many
+    )
+
+
+def _alone(request: _Call | _Refusal) -> _Unit:
+    return request if isinstance(request, _Refusal) else [replace(request, run_many=None)]
 
 
 def check_budget(client: Client) -> None:
@@ -293,13 +271,9 @@ def check_budget(client: Client) -> None:
         raise Unavailable("too many large answers at once, try again in a moment")
 
 
-def _same(one: _Call, other: _Call) -> bool:
-    return one.method is other.method
-
-
 def _members(unit: _Unit) -> Sequence[_Call | _Refusal]:
     return [unit] if isinstance(unit, _Refusal) else unit
 
 
 def _too_large(request: _Call | _Refusal) -> _Refusal:
-    return _Refusal(request.id, request.is_notification, _TOO_LARGE)
+    return _Refusal(request.position, request.id, request.is_notification, _TOO_LARGE)

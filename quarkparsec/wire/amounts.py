@@ -19,6 +19,6 @@ def to_amount(wei: int) -> Amount:
     return Amount(wei.to_bytes((wei.bit_length() + 7) >> 3, "big"))
 
 
-def from_amount(amount: Amount) -> Wei:
+def from_amount(amount: bytes) -> Wei:
     """Decode an amount of wei."""
     return Wei(int.from_bytes(amount, "big"))

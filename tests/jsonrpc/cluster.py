@@ -25,14 +25,12 @@ from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
 from quarkparsec.gateway.filter_store import FilterStore
-from quarkparsec.jsonrpc.fast_path import FastPath
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
-    CallRequest,
     ClusterView,
     Made,
     MinedLog,
@@ -54,6 +52,7 @@ from quarkparsec.queries.table import (
     read_response,
 )
 from quarkparsec.root.health import NOBODY
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.state.account import Account
@@ -139,7 +138,7 @@ class MemoryCluster:
         self.accounts: dict[Recipient, Account] = {}
         self.codes: dict[Recipient, bytes] = {}
         self.slots: dict[tuple[Recipient, Slot], int] = {}
-        self.calls: list[tuple[CallRequest, Epoch]] = []
+        self.calls: list[tuple[CallMessage, Epoch]] = []
         self.accesses = Accesses((), Gas(21_000), "")
         self.simulations: list[tuple[Simulation, Epoch]] = []
         self.simulated: Sequence[SimulatedBlock] = ()
@@ -232,6 +231,8 @@ class MemoryCluster:
         if self.fault is not None:
             raise self.fault
         return self.roots[-1]
+
+    read_cache = None
 
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
@@ -351,17 +352,17 @@ class MemoryCluster:
         account = self.accounts.get(recipient)
         return Address(recipient, account.shard_key if account else home_key(recipient))
 
-    async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
         self.calls.append((request, epoch))
         if isinstance(self.outcome, Exception):
             raise self.outcome
         return self.outcome
 
-    async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
+    async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         await self.call(request, epoch)
         return Gas(21_000)
 
-    async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
+    async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         self.calls.append((request, epoch))
         return self.accesses
 
@@ -387,7 +388,7 @@ class MemoryCluster:
         results.add(len(mined) * len(orjson.dumps(self.trace)))
         return [Trace(transaction_hash, orjson.dumps(self.trace)) for transaction_hash, _ in mined]
 
-    async def trace_call(self, request: CallRequest, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def trace_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
         await self.call(request, epoch)
         self.traced.append(options)
         return Trace(b"", orjson.dumps(self.trace))
@@ -530,7 +531,6 @@ class Door:
         cluster: MemoryCluster,
         key: ShardKey | None = None,
         methods: Mapping[str, Method] = METHODS,
-        **fast_paths: FastPath,
     ) -> None:
         node = cluster if key is None else KeyNode(cluster, key)
         self.network_address = "192.0.2.1"
@@ -543,7 +543,6 @@ class Door:
             methods,
             together=_together,
             report_fault=self._report_fault,
-            fast_paths=fast_paths,
         )
 
     def handle(self, body: bytes) -> bytes:

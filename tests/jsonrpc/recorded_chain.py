@@ -19,7 +19,8 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.gateway.placement import Placement
-from quarkparsec.jsonrpc.node import Accesses, CallRequest, Simulation
+from quarkparsec.jsonrpc.node import Accesses, Simulation
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import ROOT, epoch_key
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire.root_queries import Location
@@ -55,13 +56,13 @@ class _Chain(MemoryCluster):
                 store.write({epoch_key(ROOT, number): keccak(header)}, sync=False)
         self._calls = RemoteCalls(router)  # type: ignore[arg-type]
 
-    async def call(self, request: CallRequest, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
         return await self._calls.call(request, epoch)
 
-    async def estimate_gas(self, request: CallRequest, epoch: Epoch) -> Gas:
+    async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         return await self._calls.estimate_gas(request, epoch)
 
-    async def list_accesses(self, request: CallRequest, epoch: Epoch) -> Accesses:
+    async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         return await self._calls.list_accesses(request, epoch)
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
@@ -88,7 +89,7 @@ class _Router:
     async def settled(self, attempt: Callable[[], Awaitable[Response]]) -> Response:
         return await attempt()
 
-    async def keys_of_calls(self, calls: Sequence[CallRequest]) -> list[ShardKey]:
+    async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
         placement = Placement(self._genesis)
         return [
             placement.key_of_call(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import tracemalloc
-from collections.abc import Sequence
 
 import orjson
 import pytest
@@ -18,6 +17,7 @@ from quarkparsec.errors import (
 )
 from quarkparsec.jsonrpc import service
 from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX, RPC_BATCH_RESPONSE_BYTES_MAX
+from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted
 from tests.jsonrpc.cluster import Door, MemoryCluster, sign
 
@@ -158,13 +158,31 @@ def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: Memor
 
 
 def test_answers_of_a_fast_path_count_towards_that_limit(cluster: MemoryCluster) -> None:
-    async def all_but_the_last(requests: Sequence[object]) -> list[str | None]:
+    async def all_but_the_last(node, requests) -> list[str | None]:
         return [*["0" * (RPC_BATCH_RESPONSE_BYTES_MAX // 8)] * (len(requests) - 1), None]
 
-    door = Door(cluster, eth_call=all_but_the_last)
+    door = Door(
+        cluster, methods={"eth_call": METHODS["eth_call"]._replace(run_many=all_but_the_last)}
+    )
     answers = door.exchange([message("eth_call", CALL, id=i) for i in range(9)])
     assert [each["id"] for each in answers if "error" in each] == [8]
     assert not cluster.calls
+
+
+def test_what_a_fast_path_leaves_runs_alone_and_keeps_its_place(cluster: MemoryCluster) -> None:
+    sizes = []
+
+    async def every_other(node, requests):
+        sizes.append(len(requests))
+        return [None if number % 2 else "0xfa" for number in range(len(requests))]
+
+    cluster.outcome = b"\x51"
+    door = Door(cluster, methods={"eth_call": METHODS["eth_call"]._replace(run_many=every_other)})
+    answers = door.exchange([message("eth_call", CALL, id=i) for i in range(300)])
+    assert [(each["id"], each["result"]) for each in answers] == list(
+        enumerate(["0xfa", "0x51"] * 150)
+    )
+    assert (sizes, len(cluster.calls)) == ([128, 128, 44], 150)
 
 
 def test_a_batch_without_budget_is_given_up_whole(door: Door, cluster: MemoryCluster) -> None:

@@ -1,7 +1,7 @@
 """The promises hold in every simulated run, and the checkers notice planted bugs.
 
-QUARKPARSEC_SIMULATION_SEEDS=20000 runs that many seeds instead of 60, and finds each planted bug with and without shuffling. Add
-a failing seed to seeds/.
+QUARKPARSEC_SIMULATION_SEEDS=20000 runs that many seeds instead of 60, and finds each planted bug with and without
+shuffling. Add a failing seed to seeds/.
 """
 
 from __future__ import annotations

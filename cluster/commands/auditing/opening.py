@@ -1,4 +1,7 @@
-"""Opens copies of all databases in a data directory.
+"""Opens copies of all databases in a data directory, whether the cluster runs or not.
+
+The root chain is copied first. So the copy of each shard is at the head of that chain, or later. Later does no harm,
+because a shard keeps its recent history.
 
 A shard may move to another slave while the databases are copied. Then the copying starts again from the root chain,
 which says where the shard is now.
@@ -15,7 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from cluster.disk.copying import copy_database, is_database, still
+from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.locating import candidates
 from cluster.disk.shard_folders import shard_folder
@@ -143,7 +146,9 @@ class _Copying:
     def _copy(self, path: Path, name: Path) -> LevelDBStore:
         if path not in self._held_still:
             self._held_still[path] = self.held.enter_context(still(self._data_dir / path))
-        copy_database(self._data_dir / path, self._folder / name)
+        copy_to_inspect(
+            self._data_dir / path, self._folder / name, is_locked=self._held_still[path]
+        )
         return _open(self._folder / name, self._open_ones)
 
 

@@ -45,8 +45,9 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.store import MemoryStore, Reader
 from quarkparsec.sync.consistent_cut import advance
+from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.copies import BlocksAfter, ReadBlocksAfter, ReadRows, Rows, unpack_rows
+from quarkparsec.wire.copies import BlocksAfter, ReadBlocksAfter, Rows
 from quarkparsec.wire.moves import MoveId
 
 _AFTER_ALL: Final = 2**62
@@ -133,23 +134,21 @@ def _fetch_snapshots(
     waves = _waves(_topology(client), shards)
     rows: Mapping[bytes, bytes] = {}
 
-    def fetch(topology: Topology, last_keys: Mapping[ShardId, bytes]) -> dict[ShardId, bytes]:
-        """One more piece of each, so that no snapshot is idle for long. Returns those that aren't complete."""
-        left = {}
-        for shard_id, after in last_keys.items():
-            piece = client.request_leader(topology, ReadRows(shard_id, copy_id, after), Rows)
-            put(shards[shard_id], dict(unpack_rows(piece.packed)))
-            if piece.last:
-                left[shard_id] = piece.last
-        return left
+    def fetch(topology: Topology, snapshots: list[SnapshotClient]) -> None:
+        """One more piece of each, so that no snapshot is idle for long."""
+        for each in snapshots:
+            if each.request is not None:
+                piece = client.request_leader(topology, each.request, Rows)
+                put(shards[each.shard_id], each.take(piece))
 
     for number in track("copying shards", range(len(waves))):
         topology = _topology(client)
-        left = fetch(topology, dict.fromkeys(waves[number], b""))
+        snapshots = [SnapshotClient(shard_id, copy_id) for shard_id in waves[number]]
+        fetch(topology, snapshots)
         rows = client.root_chain_after(_AFTER_ALL).rows
         _check_count(RootStore(MemoryStore(rows)).head().shard_count, len(shards))
-        while left:
-            left = fetch(topology, left)
+        while any(each.request for each in snapshots):
+            fetch(topology, snapshots)
     for store in shards.values():
         _check_count(read_place(store).shard_count, len(shards))
     return rows

@@ -20,7 +20,7 @@ from rich.progress import track
 
 from cluster.command import Command
 from cluster.commands.backups.unpacking import unpack_shard
-from cluster.disk.copying import copy_database, is_database, still
+from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
@@ -90,11 +90,13 @@ class _Repairing:
         self._chain: Final = max(self._chains(), key=lambda chain: chain.head().number)
         self._topology: Final[Topology] = self._chain.topology()
         self._sources: Final[dict[ShardId, list[LevelDBStore]]] = {}
+        self._damaged: ShardId | None = None
+        """The shard under repair, whose database this process has locked."""
 
     def _chains(self) -> Iterator[RootStore]:
         """The root chain, as each master on this machine has it."""
         for path in DataDirectory(self._data_dir).chains:
-            copy_database(path, self._folder / path.name)
+            copy_to_inspect(path, self._folder / path.name, is_locked=False)
             yield RootStore(self._open(self._folder / path.name))
 
     def folder(self, shard_id: ShardId) -> Path:
@@ -110,6 +112,7 @@ class _Repairing:
 
     def restore(self, shard_id: ShardId, made: Path, backup: Path | None) -> Epoch:
         """Create a database at `made`, and bring it to the root chain's head. Raises Corrupt, Rejected."""
+        self._damaged = shard_id
         with suppress(Corrupt):
             self._blocks_of(shard_id)  # refuses another release's database, which isn't damaged
         if backup is not None:
@@ -128,7 +131,7 @@ class _Repairing:
         original = self.folder(shard_id)
         if is_database(original):
             copy = self._folder / shard_folder(shard_id)
-            copy_database(original, copy)
+            copy_to_inspect(original, copy, is_locked=shard_id == self._damaged)
             plyvel.repair_db(str(copy), paranoid_checks=True)  # drops what cannot be read
             yield self._open(copy)
 

@@ -29,7 +29,7 @@ from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE, RpcError
 
 STOPPING: Final = "this gateway is stopping, connect again or use another one"
 
-QueryRequest = Callable[[bytes, ResponseBytes, Subscriber], Awaitable[bytes]]
+Respond = Callable[[bytes, ResponseBytes, Subscriber], Awaitable[bytes]]
 """Answers a message. Raises TimeoutError, Unavailable."""
 
 Hold = Callable[[], AbstractContextManager[ResponseBytes]]
@@ -53,7 +53,7 @@ class Conversation:
         self,
         outbox: Outbox,
         publisher: Publisher,
-        ask: QueryRequest,
+        ask: Respond,
         hold: Hold,
         ending: asyncio.Event,
     ) -> None:

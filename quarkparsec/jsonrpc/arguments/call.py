@@ -20,8 +20,8 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint64,
     parse_uint256,
 )
-from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.limits import CALL_GAS_MAX
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
@@ -33,7 +33,7 @@ _FEE_MEMBERS: Final = frozenset({"gasPrice", "maxFeePerGas", "maxPriorityFeePerG
 class CallObject(NamedTuple):
     """A call, and what only some methods use of it."""
 
-    request: CallRequest
+    request: CallMessage
     chain_id: int | None
     """The one that the client expects, if any."""
     nonce: int | None
@@ -48,7 +48,7 @@ def parse_call(value: object) -> CallObject:
         raise InvalidInput("transaction type not supported: blob transactions")
     max_fee, max_priority_fee = _parse_fees(members)
     gas_limit = optional(members, "gas", parse_uint64)
-    request = CallRequest(
+    request = CallMessage(
         sender=optional(members, "from", parse_recipient, _NOBODY),
         to=optional(members, "to", parse_recipient),
         gas_limit=Gas(CALL_GAS_MAX if gas_limit is None else min(gas_limit, CALL_GAS_MAX)),

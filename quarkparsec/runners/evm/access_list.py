@@ -17,7 +17,8 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import AccessList
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.evm.call import CallMessage, CallResult, call
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.call import CallResult, call
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 

@@ -13,15 +13,9 @@ from typing import NamedTuple
 
 from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
 from quarkparsec.chain.log import Log
-from quarkparsec.chain.transaction import (
-    DYNAMIC_FEE,
-    SET_CODE,
-    AccessList,
-    Authorization,
-    Transaction,
-)
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.authorizations import apply_authorizations
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import rules_in
@@ -30,7 +24,7 @@ from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.validity import GasTerms, insufficient_funds, is_meant
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Gas, Hash32, Recipient, ShardKey, Wei
+from quarkparsec.types import Gas, Recipient, ShardKey, Wei
 
 
 class GasTooLow(Rejected):
@@ -39,49 +33,6 @@ class GasTooLow(Rejected):
 
 class FeeCapTooLow(Rejected):
     """The fee cap is below the base fee."""
-
-
-class CallMessage(NamedTuple):
-    """An unsigned call. If `to` is None, `data` is init code."""
-
-    sender: Recipient
-    to: Recipient | None
-    frame_key: ShardKey
-    """The shard key of all frames: that of the contract at `to`, or for a creation the sender's home key."""
-    gas_limit: Gas
-    value: Wei = Wei(0)
-    data: bytes = b""
-    max_fee_per_gas: Wei = Wei(0)
-    """0 means that gas is free."""
-    max_priority_fee_per_gas: Wei = Wei(0)
-    access_list: AccessList = ()
-    authorizations: tuple[Authorization, ...] = ()
-    key: ShardKey | None = None
-    """The explicit shard key of sender and target, or None if the cluster decides."""
-
-    def unsigned(self) -> Transaction:
-        """The call as a transaction, without nonce and signature."""
-        return Transaction(
-            type=SET_CODE if self.authorizations else DYNAMIC_FEE,
-            chain_id=0,
-            nonce=0,
-            max_priority_fee_per_gas=self.max_priority_fee_per_gas,
-            max_fee_per_gas=self.max_fee_per_gas,
-            gas_limit=self.gas_limit,
-            to=self.to,
-            value=self.value,
-            data=self.data,
-            access_list=self.access_list,
-            authorizations=self.authorizations,
-            parity=0,
-            r=0,
-            s=0,
-            sender=self.sender,
-            hash=Hash32(b""),
-            raw=b"",
-            from_key=self.key,
-            to_key=self.key,
-        )
 
 
 class CallResult(NamedTuple):

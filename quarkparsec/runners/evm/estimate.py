@@ -12,7 +12,8 @@ from typing import Final
 
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.evm.call import CallMessage, CallResult, GasTooLow, available, call
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.call import CallResult, GasTooLow, available, call
 from quarkparsec.runners.evm.faults import OUT_OF_GAS
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS
 from quarkparsec.state.journal import Journal

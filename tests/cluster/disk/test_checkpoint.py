@@ -11,10 +11,11 @@ from typing import NoReturn
 
 import pytest
 
-from cluster.disk import checkpoint
-from cluster.disk.checkpoint import BORN, copy_database, divide_database, open_database
+from cluster.disk import checkpoint, splitting
+from cluster.disk.checkpoint import copy_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.manifest import logs_of
+from cluster.disk.splitting import BORN, open_database, split_database
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
@@ -178,7 +179,7 @@ def a_shard(path: Path) -> LevelDBStore:
 def test_a_half_is_made_once_and_gets_its_place_when_it_is_opened(tmp_path: Path) -> None:
     store = a_shard(tmp_path / "db")
     for _ in range(2):
-        divide_database(store.path, tmp_path / "half", Epoch(7))
+        split_database(store.path, tmp_path / "half", Epoch(7))
         assert read_place(store) == PLACE
         half = open_database(tmp_path / "half", ShardId(5))
         assert read_place(half) == Place(ShardId(5), 8)
@@ -191,7 +192,7 @@ def test_a_half_is_made_once_and_gets_its_place_when_it_is_opened(tmp_path: Path
 
 def test_a_half_gets_its_place_again_if_a_power_cut_undid_its_first_start(tmp_path: Path) -> None:
     store = a_shard(tmp_path / "db")
-    divide_database(store.path, tmp_path / "half", Epoch(7))
+    split_database(store.path, tmp_path / "half", Epoch(7))
     store.close()
     copy_database(tmp_path / "half", tmp_path / "before")
     shutil.copy(tmp_path / "half" / BORN, tmp_path / "before" / BORN)
@@ -212,11 +213,11 @@ def test_a_half_does_not_exist_before_it_is_complete(
 
     store = a_shard(tmp_path / "db")
     with monkeypatch.context() as patch:
-        patch.setattr(checkpoint, step, cut)
+        patch.setattr(splitting, step, cut)
         with pytest.raises(KeyboardInterrupt):
-            divide_database(store.path, tmp_path / "half", Epoch(7))
+            split_database(store.path, tmp_path / "half", Epoch(7))
     assert not (tmp_path / "half").exists()
-    divide_database(store.path, tmp_path / "half", Epoch(7))
+    split_database(store.path, tmp_path / "half", Epoch(7))
     open_database(tmp_path / "half", ShardId(5)).close()
     assert [path.name for path in sorted(tmp_path.iterdir())] == ["db", "half"]
     store.close()

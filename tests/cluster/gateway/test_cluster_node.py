@@ -12,7 +12,6 @@ from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected
-from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.queries.accounts import (
     Prove,
     ReadAccount,
@@ -20,6 +19,7 @@ from quarkparsec.queries.accounts import (
     ReadPendingNonce,
     ReadStorage,
 )
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import Account
 from quarkparsec.types import Address, Epoch, Gas, Recipient, ShardKey, Slot, Wei, home_key
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running
@@ -44,10 +44,8 @@ def ask(folder: Path, scene: Callable[[ClusterNode], Awaitable[None]]) -> None:
     asyncio.run(run())
 
 
-def request(to: bytes, key: ShardKey | None, value: int = 0) -> CallRequest:
-    return CallRequest(
-        WHO, Recipient(to), Gas(100_000), Wei(0), Wei(0), Wei(value), b"", (), (), key
-    )
+def request(to: bytes, key: ShardKey | None, value: int = 0) -> CallMessage:
+    return CallMessage(WHO, Recipient(to), Gas(100_000), Wei(value), key=key)
 
 
 def test_an_account_is_only_visible_under_its_key(tmp_path: Path) -> None:

@@ -13,7 +13,6 @@ from cluster.gateway.cluster_node import ClusterNode
 from cluster.gateway.read_cache import ReadCache
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.jsonrpc.fast_path import fast_paths_of
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.service import Service
@@ -72,8 +71,11 @@ async def together(work: Sequence[Coroutine[Any, Any, list[bytes]]]) -> Sequence
 async def compare(node: ClusterNode) -> None:
     faults: dict[str, Exception] = {}
     slow, quick = (
-        Service(node, METHODS, together=together, report_fault=faults.__setitem__, fast_paths=each)
-        for each in ({}, fast_paths_of(node.read_cache))
+        Service(node, methods, together=together, report_fault=faults.__setitem__)
+        for methods in (
+            {name: METHODS[name]._replace(run_many=None) for name in REQUESTS},
+            METHODS,
+        )
     )
     client = Client("127.0.0.1", lambda _: True, lambda _: True, asyncio.Semaphore(4))
     for method, requests in REQUESTS.items():

@@ -15,7 +15,6 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.node import (
     CallFailed,
-    CallRequest,
     ContractElsewhere,
     ExecutionReverted,
     Simulation,
@@ -23,6 +22,7 @@ from quarkparsec.jsonrpc.node import (
     SimulationCall,
     SimulationRefused,
 )
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, Gas, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, Overrides
@@ -52,8 +52,8 @@ NEAR_KEY, FAR_KEY = ShardKey(PLACED_KEY ^ 4), ShardKey(PLACED_KEY ^ 1)
 ASKS_FOR_MONEY = assemble(f"SELFBALANCE CALLVALUE CALLER BALANCE {returning(3)}")
 
 
-def request(sender: Recipient, to: Recipient | None = PLACED, **fields: Any) -> CallRequest:
-    plain = CallRequest(sender, to, Gas(1_000_000), Wei(0), Wei(0), Wei(0), b"", (), ())
+def request(sender: Recipient, to: Recipient | None = PLACED, **fields: Any) -> CallMessage:
+    plain = CallMessage(sender, to, Gas(1_000_000))
     return plain._replace(**fields)
 
 
@@ -137,7 +137,7 @@ def test_a_call_assumes_what_it_is_told_on_any_shard(tmp_path: Path) -> None:
 
 
 def test_access_lists_and_simulations_run_in_sandboxes_too(tmp_path: Path) -> None:
-    def simulation(*calls: CallRequest) -> Simulation:
+    def simulation(*calls: CallMessage) -> Simulation:
         planned = tuple(SimulationCall(call, None, None) for call in calls)
         return Simulation((SimulationBlock(NO_OVERRIDES, planned),), False, False, "")
 

@@ -14,9 +14,10 @@ from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import PrunedHistory, Rejected, Unavailable
-from quarkparsec.jsonrpc.node import Acknowledged, CallRequest
+from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.lua import deployable
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardKey, Wei
 from quarkparsec.wire.traces import TraceOptions
@@ -163,9 +164,7 @@ async def _check_many_credits(chain: Chain, options: TraceOptions) -> None:
 
 def test_a_call_is_traced_in_all_shards(tmp_path: Path) -> None:
     async def scene(chain: Chain) -> None:
-        request = CallRequest(
-            recipient_of(ALICE), FAR, Gas(100_000), Wei(0), Wei(0), Wei(0), b"", (), ()
-        )
+        request = CallMessage(recipient_of(ALICE), FAR, Gas(100_000))
         trace = await chain.node.trace_call(request, Epoch(0), CALLS)
         (inner,) = orjson.loads(trace.json)["calls"]
         assert inner["to"] == "0x" + PLACED.hex()

@@ -16,12 +16,12 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
 from quarkparsec.gateway.search import likely_slaves
-from quarkparsec.jsonrpc.node import CallRequest
 from quarkparsec.limits import DEPENDENCIES_MAX
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.queries.table import encode_query, read_response
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import DELEGATION_PREFIX
-from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
+from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.queries import Admitted, Nothing, QueryRequest, Response
 from quarkparsec.wire.root_queries import Location
 from quarkparsec.wire.session import Role
@@ -131,10 +131,7 @@ def test_a_call_of_a_contract_that_runs_everywhere_gets_its_key_like_a_creation(
             assert found == [Target(PLACED_KEY, True), Target(ordinary, True)]
             for names, target in (((PLACED, ()),), found[0]), ((), found[1]):
                 sender = recipient_of(ALICE)
-                free = Wei(0)
-                wanted = CallRequest(
-                    sender, IDENTITY_PRECOMPILE, Gas(0), free, free, free, b"", names, ()
-                )
+                wanted = CallMessage(sender, IDENTITY_PRECOMPILE, Gas(0), access_list=names)
                 (key,) = await router.keys_of_calls([wanted])
                 assert key == target.to_key
 
@@ -198,7 +195,7 @@ def test_a_slave_only_answers_valid_queries_about_its_shards(tmp_path: Path) -> 
             asked = QueryRequest(2, 4, encode_query(query))
             answer = await slaves.request(holder, asked, Response)
             assert read_response(query, answer.value)
-            with pytest.raises(InvalidInput, match="answered with Answer"):
+            with pytest.raises(InvalidInput, match="answered with Response"):
                 await slaves.request(holder, asked, Admitted)
             nobody = ReadAccount(NOBODY, Epoch(0))
             assert read_response(nobody, await router.request(nobody)) is None

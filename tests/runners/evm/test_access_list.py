@@ -6,8 +6,9 @@ from typing import Any
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import AccessList
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.access_list import list_accesses
-from quarkparsec.runners.evm.call import CallMessage, CallResult
+from quarkparsec.runners.evm.call import CallResult
 from quarkparsec.types import Gas, Recipient, Slot
 from tests.runners.assembler import assemble
 from tests.runners.scene import KEY, SENDER, Scene, recipient
@@ -17,7 +18,7 @@ IDENTITY = Recipient(bytes(19) + b"\x04")
 
 
 def accesses(stage: Scene, to: Recipient | None, **fields: Any) -> tuple[AccessList, CallResult]:
-    wanted = CallMessage(SENDER, to, KEY, Gas(1_000_000))._replace(**fields)
+    wanted = CallMessage(SENDER, to, Gas(1_000_000), frame_key=KEY)._replace(**fields)
     return list_accesses(stage.journal, wanted, stage.block, lambda: False)
 
 

@@ -8,12 +8,8 @@ import pytest
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.errors import Rejected
-from quarkparsec.runners.evm.call import (
-    CallMessage,
-    CallResult,
-    GasTooLow,
-    call,
-)
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.call import CallResult, GasTooLow, call
 from quarkparsec.runners.evm.faults import EXECUTION_REVERTED
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import InsufficientFunds
@@ -30,7 +26,7 @@ def never() -> bool:
 
 
 def run(stage: Scene, to: Recipient | None = CONTRACT, **fields: Any) -> CallResult:
-    wanted = CallMessage(SENDER, to, KEY, Gas(1_000_000))._replace(**fields)
+    wanted = CallMessage(SENDER, to, Gas(1_000_000), frame_key=KEY)._replace(**fields)
     return call(stage.journal, wanted, stage.block, never)
 
 
@@ -131,7 +127,7 @@ def test_the_gas_must_cover_the_intrinsic_gas() -> None:
 def test_a_call_that_takes_too_long_is_stopped(program: str) -> None:
     stage = scene(program)
     looks = iter(range(1_000_000))
-    wanted = CallMessage(SENDER, CONTRACT, KEY, Gas(2**40))
+    wanted = CallMessage(SENDER, CONTRACT, Gas(2**40), frame_key=KEY)
     with pytest.raises(OutOfTime):
         call(stage.journal, wanted, stage.block, lambda: next(looks) == 40)
     assert stage.journal.undo == []

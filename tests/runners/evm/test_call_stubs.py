@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.runners.evm.call import CallMessage, call
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.call import call
 from quarkparsec.runners.evm.faults import EXECUTION_REVERTED
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import Gas, Recipient
@@ -25,7 +26,7 @@ def stubs(program: str, end: str = "REVERT", *, any_key: bool = False) -> tuple[
     stage.contract(EVERYWHERE, b"\x00", shard_key=OTHER_KEY)
     stage.contract(FOREIGN, b"\x00", shard_key=OTHER_KEY)
     stage.contract(DELEGATING, DELEGATION_PREFIX + FOREIGN)
-    wanted = CallMessage(SENDER, CALLER, KEY, Gas(10_000_000))
+    wanted = CallMessage(SENDER, CALLER, Gas(10_000_000), frame_key=KEY)
     result = call(stage.journal, wanted, stage.block, lambda: False)
     assert result.error == OUTCOMES[end]
     return result.stubs

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from quarkparsec.errors import Rejected
-from quarkparsec.runners.evm.call import CallMessage
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas
 from quarkparsec.types import Gas, Recipient, Wei
 from tests.runners.assembler import assemble, deploying
@@ -30,7 +30,7 @@ def never() -> bool:
 
 
 def estimate(stage: Scene, to: Recipient | None = CONTRACT, **fields: Any) -> Gas:
-    wanted = CallMessage(SENDER, to, KEY, Gas(0))._replace(**fields)
+    wanted = CallMessage(SENDER, to, Gas(0), frame_key=KEY)._replace(**fields)
     return estimate_gas(stage.journal, wanted, stage.block, CAP, never)
 
 

@@ -8,8 +8,9 @@ import pytest
 
 from quarkparsec.chain.rows import row_of
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.evm.call import CallMessage, call
+from quarkparsec.runners.evm.call import call
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.py_evm import Revert
@@ -184,7 +185,7 @@ def _run_forever(host: Host) -> None:
 def test_a_machine_stops_when_its_gas_or_the_time_is_up() -> None:
     stage = scene(_run_forever)
     assert stage.execute(CONTRACT).error == "out of gas"
-    wanted = CallMessage(SENDER, CONTRACT, KEY, Gas(30_000_000))
+    wanted = CallMessage(SENDER, CONTRACT, Gas(30_000_000), frame_key=KEY)
     with pytest.raises(OutOfTime):
         call(stage.journal, wanted, stage.block, lambda: True)
 

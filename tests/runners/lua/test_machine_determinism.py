@@ -1,6 +1,7 @@
 """A program does the same in every process, whatever has run there before.
 
-`QUARKPARSEC_LUA_PROGRAMS=100000 pytest tests/runners/lua/test_machine_determinism.py` tries more programs than the usual 200.
+`QUARKPARSEC_LUA_PROGRAMS=100000 pytest tests/runners/lua/test_machine_determinism.py` tries more programs than the
+usual 200.
 """
 
 from __future__ import annotations

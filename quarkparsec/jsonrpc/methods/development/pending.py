@@ -56,6 +56,6 @@ async def estimate_gas(
 
 
 METHODS: Final = (
-    Method("eth_call", eth_call, call.ARGUMENTS, Cost.EXECUTION, sees_client=True),
+    call.CALL._replace(run=eth_call),
     Method("eth_estimateGas", estimate_gas, call.ARGUMENTS, Cost.EXECUTION, sees_client=True),
 )

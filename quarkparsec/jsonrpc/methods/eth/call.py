@@ -5,14 +5,16 @@ from __future__ import annotations
 from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, resolve_epoch
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.overrides import BLOCK_OVERRIDES, STATE_OVERRIDES
 from quarkparsec.jsonrpc.method import Client, Cost, Method
-from quarkparsec.jsonrpc.node import CallRequest, Node
+from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.jsonrpc.views.transaction import access_list_view
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.wire.overrides import Overrides
 
 
@@ -53,7 +55,7 @@ def check_chain_id(node: Node, wanted: CallObject) -> None:
         )
 
 
-def check_call(node: Node, client: Client, wanted: CallObject, *overrides: Any) -> CallRequest:
+def check_call(node: Node, client: Client, wanted: CallObject, *overrides: Any) -> CallMessage:
     """The call of a client, if it is for this chain. Raises RpcError."""
     check_chain_id(node, wanted)
     return wanted.request._replace(client=client.network_address, overrides=Overrides(*overrides))
@@ -66,8 +68,18 @@ ARGUMENTS: Final = (
     BLOCK_OVERRIDES,
 )
 
+CALL: Final = Method(
+    "eth_call",
+    call,
+    ARGUMENTS,
+    Cost.EXECUTION,
+    fast_path.outputs,
+    sees_client=True,
+    many=fast_path.SIZES,
+)
+
 METHODS: Final = (
-    Method("eth_call", call, ARGUMENTS, Cost.EXECUTION, sees_client=True),
+    CALL,
     Method("eth_estimateGas", estimate_gas, ARGUMENTS, Cost.EXECUTION, sees_client=True),
     Method(
         "eth_createAccessList", create_access_list, ARGUMENTS, Cost.EXECUTION, sees_client=True

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import PrunedHistory
+from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_epoch
 from quarkparsec.jsonrpc.arguments.lists import ProofKey, parse_proof_keys, parse_storage_slots
@@ -111,8 +112,22 @@ async def _roots_if_split(node: Node, epoch: Epoch) -> tuple[Hash32, ...]:
 
 
 METHODS: Final = (
-    Method("eth_getBalance", get_balance, (_ADDRESS, BLOCK), Cost.LOOKUP),
-    Method("eth_getTransactionCount", get_transaction_count, (_ADDRESS, BLOCK), Cost.LOOKUP),
+    Method(
+        "eth_getBalance",
+        get_balance,
+        (_ADDRESS, BLOCK),
+        Cost.LOOKUP,
+        fast_path.balances,
+        many=fast_path.SIZES,
+    ),
+    Method(
+        "eth_getTransactionCount",
+        get_transaction_count,
+        (_ADDRESS, BLOCK),
+        Cost.LOOKUP,
+        fast_path.nonces,
+        many=fast_path.SIZES,
+    ),
     Method("eth_getCode", get_code, (_ADDRESS, BLOCK), Cost.LOOKUP),
     Method(
         "eth_getStorageAt",

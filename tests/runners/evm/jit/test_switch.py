@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.limits import UNWATCHED_GAS_MAX
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import interpreter
-from quarkparsec.runners.evm.call import CallMessage, call
+from quarkparsec.runners.evm.call import call
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions import frequent
@@ -41,7 +42,7 @@ def test_every_loop_checks_the_time_as_it_uses_gas(
     stage = Scene()
     stage.contract(CONTRACT, assemble(program))
     looks = iter(range(10**9))
-    wanted = CallMessage(SENDER, CONTRACT, KEY, Gas(60 * UNWATCHED_GAS_MAX))
+    wanted = CallMessage(SENDER, CONTRACT, Gas(60 * UNWATCHED_GAS_MAX), frame_key=KEY)
     with pytest.raises(OutOfTime):
         call(stage.journal, wanted, stage.block, lambda: next(looks) == 40)
 
@@ -58,7 +59,7 @@ def test_checking_the_time_does_not_return_hot_code_to_the_interpreter(
     for module in (interpreter, frequent):
         monkeypatch.setattr(module, "go_on", noted)
     stage.contract(CONTRACT, b"\x5b" * 2_000 + assemble("0 JUMP"))
-    wanted = CallMessage(SENDER, CONTRACT, KEY, Gas(100 * UNWATCHED_GAS_MAX))
+    wanted = CallMessage(SENDER, CONTRACT, Gas(100 * UNWATCHED_GAS_MAX), frame_key=KEY)
     call(stage.journal, wanted, stage.block, lambda: False)
     returns.clear()
     call(stage.journal, wanted, stage.block, lambda: False)

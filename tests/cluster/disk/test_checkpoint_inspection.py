@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.disk.copying import copy_database, still
+from cluster.disk.checkpoint import copy_to_inspect, still
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import InvalidInput
 
@@ -23,17 +23,30 @@ sys.stdin.read()
 """
 
 
-def test_a_copy_is_complete_and_does_not_change_the_original(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_a_copy_is_complete_and_does_not_change_the_original(tmp_path: Path, is_locked) -> None:
     store = LevelDBStore(tmp_path / "original")
     store.write({b"a": b"1"}, sync=True)
     store.close()
     before = contents(tmp_path / "original")
-    copy_database(tmp_path / "original", tmp_path / "copy")
+    copy_to_inspect(tmp_path / "original", tmp_path / "copy", is_locked=is_locked)
     copy = LevelDBStore(tmp_path / "copy")
     assert copy.get(b"a") == b"1"
     copy.write({b"a": b"2"}, sync=True)
     copy.close()
     assert contents(tmp_path / "original") == before
+
+
+@pytest.mark.parametrize("is_locked", [False, True])
+@pytest.mark.parametrize("lost", ["*.ldb", "MANIFEST-*", "CURRENT"])
+def test_a_damaged_database_is_copied_with_its_damage(tmp_path, lost, is_locked) -> None:
+    for value in (b"1", b"2"):  # the second start turns the first log into a table
+        store = LevelDBStore(tmp_path / "original")
+        store.write({b"a": value}, sync=True)
+        store.close()
+    next((tmp_path / "original").glob(lost)).unlink()
+    copy_to_inspect(tmp_path / "original", tmp_path / "copy", is_locked=is_locked)
+    assert contents(tmp_path / "copy") | {"LOCK": b""} == contents(tmp_path / "original")
 
 
 def test_copies_of_a_busy_database_have_whole_batches_in_order(tmp_path: Path) -> None:
@@ -44,7 +57,7 @@ def test_copies_of_a_busy_database_have_whole_batches_in_order(tmp_path: Path) -
     seen = []
     try:
         for number in range(ROUNDS):
-            copy_database(tmp_path / "original", tmp_path / f"copy-{number}")
+            copy_to_inspect(tmp_path / "original", tmp_path / f"copy-{number}", is_locked=False)
             seen.append(version_of(tmp_path / f"copy-{number}"))
     finally:
         stop.set()

@@ -1,0 +1,85 @@
+"""Looks for a transaction in all shards of a slave, while they may be split or moved."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing
+from typing import Final
+
+from cluster.slave.shard_host import ShardHost
+from cluster.slave.shard_registry import ShardRegistry
+from quarkparsec.errors import Elsewhere, Unavailable
+from quarkparsec.gateway.search import HOW_FAR, WHERE, SearchKind, Sought
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.machine import ShardMachine
+from quarkparsec.shard.transaction_status import find_transaction, status_of
+from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.wire.queries import (
+    FindStatus,
+    FindTransaction,
+    StatusResponse,
+    TransactionResponse,
+)
+
+
+class TransactionLookup:
+    """A slave's part in a gateway's search (quarkparsec/gateway/search.py)."""
+
+    def __init__(self, registry: ShardRegistry) -> None:
+        self._registry: Final = registry
+
+    async def find(self, request: FindTransaction) -> TransactionResponse:
+        """The transaction, in a block or in a pool. Raises Elsewhere, Unavailable."""
+        return TransactionResponse(*await self._search(WHERE, find_transaction, request))
+
+    async def find_status(self, request: FindStatus) -> StatusResponse:
+        """How far the transaction has come. Raises Elsewhere, Unavailable."""
+        return StatusResponse(*await self._search(HOW_FAR, status_of, request))
+
+    async def _search(
+        self,
+        kind: SearchKind[Sought],
+        look: Callable[[ShardMachine, BlockStore, Hash32], Sought | None],
+        request: FindTransaction | FindStatus,
+    ) -> tuple[Sought | None, Epoch, Epoch, int]:
+        """The best result, the lowest and the highest head of the shards that were searched, and their version."""
+        epoch, version, heads = Epoch(request.epoch), self._registry.version, list[Epoch]()
+        found: Sought | None = None
+        async with aclosing(self._ready(epoch)) as hosts:
+            async for host in hosts:
+                with host.in_use():
+                    here = look(host.machine, host.blocks(), Hash32(request.hash))
+                heads.append(host.machine.root_head.epoch)
+                found = kind.best((found, here))
+                if found is not None and kind.is_final(found):
+                    break
+        if found is None and self._registry.version != version:
+            raise Elsewhere(
+                "shards have moved during the search"
+            )  # and perhaps the transaction with them
+        return found, min(heads, default=epoch), max(heads, default=epoch), version
+
+    async def _ready(self, epoch: Epoch) -> AsyncGenerator[ShardHost, None]:
+        """The shards, each as soon as it can see everything that it holds and has applied `epoch`.
+
+        When a shard is split, its new half gets some of the transactions in its pool. The new half has the greater
+        number and may open during the search. So the shards are taken in ascending order, and new ones are included.
+        If a shard stays down, the transaction may be there, so it isn't unknown: then this raises Unavailable at the
+        end.
+        """
+        seen: set[ShardId] = set()
+        away: Unavailable | None = None
+        while remaining := set(self._registry.shards) - seen:
+            shard_id = min(remaining)
+            seen.add(shard_id)
+            try:
+                host = await self._registry.host(shard_id)
+            except Unavailable as error:
+                away = error
+                continue
+            with host.in_use():
+                await host.caught_up()
+                await host.reached(epoch)
+                yield host
+        if away is not None:
+            raise away
