@@ -184,7 +184,7 @@ class ClusterReplay:
         run = sum(self._follow(root.number, summaries[each], loans) for each in root.participants)
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):
-                self._divide(root.number, shard_id, ShardId(shard_id + parent.shard_count))
+                self._split(root.number, shard_id, ShardId(shard_id + parent.shard_count))
         return run
 
     def _loans(self, root: RootBlock, shard_count: int) -> Loans | None:
@@ -206,7 +206,7 @@ class ClusterReplay:
             self._replays[summary.shard_id] = replay
         return True
 
-    def _divide(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:
+    def _split(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:
         replay = self._replays[shard_id]
         blocks = BlockStore(self._stores[half])
         self._replays[half] = replay and replay.divide(born, blocks, self._empty_store(half))

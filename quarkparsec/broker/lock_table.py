@@ -2,13 +2,14 @@
 
 The table in `ticket_states` says what a command does to its ticket. This module does what follows for the locks:
 
-- Readers share a key; a writer has it alone. A reader that is alone can become a writer in place.
-- Tickets wait for a key in the order of their numbers; smaller is older. Only the head of the queue is admitted:
-  readers that are next to each other there are admitted together, and none overtakes a waiting writer.
-- *Wound-wait*: a ticket that asks for a lock wounds every younger holder in its way that isn't prepared, and waits
-  for older and for prepared ones. A wounded ticket loses all its locks and places in this shard at once, and is told.
-- The locks of a batch are requested at once and answered once.
-- A prepared ticket learns how far the lane's serial order has come here, because it is executed after that.
+1. Readers share a key; a writer has it alone. A reader that is alone can become a writer in place.
+2. Tickets wait for a key in the order of their numbers; smaller is older. Only the head of the queue is admitted:
+   readers that are next to each other there are admitted together, and none overtakes a waiting writer.
+3. *Wound-wait*: a ticket that asks for a lock wounds every younger holder in its way that isn't prepared, and waits
+   for older and for prepared ones. A wounded ticket loses all its locks and places in this shard at once, and is
+   told.
+4. The locks of a batch are requested at once and answered once.
+5. A prepared ticket learns how far the lane's serial order has come here, because it is executed after that.
 
 So a ticket waits only for an older ticket or a prepared one, and prepared tickets wait for nothing. The waits can't
 form a cycle, not even over several shards.
@@ -43,6 +44,7 @@ from quarkparsec.broker.ticket_states import (
     TicketState,
     Transition,
 )
+from quarkparsec.errors import invariant
 from quarkparsec.types import LockType
 from quarkparsec.wire.lanes import (
     CommitTicket,
@@ -219,6 +221,10 @@ class LockTable:
             return
         if to not in (TicketState.BEGUN, TicketState.PREPARED):
             self._release(ticket)
+        invariant(
+            to is not TicketState.PREPARED or not ticket.requests,
+            "lock rule 4: a ticket is prepared only once all its batches are answered",
+        )
         ticket.state = to
         if to is TicketState.ABSENT:
             del self._tickets[ticket.number]
@@ -269,6 +275,7 @@ class LockTable:
     def _wound(self, victim: _Ticket, by: int, key: bytes) -> None:
         """Take everything from `victim`, unless that has happened already or it can't be wounded."""
         if victim.state is TicketState.BEGUN:
+            invariant(by < victim.number, "lock rule 3: only an older ticket wounds")
             victim.wound = Wounded(victim.number, victim.attempt, by, key)
             self._move(victim, TicketState.WOUNDED)
             self._replies.append(victim.wound)
@@ -310,6 +317,14 @@ class LockTable:
 
     def _grant(self, lock: _Lock, ticket: _Ticket, key: bytes) -> None:
         place = ticket.places.pop(key)
+        invariant(
+            next(lock.against(ticket.number, place.lock_type), None) is None,
+            "lock rule 1: a writer has its key alone",
+        )
+        invariant(
+            not lock.queue or ticket.number < lock.queue[0],
+            "lock rule 2: the oldest is admitted first",
+        )
         lock.holders[ticket.number] = ticket.held[key] = place.lock_type
         for request in place.requests:
             request.missing -= 1

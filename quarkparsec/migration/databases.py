@@ -122,7 +122,7 @@ def convert_shard(store: Store, genesis: Genesis, chain: RootStore, shard_id: Sh
     }
     store.write(batch, sync=False)
     _catch_up(store, genesis, chain.head(), place, sealed)
-    _divide(store, chain, place, shard_id)
+    _split(store, chain, place, shard_id)
 
 
 def _catch_up(
@@ -139,7 +139,7 @@ def _catch_up(
         raise Corrupt(f"its last block isn't block {last.number}, which the root chain names")
 
 
-def _divide(store: Store, chain: RootStore, place: Place, shard_id: ShardId) -> None:
+def _split(store: Store, chain: RootStore, place: Place, shard_id: ShardId) -> None:
     wanted = Place(shard_id, chain.head().shard_count)
     if wanted == place.halves()[0]:
         store.write(parent_batch(place), sync=False)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.effects import Effects, Persisted, Tick
+from quarkparsec.errors import invariant
 from quarkparsec.limits import FOLLOW_REPORT_MS
 from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
 from quarkparsec.shard.blocks.rows import FOLLOWED
@@ -74,6 +75,10 @@ class Follower:
                 self._report()
                 self._effects.wake_at(now_ms + FOLLOW_REPORT_MS)
             case Persisted():
+                invariant(
+                    event.token == next(iter(self._writing)),
+                    "a follower applies writes in their order",
+                )
                 number, self.applied = self._writing.pop(event.token)
                 self._finish(number)
             case DatabaseSplit() if self._split_write is not None:

@@ -9,6 +9,7 @@ is on a majority of the disks before the master hears of it, and a split goes on
 2. If a majority can't be reached for long, the leader stops. The master then appoints another replica. The leader may
    be the one that is cut off. A leader that has never reached a majority waits: stopping again wouldn't help.
 3. Unsynced writes don't wait. They are applied blocks, which a replica can make again from its sealed record.
+4. A synced write is done once a quorum has it: a majority of the replicas that the topology names now.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.effects import Machine, Persist, Persisted
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import Unavailable, invariant
 from quarkparsec.limits import FOLLOWER_ABSENT_MS, MAJORITY_TIMEOUT_MS
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.stream import Progress, WriteStream
@@ -99,6 +100,10 @@ class Leader:
     def start(self, now_ms: int) -> list[Any]:
         """Start the machine. Its first write waits until a majority is attached (rule 1)."""
         first, *others = self._machine.start(now_ms)
+        invariant(
+            isinstance(first, Persist) and first.sync,
+            "replication rule 1: a shard begins with a write that waits for a quorum",
+        )
         return self._follow(now_ms, [first._replace(batch=self._sealed | first.batch), *others])
 
     def step(self, now_ms: int, event: Any) -> list[Any]:
@@ -142,7 +147,12 @@ class Leader:
     def _go_on(self, now_ms: int) -> list[Any]:
         effects: list[Any] = list(self._stream.take())
         while self._waiting and self._is_safe(self._waiting[0].number):
-            event = self._waiting.pop(0).event
+            number, event, _ = self._waiting.pop(0)
+            copies = 1 + sum(each.confirmed > number for each in self.followers.values())
+            invariant(
+                2 * copies > len(self._replicas) and self.followers.keys() <= self._replicas,
+                "replication rule 4: a synced write is done once a quorum has it",
+            )
             effects += self._follow(now_ms, self._machine.step(now_ms, event))
         return effects
 

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from quarkparsec.errors import invariant
 from quarkparsec.limits import (
     FOLLOWER_SILENCE_MS,
     KEPT_WRITES_BYTES_MAX,
@@ -177,6 +178,10 @@ class WriteStream:
         if progress.confirmed < self._first:
             del self.followers[slave]  # its next report tells where it stands
             return
+        invariant(
+            progress.confirmed <= progress.sent <= self.next,
+            "a follower confirms only writes that it was sent",
+        )
         on_the_way = sum(
             self._kept[number - self._first].size_bytes
             for number in range(progress.confirmed, progress.sent)

@@ -1,7 +1,7 @@
 """The master's side of the epoch protocol, a two-phase commit: step(now, event) → effects.
 
 The states and events are in `states`, the messages in `wire.epoch`, and the driver's duties in `effects`. TRANSITIONS
-at the end lists the events that each state handles. Rules:
+at the end lists the events that each state handles. Rules, which `invariants` checks:
 
 1. The master sends nothing before its term is durable, and `Commit` only after the root block is durable.
 2. An epoch goes on to its next lane only when *every* participant has answered. If one is silent for too long, gives
@@ -32,6 +32,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.limits import BLOCK_HASH_WINDOW, RESEND_MS
+from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block, coinbase_home, read_summary
 from quarkparsec.root.development.miner import DevMiner
@@ -165,9 +166,15 @@ class RootMachine:
             if self._miner is not None:
                 self._miner.written(event.token)
         transition = TRANSITIONS[type(event)].get(type(self._state))
+        before, head = self._state, self._head
         if transition is not None:
-            self._state = transition(self, self._state, event)
-        return self._end_step()
+            self._state = transition(self, before, event)
+        if self._head is not head:
+            invariants.check_new_head(before, event)
+        effects = self._end_step()
+        invariants.check_messages(event, self._state, self._head, effects)
+        invariants.check_answers(self._state)
+        return effects
 
     # --- operators' requests
 
@@ -212,9 +219,8 @@ class RootMachine:
     ) -> list[Effect]:
         """Let another replica lead a shard that is away or held. Raises Rejected, also if it lacks the last block."""
         self._now_ms = now_ms
-        if isinstance(
-            self._state, WritingRootBlock
-        ):  # the head may be about to name another block
+        # The head may be about to name another block.
+        if isinstance(self._state, WritingRootBlock):
             raise Rejected("a root block is being written")
         if not has_block(replica, self._head.summaries[shard_id].block_hash):
             raise Rejected(f"{slave} lacks the last block of shard {shard_id}")

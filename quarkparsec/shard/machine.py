@@ -4,7 +4,7 @@
 TRANSITIONS at the end of this file lists which states react to which event. All other states ignore the event: it is
 late, repeated, or its answer is already on the way.
 
-Rules that hold everywhere:
+Rules that hold everywhere, and that `invariants` checks:
 
 1. Messages from another term are ignored, except Invite and Welcome, which begin a term. `Open`, `OpenLane`, `Seal`,
    `Abort` and all messages between shards belong to one round. A later `Open` replaces an earlier one.
@@ -32,6 +32,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects, Job, JobDone, Persisted, Tick
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.validity import check_target
+from quarkparsec.shard import invariants
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, may_have_run
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
@@ -138,9 +139,15 @@ class ShardMachine:
         """React to one event."""
         self._now_ms = now_ms
         transition = TRANSITIONS[type(event)].get(type(self._state))
+        before, waiting = self._state, len(self.pool)
         if transition is not None:
-            self._state = transition(self, self._state, event)
-        return self._effects.take()
+            self._state = transition(self, before, event)
+        effects = self._effects.take()
+        invariants.check_place(self._state, self._chain, self._term)
+        invariants.check_promises(before, event, self._state, effects)
+        invariants.check_commit(before, event, self._state)
+        invariants.check_pool(before, event, removed=waiting - len(self.pool))
+        return effects
 
     def admit(self, now_ms: int, candidate: Candidate) -> list[Effect]:
         """Add a transaction to the pool. Raises Rejected, in geth's words."""
@@ -386,7 +393,7 @@ class ShardMachine:
             for candidate in built.learned:
                 if candidate.dry_run is DryRun.WANTED:
                     self._effects.announce(StartDryRun(candidate, built.block.header))
-        return self._divide() if self._chain.must_divide else self._be_at_the_head()
+        return self._split() if self._chain.must_split else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:
         self.pool.expire(self._now_ms)
@@ -395,18 +402,18 @@ class ShardMachine:
 
     # --- a split
 
-    def _divide(self) -> State:
+    def _split(self) -> State:
         """Ask for the other half's database. Nothing is written here until it exists (rule 5)."""
         child = self._chain.child_id
         self._effects.announce(SplitDatabase(child, self.root_head.epoch))
         return Splitting(child)
 
-    def _be_divided(self, dividing: Splitting, event: DatabaseSplit) -> State:
+    def _be_split(self, splitting: Splitting, event: DatabaseSplit) -> State:
         """The other half exists: give up its entries."""
-        if event.shard_id != dividing.child:
-            return dividing
-        token = self._effects.persist(self._chain.divided_batch(), sync=True)
-        return Settling(dividing.child, token)
+        if event.shard_id != splitting.child:
+            return splitting
+        token = self._effects.persist(self._chain.split_batch(), sync=True)
+        return Settling(splitting.child, token)
 
     def _settle(self, settling: Settling, event: Persisted) -> State:
         if event.token != settling.token:
@@ -463,7 +470,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
         Committing: ShardMachine._be_committed,
         Settling: ShardMachine._settle,
     },
-    DatabaseSplit: {Splitting: ShardMachine._be_divided},
+    DatabaseSplit: {Splitting: ShardMachine._be_split},
     Tick: {
         Joining: ShardMachine._repeat_join,
         Idle: ShardMachine._repeat_work,

@@ -147,7 +147,7 @@ class ShardChain:
     # --- a split
 
     @property
-    def must_divide(self) -> bool:
+    def must_split(self) -> bool:
         """Whether the head has split this shard."""
         return self.root_head.shard_count != self.state.shard_count
 
@@ -156,7 +156,7 @@ class ShardChain:
         """The id of the other half after a split."""
         return ShardId(self.state.shard_id + self.state.shard_count)
 
-    def divided_batch(self) -> Batch:
+    def split_batch(self) -> Batch:
         """The writes that turn this shard into one half of itself. The other half must exist already."""
         return parent_batch(self.state.place)
 

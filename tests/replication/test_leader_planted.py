@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from quarkparsec.replication import follower
+from quarkparsec.errors import InvariantBroken
+from quarkparsec.replication import follower, leader
 from quarkparsec.replication.follower import Follower
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
@@ -75,4 +76,16 @@ SYMPTOMS = {
 @pytest.mark.parametrize("plant", SYMPTOMS)
 def test_a_planted_bug_is_found(plant: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     plant(monkeypatch)
+    monkeypatch.setattr(
+        leader, "invariant", lambda *_: None
+    )  # the checkers must find it themselves
     expect(SYMPTOMS[plant], lambda seed: Group(seed).run(), range(SEEDS))
+
+
+def test_a_leader_stops_rather_than_promise_a_write_without_a_quorum(monkeypatch) -> None:
+    a_write_is_safe_on_one_disk(monkeypatch)
+    expect(
+        Symptom("replication rule 4", InvariantBroken),
+        lambda seed: Group(seed).run(),
+        range(SEEDS),
+    )

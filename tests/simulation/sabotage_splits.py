@@ -70,10 +70,10 @@ class SplitsAgain(Root):
 class ContinuesAlone(Shard):
     """Doesn't wait until its other half exists."""
 
-    def _divide(self) -> shard_states.State:
-        super()._divide()
+    def _split(self) -> shard_states.State:
+        super()._split()
         child = self._chain.child_id
-        return self._be_divided(shard_states.Splitting(child), DatabaseSplit(child))
+        return self._be_split(shard_states.Splitting(child), DatabaseSplit(child))
 
 
 class DividesTooEarly(Shard):
@@ -88,7 +88,7 @@ class DividesTooEarly(Shard):
 class IgnoresSplits(Shard):
     """Continues with both halves' accounts."""
 
-    def _divide(self) -> shard_states.State:
+    def _split(self) -> shard_states.State:
         return self._be_at_the_head()
 
 
@@ -211,6 +211,6 @@ SPLIT_PATCHES: Final[dict[str, Patch]] = {
     "keeps the other half": Patch(Pool, "take_other_half", _keeps_other_half),
     "sweeps half": Patch(lane_run, "sweep", _sweeps_half),
     "hides the cursor": Patch(shard_machine, "build_block", _hides_the_cursor),
-    "forgets its place": Patch(ShardChain, "divided_batch", _forgets_its_place),
+    "forgets its place": Patch(ShardChain, "split_batch", _forgets_its_place),
     "splits at once": Patch(Rearrangement, "reshard", _splits_at_once),
 }

@@ -41,7 +41,7 @@ def _bits(value: LuaValue) -> int:
     return number
 
 
-def _divide(a: int, b: int) -> int:
+def _split(a: int, b: int) -> int:
     if b == 0:
         raise panic(DIVISION_BY_ZERO)
     return a // b
@@ -105,7 +105,7 @@ ARITHMETIC: Final[Mapping[str, Callable[..., Any]]] = {
     "add": _operation(operator.add),
     "subtract": _operation(operator.sub),
     "multiply": _operation(operator.mul),
-    "divide": _operation(_divide),
+    "divide": _operation(_split),
     "remainder": _operation(_remainder),
     "bit_and": _on_bits(operator.and_),
     "bit_or": _on_bits(operator.or_),

@@ -92,7 +92,7 @@ def _signed(word: int) -> int:
     return word - MAX - 1 if word & SIGN else word
 
 
-def _divide(a: int, b: int) -> int:
+def _split(a: int, b: int) -> int:
     """SDIV: rounds towards zero."""
     if b == 0:
         return 0
@@ -124,7 +124,7 @@ def _call_data_word(data: CallData, start: int) -> int:
 
 SCOPE: Final = {
     "CALL_DATA_WORD": _call_data_word,
-    "DIVIDE": _divide,
+    "DIVIDE": _split,
     "EXTEND": _extend,
     "MAX": MAX,
     "NUMBER": int.from_bytes,

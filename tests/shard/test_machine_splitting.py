@@ -68,7 +68,7 @@ def test_the_block_is_announced_before_the_new_half_is_requested() -> None:
     driven = dividing()
     assert driven.divides == [SplitDatabase(CHILD, Epoch(1))]
     assert [each.block.number for each in driven.announced] == [1]
-    assert driven.state_name() == "Dividing"
+    assert driven.state_name() == "Splitting"
     assert not isinstance(driven.said[-1], wire.Committed)
 
 

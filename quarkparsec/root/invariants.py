@@ -1,0 +1,63 @@
+"""The numbered rules of the master's machine (`machine`), as checks after every step.
+
+They look only at what the step has done, not at how. A broken one stops the master before its effects are carried
+out. Rule 4 is about liveness, so only the simulator can check it. Rule 6 is about disks, and raises Corrupt.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.effects import Persisted, Send
+from quarkparsec.errors import invariant
+from quarkparsec.root.states import (
+    AwaitingLane,
+    AwaitingSeals,
+    Effect,
+    Event,
+    Jumping,
+    Starting,
+    State,
+    WritingRootBlock,
+    is_undecided,
+)
+from quarkparsec.wire.epoch import Commit, Join, Welcome
+
+
+def check_new_head(before: State, event: Event) -> None:
+    """Rule 1: the head has changed, so its write has just become durable."""
+    invariant(
+        isinstance(before, WritingRootBlock | Jumping)
+        and isinstance(event, Persisted)
+        and event.token == before.token,
+        "root rule 1: only a durable root block becomes the head",
+    )
+
+
+def check_messages(event: Event, after: State, head: RootBlock, effects: Sequence[Effect]) -> None:
+    """Rules 1 and 3: what the master may tell the shards."""
+    for message in (each.message for each in effects if isinstance(each, Send)):
+        invariant(not isinstance(after, Starting), "root rule 1: the term is durable first")
+        if isinstance(message, Commit):
+            invariant(message.epoch <= head.number, "root rule 1: only the head is committed")
+        elif isinstance(message, Welcome) and isinstance(event, Join) and event.sealed:
+            invariant(
+                not is_undecided(after, event.sealed),
+                "root rule 3: a shard is welcomed once the fate of its sealed block is known",
+            )
+
+
+def check_answers(state: State) -> None:
+    """Rules 2 and 5: which answers an open round has counted."""
+    if isinstance(state, AwaitingSeals):
+        invariant(
+            state.tips.keys() >= set(state.plan.participants),
+            "root rule 2: an epoch is sealed once every participant has ended its lanes",
+        )
+    elif isinstance(state, AwaitingLane) and state.ended:
+        last = next(reversed(state.ended.values()))
+        invariant(
+            (last.round, last.lane) == (state.plan.round, state.lane),
+            "root rule 5: answers count only for the current round and lane",
+        )

@@ -1,0 +1,75 @@
+"""The numbered rules of the shard's machine (`machine`), as checks after every step.
+
+They look only at what the step has done, not at how. A broken one stops the shard before its effects are carried
+out. Rule 6 is about liveness, so only the simulator can check it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from quarkparsec.effects import Persisted, Send, Tick
+from quarkparsec.errors import invariant
+from quarkparsec.shard.events import Effect, Event
+from quarkparsec.shard.shard_chain import ShardChain
+from quarkparsec.shard.states import (
+    Absent,
+    Committing,
+    Idle,
+    InDoubt,
+    InRound,
+    Joining,
+    Replaying,
+    Rewinding,
+    Settling,
+    State,
+    Storing,
+)
+from quarkparsec.wire.epoch import Commit, Sealed, Welcome
+
+
+def check_place(state: State, chain: ShardChain, term: int) -> None:
+    """Rules 1 and 5: when a shard may take part in an epoch."""
+    if isinstance(state, InRound):
+        round_ = state.open_round.round
+        invariant(
+            round_.term == term and chain.is_next(round_),
+            "shard rule 1: an open round belongs to this term and to the next epoch",
+            round=round_,
+            term=term,
+        )
+    if isinstance(state, Idle | InRound):
+        invariant(not chain.must_split, "shard rule 5: a split shard waits for its other half")
+
+
+def check_promises(before: State, event: Event, after: State, effects: Sequence[Effect]) -> None:
+    """Rule 2: nothing is promised before it is durable."""
+    if isinstance(before, Absent | Storing) and isinstance(after, Joining | InDoubt):
+        is_durable = isinstance(event, Persisted) and event.token == before.token
+        is_dropped = isinstance(before, Storing) and isinstance(after, Joining)
+        invariant(is_durable or is_dropped, "shard rule 2: a shard waits for its synced write")
+    if any(isinstance(each, Send) and isinstance(each.message, Sealed) for each in effects):
+        invariant(
+            isinstance(before, Storing | InDoubt) and isinstance(after, InDoubt),
+            "shard rule 2: only a durable block is reported as sealed",
+        )
+
+
+def check_commit(before: State, event: Event, after: State) -> None:
+    """Rule 3: the master names every block that is applied."""
+    if isinstance(after, Committing) and after is not before and after.built is not None:
+        is_named = isinstance(event, Commit | Welcome) and event.block_hash == after.built.hash
+        invariant(
+            is_named or isinstance(before, Replaying),
+            "shard rule 3: only the master commits a block",
+        )
+
+
+def check_pool(before: State, event: Event, removed: int) -> None:
+    """Rule 4: transactions stay in the pool until a commit, a split, a rewind, or their expiry."""
+    invariant(
+        removed <= 0
+        or isinstance(before, Committing | Settling | Rewinding)
+        or (isinstance(before, Idle) and isinstance(event, Tick)),
+        "shard rule 4: transactions leave the pool when a block commits",
+    )
