@@ -183,7 +183,7 @@ class ShardHost(OpenShard):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
             self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)
         elif isinstance(effect, SplitDatabase):
-            self._divide(effect)
+            self._split(effect)
         elif isinstance(effect, HandOver):
             self._siblings.hand_over(effect)
         elif isinstance(effect, ToFollower):
@@ -191,7 +191,7 @@ class ShardHost(OpenShard):
         elif isinstance(effect, StartDryRun):
             self._siblings.dry_run(self, effect)
 
-    def _divide(self, effect: SplitDatabase) -> None:
+    def _split(self, effect: SplitDatabase) -> None:
         if self._siblings.is_elsewhere(
             effect.shard_id
         ):  # it was already made, and has moved since

@@ -28,6 +28,7 @@ from tests.attacks.bodies import (
 )
 from tests.attacks.http_client import TIMEOUT_S, read_all
 from tests.attacks.target import Target
+from tests.patience import wait_for
 
 pytestmark = pytest.mark.processes
 
@@ -72,7 +73,7 @@ def test_a_batch_of_expensive_calls_exhausts_the_clients_budget(target: Target) 
         if LIMIT_EXCEEDED in codes:
             break
     assert codes <= {None, LIMIT_EXCEEDED}
-    time.sleep(0.5)  # the budget recovers
+    wait_for(lambda: "result" in target.request("eth_chainId"), "the budget doesn't recover")
 
 
 def test_mutated_requests_never_meet_an_internal_error(target: Target) -> None:

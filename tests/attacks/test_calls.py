@@ -14,13 +14,15 @@ import pytest
 from tests.attacks.bodies import request
 from tests.attacks.http_client import JSON, TIMEOUT_S
 from tests.attacks.target import HONEST, Target
+from tests.patience import wait_for
 from tests.processes.payers import Payers
 from tests.runners.assembler import assemble
 
 pytestmark = pytest.mark.processes
 
 CONNECTIONS = 8
-ATTACK_S = 5.0
+ATTACK_CALLS = 3
+"""An attack lasts until so many of its calls have ended."""
 PAUSE_S = 0.1
 ATTACKER = "127.0.0.2"
 """Another network address than the honest client's."""
@@ -36,9 +38,6 @@ MODEXP = (
 GREEDY_ADDRESSES = 16
 """Attackers. Each always has one long estimate running."""
 HONEST_CALLS = 20
-CALM_TIMES_MAX = 50
-LATE_S = 0.5
-"""The longest delay of a quick call on a busy machine. When all clients took turns, it was several seconds."""
 
 ATTACKS = {
     "an endless loop": "JUMPDEST 0 JUMP",
@@ -50,10 +49,10 @@ ATTACKS = {
 @contextmanager
 def calls_under_way(
     port: int, program: str, method: str = "eth_call", sources: list[str] | None = None
-) -> Iterator[None]:
-    """Keep the code running in calls while the context is open, either from one client or from several."""
+) -> Iterator[list[str]]:
+    """Keep the code running in calls of one client or several. Yields the senders of those that have ended."""
     body = request(method, [{"data": "0x" + assemble(program).hex()}, "latest"])
-    stop = threading.Event()
+    stop, ended = threading.Event(), []
 
     def work(source: str) -> None:
         while not stop.is_set():
@@ -63,6 +62,7 @@ def calls_under_way(
             connection.request("POST", "/", body, {"Content-Type": JSON})
             connection.getresponse().read()
             connection.close()
+            ended.append(source)
 
     threads = [
         threading.Thread(target=work, args=(source,))
@@ -71,7 +71,7 @@ def calls_under_way(
     for thread in threads:
         thread.start()
     try:
-        yield
+        yield ended
     finally:
         stop.set()
         for thread in threads:
@@ -81,32 +81,26 @@ def calls_under_way(
 @pytest.mark.parametrize("program", ATTACKS.values(), ids=ATTACKS)
 def test_blocks_and_other_estimates_continue(target: Target, program: str) -> None:
     before = target.resident_bytes()
-    slowest_estimate_s = 0.0
-    with Payers(target.cluster, HONEST) as payers, calls_under_way(target.port, program):
-        end = time.monotonic() + ATTACK_S
-        while (asked := time.monotonic()) < end:
+    with calls_under_way(target.port, program) as ended, Payers(target.cluster, HONEST) as payers:
+        enough = len(ended) + ATTACK_CALLS
+        while len(ended) < enough:
             transaction = {"from": HONEST.address, "to": HONEST.address, "data": "0x01"}
             assert int(target.request("eth_estimateGas", transaction)["result"], 16) > 21_000
-            slowest_estimate_s = max(slowest_estimate_s, time.monotonic() - asked)
             time.sleep(PAUSE_S)
     payers.check()
-    assert slowest_estimate_s < 2
     growth = {name: held - before[name] for name, held in target.resident_bytes().items()}
     assert max(growth.values()) < GROWTH_MAX
 
 
 def test_long_estimates_of_many_clients_do_not_delay_quick_calls(target: Target) -> None:
-    def median_s() -> float:
-        times_s = []
-        for _ in range(HONEST_CALLS):
-            asked = time.monotonic()
-            assert target.request("eth_call", {"data": "0x00"}, "latest")["result"] == "0x"
-            times_s.append(time.monotonic() - asked)
-            time.sleep(PAUSE_S)
-        return statistics.median(times_s)
-
-    calm_s = median_s()
+    """If all clients took turns, a quick call would wait for an estimate of each of the others."""
     greedy = [f"127.0.8.{number}" for number in range(1, GREEDY_ADDRESSES + 1)]
-    with calls_under_way(target.port, ATTACKS["an endless loop"], "eth_estimateGas", greedy):
-        time.sleep(1)
-        assert median_s() < CALM_TIMES_MAX * calm_s + LATE_S
+    endless = ATTACKS["an endless loop"]
+    with calls_under_way(target.port, endless, "eth_estimateGas", greedy) as ended:
+        wait_for(lambda: ended, "no estimate ends")
+        overtaken_by = []
+        for _ in range(HONEST_CALLS):
+            before = len(ended)
+            assert target.request("eth_call", {"data": "0x00"}, "latest")["result"] == "0x"
+            overtaken_by.append(len(ended) - before)
+    assert statistics.median(overtaken_by) < GREEDY_ADDRESSES // 4

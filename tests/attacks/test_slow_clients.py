@@ -33,19 +33,18 @@ def test_clients_that_send_too_slowly_are_disconnected_and_others_are_served(
     target: Target,
 ) -> None:
     deadline = time.monotonic() + HTTP_BODY_TIMEOUT_MS / 1000 + PATIENCE_S
-    slowest_s = 0.0
+    served_beside = []
     with connections(target.port, 40) as dripping:
         for connection in dripping:
             connection.sendall(HEAD + b"Content-Length: 1000000\r\n\r\n{")
         left = dripping
         while left:
             assert time.monotonic() < deadline, "a slow client is still connected"
-            asked = time.monotonic()
             assert target.request("eth_chainId")["result"] == "0x5143"
-            slowest_s = max(slowest_s, time.monotonic() - asked)
             time.sleep(DRIP_S)
             left = [connection for connection in left if is_alive(connection)]
-    assert slowest_s < HTTP_BODY_TIMEOUT_MS / 1000 / 2, "an honest client waited for slow ones"
+            served_beside.append(len(left))
+    assert served_beside[1:2] == [len(dripping)], "an honest client waited for slow ones"
 
 
 def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target) -> None:
@@ -76,7 +75,7 @@ def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
 def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target) -> None:
     for source in ("127.0.0.1", "127.0.0.2"):
         with holding(target.port, HTTP_CONNECTIONS_MAX + 100, source), target.payers() as payers:
-            time.sleep(3)
+            assert target.request("eth_chainId")["result"] == "0x5143"
         payers.check()
 
 

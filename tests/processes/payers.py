@@ -1,4 +1,4 @@
-"""Honest clients during an attack. One on every shard pays all the time, and measures how long each receipt takes.
+"""Honest clients during an attack. One on every shard pays all the time, and counts the blocks until each receipt.
 
 Each client alternately pays an account on its own shard and one on the next. They run in a separate process, so that
 an attack from the test's process doesn't slow them down.
@@ -32,35 +32,28 @@ PAUSE_S: Final = 0.05
 POLL_S: Final = 0.01
 CALM_PAYMENTS: Final = 5
 """Payments of each client before the attack starts."""
-RECEIPT_S: Final = 6.0
-"""The longest time for a receipt, whatever attackers do, while other tests keep the second core busy."""
-BUSY_FACTOR: Final = 6
+LAST_PAYMENTS: Final = 2
+"""Payments of each client when the context ends. An attack that is still under way must let them through."""
+BLOCKS_MAX: Final = 20
+"""The most blocks that may pass over a waiting payment. Unlike seconds, they don't depend on the machine's load."""
 IT_ARRIVED: Final = ("already known", "nonce too low")
 """Errors for a transaction that the node already has."""
 
 
 class Payers:
-    """Clients that pay while the context is open. Afterwards, `waits_s` has their measurements."""
+    """Clients that pay while the context is open. Afterwards, `waits` has their measurements."""
 
     def __init__(self, cluster: RunningCluster, funder: LocalAccount) -> None:
-        self.waits_s: dict[ShardId, list[float]] = {}
-        """How long each receipt took, by the payer's shard."""
+        self.waits: dict[ShardId, list[int]] = {}
+        """For how many blocks each payment waited, by the payer's shard."""
         self._cluster: Final = cluster
         self._funder: Final = funder
         self._process: subprocess.Popen[bytes] | None = None
 
-    @property
-    def slowest_s(self) -> float:
-        """The longest wait of all clients."""
-        return max(max(waits) for waits in self.waits_s.values())
-
     def check(self) -> None:
-        """Fail if a receipt took too long. If the machine was already busy before the attack, the limit is several
-        times as long as receipts took then."""
-        calm_s = max(max(waits[:CALM_PAYMENTS]) for waits in self.waits_s.values())
-        bound_s = max(RECEIPT_S, BUSY_FACTOR * calm_s)
-        words = f"a receipt took {self.slowest_s:.2f} s, and before the attack {calm_s:.2f} s"
-        assert self.slowest_s < bound_s, words
+        """Fail if a payment had to wait for too many blocks."""
+        longest = {shard_id: max(waits) for shard_id, waits in self.waits.items()}
+        assert max(longest.values()) <= BLOCKS_MAX, f"blocks until a receipt, by shard: {longest}"
 
     def __enter__(self) -> Self:
         _fund(self._cluster.url, self._funder)
@@ -82,8 +75,8 @@ class Payers:
         said, _ = self._process.communicate(b"stop\n", timeout=2 * PATIENCE_S)
         if error is None:
             assert self._process.returncode == 0, "an honest client got no receipt"
-            waits: dict[str, list[float]] = orjson.loads(said)
-            self.waits_s = {ShardId(int(shard)): taken for shard, taken in waits.items()}
+            waits: dict[str, list[int]] = orjson.loads(said)
+            self.waits = {ShardId(int(shard)): taken for shard, taken in waits.items()}
 
 
 def _payer(shard: int) -> LocalAccount:
@@ -97,18 +90,19 @@ def _fund(url: str, funder: LocalAccount) -> None:
             pay(rpc, funder, _payer(shard).address, 100 * ETHER)
 
 
-def pay(rpc: JsonRpc, sender: LocalAccount, to: str, value: int) -> float:
-    """Make one payment. Returns how long it took from the request to the receipt."""
+def pay(rpc: JsonRpc, sender: LocalAccount, to: str, value: int) -> int:
+    """Make one payment. Returns for how many blocks it waited in the pool."""
     began = time.monotonic()
     nonce = int(_ask(rpc, "eth_getTransactionCount", sender.address, "pending"), 16)
     raw = sign(sender, to, value, nonce)
     _ask(rpc, "eth_sendRawTransaction", raw)
+    head = int(_ask(rpc, "eth_blockNumber"), 16)
     transaction_hash = "0x" + keccak(bytes.fromhex(raw[2:])).hex()
     while (receipt := _ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
         assert time.monotonic() - began < PATIENCE_S, "no receipt"
         time.sleep(POLL_S)
     assert receipt["status"] == "0x1"
-    return time.monotonic() - began
+    return max(0, int(receipt["blockNumber"], 16) - head)
 
 
 def sign(sender: LocalAccount, to: str, value: int, nonce: int) -> str:
@@ -133,24 +127,23 @@ def _ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
             time.sleep(POLL_S)
 
 
-def _work(url: str, shard: int, waits_s: list[float], stop: threading.Event) -> None:
+def _work(url: str, shard: int, waits: list[int], stop: threading.Event) -> None:
     """Make payments until `stop` is set."""
     rpc, payer = JsonRpc(url), _payer(shard)
     receivers = itertools.cycle((payer.address, _payer((shard + 1) % SHARDS).address))
     while not stop.is_set():
-        waits_s.append(pay(rpc, payer, next(receivers), 1))
+        waits.append(pay(rpc, payer, next(receivers), 1))
         stop.wait(PAUSE_S)
+    waits += [pay(rpc, payer, next(receivers), 1) for _ in range(LAST_PAYMENTS)]
 
 
 def main(url: str) -> None:
-    """Let all clients pay until a line arrives on standard input, then print how long their receipts took."""
+    """Let all clients pay until a line arrives on standard input, then print how long they waited."""
     stop = threading.Event()
-    waits_s: dict[str, list[float]] = {str(shard): [] for shard in range(SHARDS)}
+    waits: dict[str, list[int]] = {str(shard): [] for shard in range(SHARDS)}
     with ThreadPoolExecutor(SHARDS) as threads:
-        work = [
-            threads.submit(_work, url, int(shard), waits, stop) for shard, waits in waits_s.items()
-        ]
-        while min(map(len, waits_s.values())) < CALM_PAYMENTS and not any(
+        work = [threads.submit(_work, url, int(shard), own, stop) for shard, own in waits.items()]
+        while min(map(len, waits.values())) < CALM_PAYMENTS and not any(
             one.done() for one in work
         ):
             time.sleep(POLL_S)
@@ -160,7 +153,7 @@ def main(url: str) -> None:
         stop.set()
     for one in work:
         one.result()
-    sys.stdout.buffer.write(orjson.dumps(waits_s))
+    sys.stdout.buffer.write(orjson.dumps(waits))
 
 
 if __name__ == "__main__":

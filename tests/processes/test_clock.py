@@ -10,14 +10,15 @@ from pathlib import Path
 
 import pytest
 
+from tests.patience import wait_for
 from tests.processes.payers import Payers
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.wallet import rich
 
 LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketime.so.1"), None)
 HOUR_S = 3_600
-RECEIPT_S_MAX = 10.0
-"""A chain that waited for the clock would stop for an hour."""
+CACHE_S = 1
+"""How long a process remembers the content of the clock's file."""
 
 
 @pytest.fixture
@@ -36,7 +37,7 @@ def cluster(
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("LD_PRELOAD", str(LIBRARY))
             environment.setenv("FAKETIME_TIMESTAMP_FILE", str(clock))
-            environment.setenv("FAKETIME_CACHE_DURATION", "1")
+            environment.setenv("FAKETIME_CACHE_DURATION", str(CACHE_S))
             environment.setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1")
             environment.setenv("FAKETIME_FORCE_MONOTONIC_FIX", "0")  # else waits last for seconds
             running = stack.enter_context(
@@ -49,12 +50,19 @@ def cluster(
 def test_changing_the_clock_delays_no_transaction(cluster: RunningCluster, clock: Path) -> None:
     with Payers(cluster, rich()) as payers:
         began_s = _timestamp(cluster, "latest")
-        for offset in (f"-{HOUR_S}", f"+{HOUR_S}", "+0"):
-            clock.write_text(offset)
-            time.sleep(2)
+        for offset_s in (-HOUR_S, HOUR_S, 0):
+            clock.write_text(f"{offset_s:+}")
+            time.sleep(
+                2 * CACHE_S
+            )  # until every process has read it; going back leaves no trace to wait for
+            if offset_s > 0:
+                wait_for(
+                    lambda: _timestamp(cluster, "latest") >= began_s + HOUR_S,
+                    "the chain ignores the clock",
+                )
         last = int(cluster.rpc("eth_blockNumber"), 16)
         stamps = [_timestamp(cluster, hex(number)) for number in range(max(0, last - 200), last)]
-    assert payers.slowest_s < RECEIPT_S_MAX
+    payers.check()  # a chain that waited for the clock would stop for an hour
     assert all(before <= after for before, after in pairwise(stamps))
     assert stamps[-1] >= began_s + HOUR_S
 

@@ -5,16 +5,14 @@ from __future__ import annotations
 import os
 import re
 import socket
-import subprocess
-import sys
-import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.cluster.alive import is_alive
-from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.patience import wait_for
+from tests.processes.running_cluster import RunningCluster
 from tests.processes.running_slave import running_slave
 from tests.processes.test_restart import launch
 from tests.processes.test_wallets import ALICE, BOB, FEES, send
@@ -22,7 +20,6 @@ from tests.processes.test_wallets import ALICE, BOB, FEES, send
 pytestmark = pytest.mark.processes
 
 KILLS = 5
-BACK_S = 5.0
 
 
 def pay(cluster: RunningCluster) -> Any:
@@ -68,18 +65,16 @@ def test_starting_or_cleaning_a_running_cluster_again_is_refused_and_harmless(
         assert receipt == paid
 
 
-def test_a_slave_that_is_killed_repeatedly_soon_restarts_each_time(tmp_path: Path) -> None:
+def test_a_slave_that_is_killed_repeatedly_restarts_without_a_pause(tmp_path: Path) -> None:
     with RunningCluster(tmp_path / "data") as cluster:
         shards = cluster.rpc("qp_getCluster")["shards"]
         shard = next(int(each["shardId"], 16) for each in shards if each["slave"] == "slave-0")
         resident = f"0x{shard:040x}"
-        patience_s = max(BACK_S, 4 * _loading_s())
         for _ in range(KILLS):
-            killed = time.monotonic()
             cluster.kill("slave-0")
-            while not _answers(cluster, resident):
-                assert time.monotonic() - killed < patience_s
-                time.sleep(0.05)
+            wait_for(lambda: _answers(cluster, resident), "the slave doesn't come back")
+    said = (tmp_path / "launcher.log").read_text()
+    assert (said.count("Restarting it"), said.count("Restarting it in")) == (KILLS, 0)
 
 
 def test_a_start_on_a_used_port_names_the_port_and_the_option_to_change_it(tmp_path: Path) -> None:
@@ -109,13 +104,6 @@ def test_an_impossible_data_directory_is_refused_with_one_sentence(
     assert words in said
     assert "Traceback" not in said
     assert os.listdir(tmp_path) == ["letter"]
-
-
-def _loading_s() -> float:
-    """How long this machine currently takes to load a slave's code, which is most of a start."""
-    began = time.monotonic()
-    subprocess.run([sys.executable, "-c", "import cluster.slave.process"], cwd=ROOT, check=True)
-    return time.monotonic() - began
 
 
 def _answers(cluster: RunningCluster, recipient: str) -> bool:

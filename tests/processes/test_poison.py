@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import time
+from collections import Counter
 from typing import Any, Final
 
 import pytest
@@ -22,7 +22,6 @@ pytestmark = pytest.mark.processes
 GAS: Final = 2**24
 """The transaction gas limit."""
 
-RESPONSE_S: Final = 3.0
 DAWDLING: Final = deploying(b"\x5b" * 24_000 + assemble("0 JUMP"))
 """An endless loop of JUMPDEST, the cheapest instruction."""
 
@@ -91,15 +90,15 @@ def home_of(account: LocalAccount) -> int:
 def test_a_process_answers_while_its_evm_is_busy(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     endless = send(w3, ALICE, data=DAWDLING, **FEES)["contractAddress"]
-    poison = start(w3, BOB, to=endless, gas=GAS, **DEAR)
-    slowest_s = 0.0
-    while True:
-        began = time.monotonic()
-        w3.eth.get_balance(ALICE.address)
-        slowest_s = max(slowest_s, time.monotonic() - began)
-        if cluster.rpc("eth_getTransactionReceipt", "0x" + poison.hex()) is not None:
-            break
-    assert slowest_s < RESPONSE_S
+    poison = [start(w3, BOB, to=endless, gas=GAS, **DEAR) for _ in range(3)]
+    heads = Counter()
+    while w3.eth.get_transaction_count(BOB.address) < w3.eth.get_transaction_count(
+        BOB.address, "pending"
+    ):
+        heads[w3.eth.block_number] += 1
+    assert [wait(w3, each)["gasUsed"] for each in poison] == [GAS] * 3
+    # The pending nonce comes from the busy slave. If it answered only between blocks, each head would be seen once.
+    assert max(heads.values()) > 2
 
 
 def said_by_master(cluster: RunningCluster) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 import pytest
 
@@ -74,11 +73,11 @@ def test_without_etcd_a_leadership_ends_with_its_lease(etcd: RunningEtcd) -> Non
         for number in (0, 1):
             etcd.pause(number)
         try:
-            began_s = time.monotonic()
+            assert leadership.left_ms() <= LEASE_S * 1_000
             with pytest.raises(Deposed):
                 await leadership.keep()
+            assert leadership.left_ms() == 0
             leadership.close()
-            assert time.monotonic() - began_s < LEASE_S + 1
             with pytest.raises(Unavailable):
                 await Leadership.win(etcd.access, "outage", "master-1")
         finally:
