@@ -19,8 +19,10 @@
         "metrics": true,                    whether it answers GET /metrics
         "own_process": false,               true: a single master serves only this gateway's admin port, and
                                             `python -m cluster gateway` the other one; may be left out
+        "trusted_proxies": ["10.0.0.0/24"], addresses or networks whose X-Forwarded-For is believed; may be left out
         "budget": null                      what a client may spend each second (docs/json-rpc.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
+                                            and no proxy is trusted
       }, …],
       "etcd": null,                         or where the masters keep their log, see below
       "replicas": 1,                        1, 3 or 5: how many processes have each piece of data
@@ -57,6 +59,7 @@ from cluster.disk.durable import write_file
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
+from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.versions import DATA_FORMAT, check_format
@@ -104,6 +107,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     page: bool = True
     metrics: bool = True
     own_process: bool | msgspec.UnsetType = msgspec.UNSET
+    trusted_proxies: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def url(self) -> str:
@@ -117,9 +121,11 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
 
     @property
     def policy(self) -> AccessPolicy:
-        """Who may use the JSON-RPC server."""
+        """Who may use the JSON-RPC server. Raises InvalidInput."""
         return AccessPolicy(
-            frozenset(map(str.lower, self.hosts)), frozenset(map(str.lower, self.origins))
+            frozenset(map(str.lower, self.hosts)),
+            frozenset(map(str.lower, self.origins)),
+            proxies=parse_proxies(self.trusted_proxies or ()),
         )
 
     @property
@@ -127,7 +133,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
         """What one client may spend each second; 0 is no limit. All programs on this machine are one client."""
         if self.budget is not None:
             return self.budget
-        return 0 if is_loopback(self.host) else RPC_BUDGET_PER_SECOND
+        return 0 if is_loopback(self.host) and not self.trusted_proxies else RPC_BUDGET_PER_SECOND
 
 
 class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -211,9 +217,11 @@ def load_config(path: Path) -> ClusterConfig:
         text = current_config(path.read_bytes())
         check_format(str(path), b"%d" % msgspec.json.decode(text, type=_AnyConfig).format)
         config = msgspec.json.decode(text, type=ClusterConfig)
+        for gateway in config.gateways:
+            parse_proxies(gateway.trusted_proxies or ())
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
-    except MALFORMED as error:
+    except (InvalidInput, *MALFORMED) as error:
         raise InvalidInput(f"{path}: {error}") from error
     processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
     names = [process.name for process in processes]

@@ -167,7 +167,14 @@ HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
 """From the connection to the first complete request head."""
 
 HTTP_BODY_TIMEOUT_MS: Final = 10_000
-"""From a request's head to the end of its body."""
+"""From a request's head to the end of its body, and as much again for each HTTP_BODY_STEP_BYTES that have come."""
+
+HTTP_BODY_STEP_BYTES: Final = 2**20
+"""So a body of any size must come at 100 KB a second."""
+
+HTTP_HALF_CLOSED_MS: Final = 5_000
+"""The time for an answer once the client has closed its side of the connection. It may still read, or have left:
+TCP doesn't tell which. This is longer than a call may run, and than a receipt takes."""
 
 HTTP_RESPONSE_TIMEOUT_MS: Final = 30_000
 """The time for one answer, including a whole batch of calls."""
@@ -203,6 +210,10 @@ ADMIN_CONNECTIONS_MAX: Final = 32
 
 SOCKET_PARALLEL_MAX: Final = 32
 """Requests of one WebSocket that run at once. Meanwhile, no more are read."""
+
+SOCKET_FREE_BYTES: Final = 2**20
+"""What a WebSocket may have sent of its next messages. More counts towards the memory for large requests and answers,
+and if that is full, the client is disconnected."""
 
 SOCKET_PING_MS: Final = 30_000
 """How often an idle WebSocket gets a ping. If the answer takes half as long, the client is disconnected."""

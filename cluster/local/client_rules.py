@@ -15,6 +15,7 @@ from cluster.config import ClusterConfig
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.methods.table import methods_of
 from quarkparsec.jsonrpc.policy import LOCALHOST
+from quarkparsec.jsonrpc.proxies import parse_proxies
 
 
 class ClientRules(NamedTuple):
@@ -28,6 +29,7 @@ class ClientRules(NamedTuple):
     budget: int | None = None
     page: bool | None = None
     metrics: bool | None = None
+    trusted_proxies: tuple[str, ...] | None = None
 
 
 def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
@@ -63,6 +65,14 @@ def _check_apis(_: object, __: object, apis: tuple[str, ...] | None) -> object:
         if "eth" not in apis:
             raise click.BadParameter("eth must be among them")
     return apis
+
+
+def _check_proxies(_: object, __: object, proxies: tuple[str, ...] | None) -> object:
+    try:
+        parse_proxies(proxies or ())
+    except InvalidInput as error:
+        raise click.BadParameter(str(error)) from error
+    return proxies
 
 
 _OPTIONS: Final = (
@@ -112,7 +122,16 @@ _OPTIONS: Final = (
         "budget",
         type=click.IntRange(0),
         help="What one client may spend each second; 0 is no limit.",
-        show_default="as before, or 0 on a loopback address, else 100000",
+        show_default="as before, or 0 on a loopback address without proxies, else 100000",
+    ),
+    click.option(
+        "--trusted-proxies",
+        type=_Names(),
+        metavar="ADDRESSES",
+        callback=_check_proxies,
+        help="Addresses or networks of proxies whose X-Forwarded-For is believed, such as 127.0.0.1,10.0.0.0/24. "
+        "Limits then count each client behind them. An empty text: none.",
+        show_default="as before, or none",
     ),
     click.option(
         "--metrics/--no-metrics",

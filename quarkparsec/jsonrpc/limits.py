@@ -19,8 +19,13 @@ LOG_RESULTS_MAX: Final = 10_000
 LOG_RESPONSE_BYTES_MAX: Final = 10_000_000
 """The size of the logs of one answer in JSON: 10,000 logs with 200 bytes of data each."""
 
-RPC_BODY_BYTES_MAX: Final = 1_048_576
-"""One request body: four of the largest transactions in hexadecimal, or a batch of 100 large calls."""
+RPC_BODY_BYTES_MAX: Final = 5 * 2**20
+"""One request body or WebSocket message, as geth's HTTP port: 19 of the largest transactions in hexadecimal. Together
+with the largest answer, it fits in one client's half of MEMORY_BUDGET_BYTES."""
+
+RPC_PUNCTUATION_MAX: Final = 2**20
+"""Brackets, commas, quotes and backslashes in one body. Parsing takes its time for these: 0.1 s for this many. A
+batch of 1,000 calls has 40,000."""
 
 RPC_DEPTH_MAX: Final = 32
 """Nested lists and objects in a body. A batch of log queries needs six levels."""

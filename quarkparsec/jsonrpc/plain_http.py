@@ -27,13 +27,20 @@ class PlainHead(NamedTuple):
     body_bytes: int
     granted: bytes
     """The headers that let a web page read the answer."""
+    forwarded_client: str | None = None
+    """The client that `X-Forwarded-For` names. It counts only if the peer is a trusted proxy."""
 
-    def of_answer(self, size_bytes: int, *, is_last: bool = False) -> bytes:
+    def of_answer(self, size_bytes: int, date: bytes, *, is_last: bool = False) -> bytes:
         """The head of the answer. `is_last`: the connection closes after it."""
         start = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
         if is_last:
             start += b"Connection: close\r\n"
-        return b"%b%bContent-Length: %d\r\n\r\n" % (start, self.granted, size_bytes)
+        return b"%b%bDate: %b\r\nContent-Length: %d\r\n\r\n" % (
+            start,
+            self.granted,
+            date,
+            size_bytes,
+        )
 
 
 def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
@@ -59,11 +66,13 @@ def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
         return None
     granted = cors_headers(headers.get("origin"), policy).items()
     text = "".join(f"{name}: {value}\r\n" for name, value in granted)
-    return PlainHead(int(length), text.encode())
+    forwarded_for = headers.get("x-forwarded-for")
+    client = policy.proxies.client_in(forwarded_for) if forwarded_for else None
+    return PlainHead(int(length), text.encode(), client)
 
 
-def unavailable(words: str) -> bytes:
+def unavailable(words: str, date: bytes) -> bytes:
     """A whole answer with the status 503."""
     text = words.encode()
     start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n"
-    return b"%bContent-Length: %d\r\n\r\n%b" % (start, len(text), text)
+    return b"%bDate: %b\r\nContent-Length: %d\r\n\r\n%b" % (start, date, len(text), text)

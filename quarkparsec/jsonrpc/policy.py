@@ -24,6 +24,7 @@ from ipaddress import ip_address
 from typing import Final, NamedTuple
 
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
+from quarkparsec.jsonrpc.proxies import TrustedProxies
 
 ANY: Final = "*"
 """On a list, this allows everything."""
@@ -49,6 +50,8 @@ class AccessPolicy(NamedTuple):
     """Origins of pages that may send requests and read answers."""
     headers: str = "Content-Type"
     """The headers that these pages may send."""
+    proxies: TrustedProxies = TrustedProxies()
+    """Peers that may say for which client they ask."""
 
 
 class RequestHead(NamedTuple):

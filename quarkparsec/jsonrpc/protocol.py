@@ -1,8 +1,8 @@
 """JSON-RPC 2.0: how request bodies are parsed, and how answers are encoded.
 
 A body is a request or a batch of requests, in UTF-8 JSON. It can't contain NaN, or numbers that don't fit in a
-double. Nesting is limited to `RPC_DEPTH_MAX` levels, which is checked on the bytes, before parsing. If a name appears
-twice in an object, the last one counts, as in geth.
+double. Its nesting (`RPC_DEPTH_MAX`) and its punctuation (`RPC_PUNCTUATION_MAX`) are limited, which is checked on the
+bytes, before parsing. If a name appears twice in an object, the last one counts, as in geth.
 
 A request has `jsonrpc: "2.0"` and a `method`. It may have `params` (a list, or null for none) and an `id` (a number,
 a string or null), which is returned unchanged. A request without an `id` is a notification: it runs, but gets no
@@ -19,7 +19,7 @@ import orjson
 from msgspec import Struct
 
 from quarkparsec.codec.json_text import to_json
-from quarkparsec.jsonrpc.limits import RPC_DEPTH_MAX
+from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX, RPC_DEPTH_MAX, RPC_PUNCTUATION_MAX
 from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
 
 Id = Union[int, float, str, None]
@@ -27,6 +27,7 @@ Id = Union[int, float, str, None]
 _ESCAPE: Final = re.compile(rb"\\.", re.DOTALL)
 _NOT_STRUCTURE: Final = bytes(set(range(256)) - set(b'[]{}"'))
 _NOT_SEPARATORS: Final = bytes(set(range(256)) - set(b",[{"))
+_NOT_PUNCTUATION: Final = bytes(set(range(256)) - set(b'[]{},"\\'))
 _AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 
 
@@ -48,6 +49,9 @@ class InvalidRequest(NamedTuple):
 
 def parse_body(body: bytes) -> object:
     """Parse a body. Raises RpcError."""
+    is_long = len(body) > RPC_PUNCTUATION_MAX
+    if is_long and len(body.translate(None, _NOT_PUNCTUATION)) > RPC_PUNCTUATION_MAX:
+        raise RpcError(PARSE_ERROR, "parse error: too many values")
     if nests_deeper(body, RPC_DEPTH_MAX):
         raise RpcError(PARSE_ERROR, "parse error: nested too deep")
     try:
@@ -113,6 +117,8 @@ def encode_refusal(body: bytes, error: RpcError) -> bytes:
     except RpcError as malformed:
         return encode_error(None, malformed)
     is_batch = type(message) is list
+    if is_batch and len(message) > RPC_BATCH_MAX:
+        return encode_error(None, error)
     requests = map(read_request, message if is_batch else [message])
     answers = [
         encode_error(request.id, error)

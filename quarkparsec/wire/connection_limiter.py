@@ -47,6 +47,12 @@ class ConnectionLimiter(Generic[Connection]):
         self.leave(leaving)
         return leaving
 
+    def move(self, connection: Connection, network: str, now_ms: int) -> None:
+        """Count a connection for another network from now on. Ignored if it is closed."""
+        if self._networks.get(connection, network) != network:
+            self.leave(connection)
+            self.admit(connection, network, now_ms)
+
     def begin_work(self, connection: Connection, now_ms: int) -> None:
         """The client has sent a request."""
         if (network := self._networks.get(connection)) is not None:

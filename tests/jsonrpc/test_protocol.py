@@ -9,7 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.jsonrpc.limits import RPC_DEPTH_MAX
+from quarkparsec.jsonrpc.limits import (
+    RPC_BATCH_MAX,
+    RPC_BODY_BYTES_MAX,
+    RPC_DEPTH_MAX,
+    RPC_PUNCTUATION_MAX,
+)
 from quarkparsec.jsonrpc.protocol import (
     InvalidRequest,
     Request,
@@ -160,3 +165,17 @@ def test_notifications_are_refused_in_silence() -> None:
     for body in (notification, b"[%b]" % notification):
         assert encode_refusal(body, RpcError(-32002, "later")) == b""
     assert b"-32700" in encode_refusal(b"{", RpcError(-32002, "later"))
+
+
+def test_a_batch_that_is_too_large_gets_one_refusal() -> None:
+    body = json.dumps([0] * (RPC_BATCH_MAX + 1)).encode()
+    assert json.loads(encode_refusal(body, RpcError(-32002, "later")))["error"]["code"] == -32002
+
+
+@pytest.mark.parametrize("unit", [b"[],", b'"",', b"]", b"\\\\"])
+def test_a_large_body_may_have_long_values_but_not_more_of_them(unit: bytes) -> None:
+    text = "a" * (RPC_BODY_BYTES_MAX - 2)
+    assert parse_body(b'"%b"' % text.encode()) == text
+    with pytest.raises(RpcError) as refusal:
+        parse_body(b"[" + unit * (RPC_PUNCTUATION_MAX // len(unit)) + b"0]")
+    assert refusal.value.message == "parse error: too many values"

@@ -6,18 +6,26 @@ plain, or whose head comes in pieces, aiohttp takes over for good.
 The connection always has a deadline: for the first request, for a body, for the answer, for the client to read a
 piece of it, or for the next request. That changes several times in a request, so its timer is only moved if it would
 be late.
+
+A client may close its side after its last request (a half-close). The connection closes after the answers.
+
+A connection of a trusted proxy belongs to the client of its latest request.
 """
 
 from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from email.utils import formatdate
+from functools import lru_cache
 from typing import Final, Protocol, cast
 
 from cluster.limits import (
     HTTP_BODY_TIMEOUT_MS,
+    HTTP_HALF_CLOSED_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
@@ -31,6 +39,19 @@ from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, unavailable
 from quarkparsec.wire.connection_limiter import network_of
 
 TIMED_OUT: Final = "request timed out"
+
+_IDLE_TURNS: Final = 8
+"""aiohttp doesn't tell whether it has a request in its queue. It begins one within three turns of the event loop."""
+
+
+def http_date() -> bytes:
+    """The value of the Date header."""
+    return _format_date(int(time.time()))
+
+
+@lru_cache(maxsize=1)
+def _format_date(time_s: int) -> bytes:
+    return formatdate(time_s, usegmt=True).encode()
 
 
 class Port(Protocol):
@@ -56,16 +77,24 @@ class HttpConnection(asyncio.Protocol):
     """The server's end of one connection."""
 
     transport: asyncio.Transport
+    peer: str
+    """The address of the other end."""
     address: str
+    """The address of the client. It differs from `peer` behind a trusted proxy."""
     network: str
 
     def __init__(self, port: Port) -> None:
         self.ending: Final = asyncio.Event()
         """Set when the server stops: the running request is the last one."""
+        self.is_proxy = False
+        """Whether the peer is a trusted proxy."""
+        self.on_socket_data: Callable[[int], None] | None = None
+        """Set once this is a WebSocket. It is called with the size of whatever arrives."""
         self._port: Final = port
         self._loop: Final = asyncio.get_running_loop()
         self._general: asyncio.Protocol | None = None
         self._is_general_busy = False
+        self._is_sending = False
         self._received: Final = bytearray()
         self._head: PlainHead | None = None
         """That of the request whose body or answer is awaited."""
@@ -75,12 +104,17 @@ class HttpConnection(asyncio.Protocol):
         self._has_read.set()
         self._deadline_s = self._timer_s = math.inf
         self._timer: asyncio.TimerHandle | None = None
+        self._half_closed: asyncio.TimerHandle | None = None
+        """Set once the client has closed its side: ends the work for a client that may have left."""
+        self._idle_check: asyncio.Handle | None = None
 
     async def send(self, head: bytes, answer: bytes) -> None:
         """Send an answer piece by piece, as the client reads it."""
+        self._is_sending = True
         await self._write(head + answer[:HTTP_PIECE_BYTES])
         for start in range(HTTP_PIECE_BYTES, len(answer), HTTP_PIECE_BYTES):
             await self._write(answer[start : start + HTTP_PIECE_BYTES])
+        self._is_sending = False
 
     def end(self) -> None:
         """Close the connection as soon as no request is running."""
@@ -98,18 +132,27 @@ class HttpConnection(asyncio.Protocol):
             yield
         finally:
             self._is_general_busy = False
+            self._close_if_finished()
+
+    def belong_to(self, address: str) -> None:
+        """Count what follows for the client at this address."""
+        if address != self.address:
+            self.address, self.network = address, network_of(address)
 
     # --- what asyncio calls
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast("asyncio.Transport", transport)
-        self.address, *_ = transport.get_extra_info("peername") or ("",)
+        self.peer, *_ = transport.get_extra_info("peername") or ("",)
+        self.address = self.peer
         self.network = network_of(self.address)
         self._allow(HTTP_SILENCE_TIMEOUT_MS)
         self._port.welcome(self)
 
     def data_received(self, data: bytes) -> None:
         if self._general is not None:
+            if self.on_socket_data is not None:
+                self.on_socket_data(len(data))
             self._general.data_received(data)
             return
         self._received.extend(data)
@@ -117,6 +160,17 @@ class HttpConnection(asyncio.Protocol):
             self._read_request()
         if self._work is not None and len(self._received) > SMALL_RESPONSE_BYTES_MAX:
             self.transport.pause_reading()
+
+    def eof_received(self) -> bool:
+        """Returns whether the connection stays open."""
+        if self.on_socket_data is not None or (self._general is None and self._work is None):
+            return False
+        if self._half_closed is None:
+            self._half_closed = self._loop.call_later(
+                HTTP_HALF_CLOSED_MS / 1000, self._abort_unless_sending
+            )
+        self._close_if_finished()
+        return True
 
     def pause_writing(self) -> None:
         self._has_read.clear()
@@ -129,9 +183,13 @@ class HttpConnection(asyncio.Protocol):
         if self._general is not None:
             self._cancel_timer()
             self._general.resume_writing()
+        self._close_if_finished()
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._cancel_timer()
+        if self._half_closed is not None:
+            self._half_closed.cancel()
+        self.on_socket_data = None
         self._port.forget(self)
         if self._work is not None:
             self._work.cancel()
@@ -170,7 +228,7 @@ class HttpConnection(asyncio.Protocol):
         try:
             await self._port.serve(self, head, body)
         except Unavailable as error:
-            await self._write(unavailable(str(error)))
+            await self._write(unavailable(str(error), http_date()))
         self._work = None
         self._allow(HTTP_KEEPALIVE_MS)
         if self.ending.is_set():
@@ -179,6 +237,25 @@ class HttpConnection(asyncio.Protocol):
             if len(self._received) <= SMALL_RESPONSE_BYTES_MAX + PLAIN_HEAD_BYTES_MAX:
                 self.transport.resume_reading()
             self._read_request()
+        self._close_if_finished()
+
+    def _close_if_finished(self, turns: int = _IDLE_TURNS) -> None:
+        """After a half-close, close the connection once it has been idle for some turns of the event loop."""
+        if self._half_closed is None:
+            return
+        if self._idle_check is not None:
+            self._idle_check.cancel()
+        if self._work is not None or self._is_general_busy or not self._has_read.is_set():
+            return
+        if turns:
+            self._idle_check = self._loop.call_soon(self._close_if_finished, turns - 1)
+        else:
+            self.transport.close()
+
+    def _abort_unless_sending(self) -> None:
+        """An answer that is being sent has deadlines of its own, and fails if the client has left."""
+        if not (self._is_sending or self.transport.get_write_buffer_size()):
+            self.transport.abort()
 
     async def _write(self, piece: bytes) -> None:
         self._head = None
@@ -210,7 +287,7 @@ class HttpConnection(asyncio.Protocol):
         elif self._head is None or self.transport.is_closing():
             self.transport.abort()  # closing it would wait for the client
         else:
-            self.transport.write(unavailable(TIMED_OUT))
+            self.transport.write(unavailable(TIMED_OUT, http_date()))
             self.transport.close()
             self._cancel_timer()
             self._allow(HTTP_PIECE_TIMEOUT_MS)

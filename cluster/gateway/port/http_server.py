@@ -5,6 +5,7 @@ read each piece of the answer. If a client disconnects, the work on its request 
 plain requests without aiohttp (cluster/gateway/port/http_connection.py), under the same rules. Other modules decide
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
+- who the client is behind a trusted proxy (quarkparsec.jsonrpc.proxies),
 - which connection is closed when there are too many (quarkparsec.wire.connection_limiter),
 - how much memory answers may take (quarkparsec.jsonrpc.quotas).
 """
@@ -18,18 +19,20 @@ import gc
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
+from http import HTTPStatus
 from typing import Final, cast
 
-from aiohttp import web
+from aiohttp import HttpVersion11, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from cluster.driver import now_ms
-from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection
+from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.publisher import Publisher
-from cluster.gateway.port.websocket import Conversation, new_socket
+from cluster.gateway.port.websocket import Conversation, Inbox, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
+    HTTP_BODY_STEP_BYTES,
     HTTP_BODY_TIMEOUT_MS,
     HTTP_CONNECTIONS_MAX,
     HTTP_DRAIN_MS,
@@ -168,7 +171,10 @@ class HttpServer:
     # --- what connections call
 
     def welcome(self, connection: HttpConnection) -> None:
-        leaving = self._limiter.admit(connection, connection.network, now_ms())
+        connection.is_proxy = self._policy.proxies.trusts(connection.peer)
+        # Until its first request, a proxy's connection belongs to an unknown client, and not to the proxy.
+        network = f"unknown {id(connection)}" if connection.is_proxy else connection.network
+        leaving = self._limiter.admit(connection, network, now_ms())
         if leaving is not None:
             leaving.transport.abort()
 
@@ -187,11 +193,13 @@ class HttpServer:
         return known
 
     async def serve(self, connection: HttpConnection, head: PlainHead, body: bytes) -> None:
+        if connection.is_proxy:
+            self._attribute(connection, head.forwarded_client)
         with self._holding(connection) as held:
             held.add(len(body))
             answer = await self._work(connection, self._answer, body, held)
-            is_last = connection.ending.is_set()
-            await connection.send(head.of_answer(len(answer), is_last=is_last), answer)
+            start = head.of_answer(len(answer), http_date(), is_last=connection.ending.is_set())
+            await connection.send(start, answer)
 
     def general_protocol(self) -> asyncio.Protocol:
         self._handed_over += 1
@@ -203,9 +211,17 @@ class HttpServer:
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         connection = _connection_of(request)
+        if connection.is_proxy:
+            forwarded_for = ",".join(request.headers.getall("X-Forwarded-For", ()))
+            self._attribute(connection, self._policy.proxies.client_in(forwarded_for))
         with connection.general_request():
             response = await self._route(request, connection)
-        if connection.ending.is_set():
+        if response.status == HTTPStatus.METHOD_NOT_ALLOWED:
+            pages = "" if self._show_page is None else "GET, HEAD, "
+            response.headers["Allow"] = f"{pages}POST, OPTIONS"
+        # A client that was refused while it waited for "100 Continue" may send its body or not.
+        is_body_open = "Expect" in request.headers and not request.content.is_eof()
+        if connection.ending.is_set() or is_body_open:
             response.force_close()
         return response
 
@@ -231,6 +247,7 @@ class HttpServer:
             return self._page(request) if file is None else file
         if self._guard is not None and (words := self._guard(request)) is not None:
             headers = cors_headers(request.headers.get("Origin"), self._policy)
+            headers["WWW-Authenticate"] = "Bearer"
             return web.Response(status=401, text=words, headers=headers)
         try:
             answer_at = self._find(request.path)
@@ -248,14 +265,14 @@ class HttpServer:
     ) -> web.StreamResponse:
         """Read a body, answer it, and send the answer. `held` counts the bytes of both."""
         try:
-            async with asyncio.timeout(HTTP_BODY_TIMEOUT_MS / 1000):
-                body = await _read(request, held)
+            await _meet_expectation(request)
+            body = await _read(request, held)
             answer = await self._work_in_time(_connection_of(request), answer_at, body, held)
         except TimeoutError:
             return web.Response(status=503, text=TIMED_OUT)
         except Unavailable as error:
             return web.Response(status=503, text=str(error))
-        except (web.HTTPBadRequest, web.HTTPRequestEntityTooLarge) as error:
+        except web.HTTPClientError as error:
             return web.Response(status=error.status, text=error.text)
         headers = cors_headers(request.headers.get("Origin"), self._policy)
         return await _send(request, answer, {**headers, "Content-Type": content_type})
@@ -287,10 +304,19 @@ class HttpServer:
         outbox = Outbox(connection.transport, self._budget, connection.network)
         ask = partial(self._work_in_time, connection, answer_at)
         hold = partial(self._holding, connection)
-        await Conversation(outbox, publisher, ask, hold, connection.ending).hold_with(socket)
+        inbox = Inbox(connection.transport, self._budget, connection.network)
+        connection.on_socket_data = inbox.add
+        await Conversation(inbox, outbox, publisher, ask, hold, connection.ending).hold_with(
+            socket
+        )
         return socket
 
     # --- within
+
+    def _attribute(self, connection: HttpConnection, client: str | None) -> None:
+        """Count a trusted proxy's connection and its request for a client; for the proxy itself if it names none."""
+        connection.belong_to(client or connection.peer)
+        self._limiter.move(connection, connection.network, now_ms())
 
     async def _work_in_time(
         self,
@@ -405,16 +431,28 @@ async def _send(
     return response
 
 
+async def _meet_expectation(request: web.BaseRequest) -> None:
+    """Ask for the body if the client waits for that (RFC 9110, section 10.1.1). Raises HTTPExpectationFailed."""
+    expectation = request.headers.get("Expect", "").lower()
+    if expectation and request.version >= HttpVersion11:
+        if expectation != "100-continue":
+            raise web.HTTPExpectationFailed(text="only 100-continue can be expected")
+        await _connection_of(request).send(b"HTTP/1.1 100 Continue\r\n\r\n", b"")
+
+
 async def _read(request: web.BaseRequest, held: ResponseBytes) -> bytes:
-    """Read the body up to its size limit. Raises Unavailable if there is no room for it."""
-    body = bytearray()
+    """Read the body up to its size limit. Raises TimeoutError, or Unavailable if there is no room for it."""
+    body, began_s = bytearray(), asyncio.get_running_loop().time()
     try:
-        async for chunk in request.content.iter_any():
-            body += chunk
-            if len(body) > RPC_BODY_BYTES_MAX:
-                raise web.HTTPRequestEntityTooLarge(RPC_BODY_BYTES_MAX, len(body))
-            if not held.add(len(chunk)):
-                raise Unavailable("too many large requests at once, try again in a moment")
+        async with asyncio.timeout(HTTP_BODY_TIMEOUT_MS / 1000) as deadline:
+            async for chunk in request.content.iter_any():
+                body += chunk
+                if len(body) > RPC_BODY_BYTES_MAX:
+                    raise web.HTTPRequestEntityTooLarge(RPC_BODY_BYTES_MAX, len(body))
+                if not held.add(len(chunk)):
+                    raise Unavailable("too many large requests at once, try again in a moment")
+                if steps := len(body) // HTTP_BODY_STEP_BYTES:
+                    deadline.reschedule(began_s + (1 + steps) * HTTP_BODY_TIMEOUT_MS / 1000)
     except web.RequestPayloadError as error:
         raise web.HTTPBadRequest(text="malformed body") from error
     return bytes(body)

@@ -18,13 +18,13 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.publisher import Publisher
-from cluster.limits import SOCKET_DRAIN_MS, SOCKET_PARALLEL_MAX, SOCKET_PING_MS
+from cluster.limits import SOCKET_DRAIN_MS, SOCKET_FREE_BYTES, SOCKET_PARALLEL_MAX, SOCKET_PING_MS
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
+from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX, SMALL_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.method import Subscriber
 from quarkparsec.jsonrpc.protocol import encode_refusal
 from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
-from quarkparsec.jsonrpc.quotas import ResponseBytes
+from quarkparsec.jsonrpc.quotas import MemoryBudget, ResponseBytes
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE, RpcError
 
 STOPPING: Final = "this gateway is stopping, connect again or use another one"
@@ -46,11 +46,54 @@ def new_socket() -> web.WebSocketResponse[bool]:
     )
 
 
+class Inbox:
+    """Counts the bytes that a WebSocket has received, until their message is being answered.
+
+    aiohttp collects a message before it shows any of it, and a client may never finish one.
+    """
+
+    def __init__(self, transport: asyncio.Transport, budget: MemoryBudget, network: str) -> None:
+        self._transport: Final = transport
+        self._budget: Final = budget
+        self._network: Final = network
+        self._size_bytes = 0
+        self._held_bytes = 0
+        self._is_closed = False
+
+    def add(self, size_bytes: int) -> None:
+        """More bytes have come. Disconnect the client if there is no room for them."""
+        self._size_bytes += size_bytes
+        missing_bytes = self._size_bytes - SOCKET_FREE_BYTES - self._held_bytes
+        if missing_bytes > 0:
+            if not self._is_closed and self._budget.take(self._network, missing_bytes):
+                self._held_bytes += missing_bytes
+            else:
+                self._transport.abort()
+
+    def remove(self, size_bytes: int) -> None:
+        """A message of this size has left."""
+        self._size_bytes -= size_bytes
+        if (
+            self._size_bytes <= SMALL_RESPONSE_BYTES_MAX
+        ):  # else pings and frame headers would add up
+            self._size_bytes = 0
+        freed_bytes = self._held_bytes - max(0, self._size_bytes - SOCKET_FREE_BYTES)
+        if freed_bytes > 0:
+            self._budget.give_back(self._network, freed_bytes)
+            self._held_bytes -= freed_bytes
+
+    def close(self) -> None:
+        """Free the room."""
+        self._is_closed = True
+        self.remove(self._size_bytes)
+
+
 class Conversation:
     """The requests and subscriptions of one client."""
 
     def __init__(
         self,
+        inbox: Inbox,
         outbox: Outbox,
         publisher: Publisher,
         ask: Respond,
@@ -59,6 +102,7 @@ class Conversation:
     ) -> None:
         """`ending` is set when the gateway stops."""
         self._ending: Final = ending
+        self._inbox: Final = inbox
         self._outbox: Final = outbox
         self._publisher: Final = publisher
         self._ask: Final = ask
@@ -74,12 +118,14 @@ class Conversation:
                 if message.type not in (WSMsgType.TEXT, WSMsgType.BINARY):
                     break
                 await self._turns.acquire()
+                self._inbox.remove(len(message.data))
                 request = asyncio.create_task(self._handle(message.data))
                 self._requests.add(request)
                 request.add_done_callback(self._answered)
         finally:
             goodbye.cancel()
             self._fall_silent()
+            self._inbox.close()
             self._outbox.close()
 
     async def _go_away(self, socket: web.WebSocketResponse[bool]) -> None:

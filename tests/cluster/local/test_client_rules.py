@@ -6,10 +6,13 @@ from pathlib import Path
 from typing import Any
 
 import click
+import pytest
 from click.testing import CliRunner
 
+from cluster.config import GatewayConfig, load_config
 from cluster.local.client_rules import ClientRules, rule_options, rules_of
 from cluster.local.layout import DataDirectory, Options
+from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from tests.cluster.free_port import free_port
 
@@ -60,3 +63,26 @@ def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
     assert changed.client_budget == RPC_BUDGET_PER_SECOND
     assert changed.origins == first.origins
     assert directory.prepare(ordinary).gateways == [changed]
+
+
+def test_trusted_proxies_are_kept_and_bring_the_budget_to_loopback(tmp_path: Path) -> None:
+    def start(*arguments: str) -> GatewayConfig:
+        rules = parsed(*arguments)
+        assert isinstance(rules, ClientRules)
+        options = Options(None, None, None, 8545, 8546, None, rules=rules)
+        return DataDirectory(tmp_path).prepare(options).gateways[0]
+
+    start("--trusted-proxies", "127.0.0.1, 10.0.0.0/24")
+    assert start().policy.proxies.trusts("10.0.0.7")
+    assert start().client_budget == RPC_BUDGET_PER_SECOND
+    assert not start("--trusted-proxies", "").policy.proxies.trusts("10.0.0.7")
+    assert start().client_budget == 0
+
+
+def test_a_proxy_is_an_address_or_a_network(tmp_path: Path) -> None:
+    assert "is an address or a network" in str(parsed("--trusted-proxies", "nginx"))
+    directory = DataDirectory(tmp_path)
+    rules = ClientRules(trusted_proxies=("10.0.0.1/8",))
+    directory.prepare(Options(None, None, None, 8545, 8546, None, rules=rules))
+    with pytest.raises(InvalidInput, match=r"cluster\.json: a trusted proxy .* host bits"):
+        load_config(directory.config)

@@ -4,7 +4,7 @@ const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 3_000;
 const ANSWER_TIMEOUT_MS = 30_000;
 const SILENCE_MS_MAX = 10_000; // the page asks something every two seconds, so such a connection is dead
-const REQUEST_BYTES_MAX = 2 ** 20; // the node hangs up on more
+const REQUEST_BYTES_MAX = 5 * 2 ** 20; // the node hangs up on more
 
 export const nodeUrl = new URL(".", location.href).href;
 
@@ -19,7 +19,7 @@ export function call(method, ...params) {
   const text = JSON.stringify({ jsonrpc: "2.0", id, method, params });
   let timer;
   return new Promise((resolve, reject) => {
-    if (new TextEncoder().encode(text).length >= REQUEST_BYTES_MAX) throw new Error("that is more than 1 MB");
+    if (new TextEncoder().encode(text).length >= REQUEST_BYTES_MAX) throw new Error("that is more than 5 MiB");
     timer = setTimeout(() => reject(new Error("the node doesn't answer")), ANSWER_TIMEOUT_MS);
     requests.set(id, { text, resolve, reject });
     if (socket?.readyState === WebSocket.OPEN) socket.send(text);

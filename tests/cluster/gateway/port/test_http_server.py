@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import re
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -102,7 +103,7 @@ def test_a_body_of_the_largest_size_is_answered() -> None:
     async def scene() -> None:
         async with serving() as url:
             body = b"x" * RPC_BODY_BYTES_MAX
-            assert await post(url, body) == (200, body)
+            assert await post(url, io.BytesIO(body)) == (200, body)
 
     run(scene)
 
@@ -344,7 +345,9 @@ def test_a_client_that_does_not_read_is_disconnected_and_its_answer_dropped(
     run(scene)
 
 
-def test_work_for_a_client_ends_when_it_disconnects() -> None:
+def test_work_for_a_client_ends_when_it_disconnects(monkeypatch: pytest.MonkeyPatch) -> None:
+    shorten(monkeypatch, "HTTP_HALF_CLOSED_MS", 30)
+    shorten(monkeypatch, "HTTP_RESPONSE_TIMEOUT_MS", 10**9)
     ended = asyncio.Event()
 
     async def endless(body: bytes, client: Client) -> bytes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -11,8 +12,10 @@ import orjson
 import pytest
 
 from cluster.gateway.port import http_server, outbox
+from cluster.limits import SOCKET_FREE_BYTES
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.jsonrpc.policy import AccessPolicy
+from quarkparsec.jsonrpc.quotas import MemoryBudget
 from quarkparsec.types import Address, Recipient, ShardKey
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 
@@ -174,3 +177,21 @@ def test_odd_handshakes_are_not_logged(
 
     run(scene)
     assert caplog.records == []
+
+
+def test_a_large_message_takes_room_before_it_is_complete(monkeypatch: pytest.MonkeyPatch) -> None:
+    room_bytes = 3 * SOCKET_FREE_BYTES
+    room = MemoryBudget(room_bytes)
+    monkeypatch.setattr(http_server, "MemoryBudget", lambda: room)
+
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            for _ in range(5):  # each gives its room back
+                await caller.socket.send_bytes(b" " * (SOCKET_FREE_BYTES * 5 // 4))
+                assert (await caller.hear())["error"]["code"] == -32700
+            with contextlib.suppress(ConnectionError):
+                await caller.socket.send_bytes(b" " * room_bytes)
+            assert (await caller.socket.receive()).type != aiohttp.WSMsgType.TEXT
+
+    run(scene)
+    assert room.take("another", room_bytes // 2)
