@@ -27,6 +27,7 @@ from cluster.logs import LogOptions, start_logging
 from cluster.migration.directory import migrate
 from cluster.open_files import allow_open_files
 from cluster.options import log_options
+from cluster.progress import progress_to_launcher
 from cluster.stop_signal import stop_signal
 from cluster.system_errors import explain
 from quarkparsec.errors import Incompatible, QuarkparsecError
@@ -186,7 +187,8 @@ def _run(config: Path, logs: LogOptions, name: str, work: Work, *, lock: str | N
         migrate(config, partial(events.warning, "%s"))
         if lock is not None:
             held.enter_context(DataLock(config.parent, lock)).share()
-        uvloop.run(_until_signal(load_identity(config), name, work))
+        identity = load_identity(config, progress_to_launcher())
+        uvloop.run(_until_signal(identity, name, work))
 
 
 @contextmanager

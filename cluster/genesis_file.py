@@ -23,6 +23,7 @@ from quarkparsec.chain.genesis import (
 )
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.progress import Track, untracked
 from quarkparsec.types import Hash32
 
 
@@ -32,14 +33,15 @@ class _SummaryFile(msgspec.Struct, frozen=True):
     alloc: AllocSummary
 
 
-def load_genesis(path: Path) -> Genesis:
+def load_genesis(path: Path, track: Track = untracked) -> Genesis:
     """Read a cluster's genesis file. Raises InvalidInput."""
     text = read_genesis(path)
     held = _load_summary(path)
     file_hash = keccak(text)
     if held is not None and held.file_hash == file_hash:
-        return parse_genesis(text, Alloc(held.alloc, lambda: _read_accounts(path, file_hash)))
-    genesis = parse_genesis(text)
+        alloc = Alloc(held.alloc, lambda: _read_accounts(path, file_hash, track), track)
+        return parse_genesis(text, alloc)
+    genesis = parse_genesis(text, track=track)
     with contextlib.suppress(OSError):  # the next start will take as long as this one
         _save_summary(path, text, genesis)
     return genesis
@@ -59,13 +61,13 @@ def read_genesis(path: Path) -> bytes:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
 
 
-def _read_accounts(path: Path, file_hash: Hash32) -> Entries:
+def _read_accounts(path: Path, file_hash: Hash32, track: Track) -> Entries:
     text = read_genesis(path)
     if keccak(text) != file_hash:
         raise InvalidInput(
             f"{path} has changed since this process started; restore it, or restart the cluster"
         )
-    return parse_accounts(text)
+    return parse_accounts(text, track)
 
 
 def _summary_path(path: Path) -> Path:

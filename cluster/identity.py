@@ -11,6 +11,7 @@ from cluster.bus.connection import Credentials
 from cluster.config import ClusterConfig, load_config, load_secret
 from cluster.genesis_file import load_genesis
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.progress import Track, untracked
 from quarkparsec.wire.session import Peer, Role
 
 
@@ -28,11 +29,11 @@ class Identity(NamedTuple):
         return Credentials(Peer(role, name), self.secret, self.genesis.hash)
 
 
-def load_identity(path: Path) -> Identity:
+def load_identity(path: Path, track: Track = untracked) -> Identity:
     """Read the configuration file and what it names. Raises InvalidInput."""
     config = load_config(path)
     folder = path.absolute().parent
-    genesis = load_genesis(folder / config.genesis)
+    genesis = load_genesis(folder / config.genesis, track)
     if config.min_epoch_ms is not None:  # the operator's choice, not part of the chain
         genesis = msgspec.structs.replace(genesis, min_epoch_ms=config.min_epoch_ms)
     return Identity(folder, config, genesis, load_secret(folder / config.secret))

@@ -80,7 +80,13 @@ LOG_READ_MAX: Final = 3
 # --- processes on one machine
 
 START_TIMEOUT_MS: Final = 60_000
-"""From the start until every slave is connected: seconds, or a replay after a power cut."""
+"""From the start, or its last progress, until every slave is connected: seconds, or a replay after a power cut."""
+
+PROGRESS_REPORT_MS: Final = 100
+"""How often long work reports how far it is: as often as a bar is drawn."""
+
+PROGRESS_LINE_MS: Final = 5_000
+"""How often a launcher without a terminal prints a line about that."""
 
 STOP_TIMEOUT_MS: Final = 10_000
 """A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""

@@ -71,7 +71,7 @@ start_timeout_option: Final = click.option(
     "--start-timeout-s",
     type=click.FloatRange(1),
     default=START_TIMEOUT_MS / 1000,
-    help="Seconds to wait for the start. A genesis file with a million accounts takes minutes.",
+    help="Seconds to wait for a start that makes no progress.",
 )
 
 

@@ -1,26 +1,121 @@
-"""Shows how far the stages of a long check have come."""
+"""Progress bars for long work: in a command itself, or in the processes that a launcher has started.
+
+Such a process writes a line to standard output for each report, and its launcher shows the bar.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+import contextlib
+import os
+import re
+import sys
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import closing, contextmanager
+from typing import Final, NamedTuple
 
 from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
+from rich.progress import (
+    BarColumn,
+    MofNCompleteColumn,
+    Progress,
+    TaskID,
+    TextColumn,
+    TimeElapsedColumn,
+)
 
-from quarkparsec.audit.auditor import Track
+from cluster.limits import PROGRESS_REPORT_MS
+from quarkparsec.progress import Step, Track, untracked
+
+REPORT_VARIABLE: Final = "QUARKPARSEC_REPORT_PROGRESS"
+"""Set for a process whose launcher reads its reports."""
+
+_LINE: Final = re.compile("\x1e([0-9]+) ([0-9]+) (.+)\n")
+"""It begins with ASCII's record separator, unlike the reason for an exit."""
+
+
+class StageProgress(NamedTuple):
+    """How far a stage has come."""
+
+    stage: str
+    done: int
+    total: int
+
+    def line(self) -> str:
+        """The report as a process sends it to its launcher."""
+        return f"\x1e{self.done} {self.total} {self.stage}\n"
+
+
+def parse_progress(line: str) -> StageProgress | None:
+    """The report in a line of a process, if it is one."""
+    found = _LINE.fullmatch(line)
+    return StageProgress(found[3], int(found[1]), int(found[2])) if found else None
+
+
+class Bars:
+    """A bar for each stage that is running, if the console is a terminal. It vanishes when its stage ends."""
+
+    def __init__(self, console: Console) -> None:
+        self._progress: Final = Progress(
+            TextColumn("{task.description}", markup=False),
+            BarColumn(),
+            MofNCompleteColumn(),
+            TimeElapsedColumn(),
+            console=console,
+            transient=True,
+            redirect_stdout=False,
+        )
+        self._rows: Final[dict[str, TaskID]] = {}
+
+    def show(self, progress: StageProgress) -> None:
+        """Add a stage's bar, move it, or remove it if the stage is done."""
+        stage, done, total = progress
+        if done >= total:
+            self.remove(stage)
+        elif stage in self._rows:
+            self._progress.update(self._rows[stage], completed=done, total=total)
+        elif self._progress.console.is_interactive:
+            self._rows[stage] = self._progress.add_task(stage, completed=done, total=total)
+            self._progress.start()
+
+    def remove(self, stage: str) -> None:
+        """Remove a stage's bar, if it has one."""
+        if stage in self._rows:
+            if len(self._rows) == 1:
+                self._progress.stop()
+            self._progress.remove_task(self._rows.pop(stage))
+
+    def close(self) -> None:
+        """Remove all bars."""
+        for stage in list(self._rows):
+            self.remove(stage)
 
 
 @contextmanager
 def progress_bars() -> Iterator[Track]:
-    """A bar for each stage, if standard error is a terminal. They vanish at the end."""
-    columns = (
-        TextColumn("{task.description}"),
-        BarColumn(),
-        MofNCompleteColumn(),
-        TimeElapsedColumn(),
-    )
-    console = Console(stderr=True)
-    is_hidden = not console.is_terminal
-    with Progress(*columns, console=console, transient=True, disable=is_hidden) as progress:
-        yield lambda stage, steps: progress.track(steps, description=stage)
+    """Show the stages of a command on standard error, if that is a terminal."""
+    with closing(Bars(Console(stderr=True))) as bars:
+        yield _reporting(bars.show)
+
+
+def progress_to_launcher() -> Track:
+    """Report the stages of this process to its launcher, if it has one."""
+    return _reporting(_send) if os.environ.pop(REPORT_VARIABLE, None) else untracked
+
+
+def _send(progress: StageProgress) -> None:
+    with contextlib.suppress(OSError):  # the launcher has ended
+        os.write(sys.stdout.fileno(), progress.line().encode())
+
+
+def _reporting(report: Callable[[StageProgress], None]) -> Track:
+    def track(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
+        total, due_s = len(steps), 0.0
+        for done, step in enumerate(steps):
+            if (now_s := time.monotonic()) >= due_s:
+                report(StageProgress(stage, done, total))
+                due_s = now_s + PROGRESS_REPORT_MS / 1000
+            yield step
+        report(StageProgress(stage, total, total))
+
+    return track

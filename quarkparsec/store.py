@@ -60,6 +60,10 @@ class MemoryStore:
             index += 1
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
+        if not self._values:  # inserting a genesis state key by key would take quadratic time
+            self._values = {key: value for key, value in batch.items() if value is not None}
+            self._keys = sorted(self._values)
+            return
         for key, value in batch.items():
             if value is None:
                 self._delete(key)

@@ -1,6 +1,6 @@
 """The launcher runs a whole cluster on one machine until Ctrl-C.
 
-It checks that the data directory and the ports are free, writes the configuration, starts the master and the slaves,
+It locks the data directory, reserves the ports, writes the configuration, starts the master and the slaves,
 and prints where everything is once the cluster answers. From then on it restarts any process that exits. It takes no
 part in the work of the cluster. If the launcher is killed, its processes end with it, and nothing that was
 acknowledged is lost.
@@ -32,9 +32,11 @@ from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.layout import DataDirectory, Options, check_options
 from cluster.local.leaving import leave_log, leaves_log
 from cluster.local.log_files import open_console
-from cluster.local.ports import check_ports
+from cluster.local.ports import PortReservations, reserve_ports
 from cluster.local.readiness import Readiness
 from cluster.local.rpc_client import RpcClient
+from cluster.local.shape import ADMIN_PORT
+from cluster.local.start_progress import StartProgress
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
@@ -46,6 +48,7 @@ from cluster.options import (
     log_options,
     start_timeout_option,
 )
+from cluster.progress import progress_bars
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Incompatible, Rejected, Unavailable
@@ -68,7 +71,7 @@ from quarkparsec.errors import Incompatible, Rejected, Unavailable
     "--slaves",
     type=click.IntRange(1, 64),
     help="Number of slave processes of a new cluster.",
-    show_default="2",
+    show_default="2, or 1 for a single shard",
 )
 @click.option(
     "--replicas",
@@ -88,16 +91,16 @@ from quarkparsec.errors import Incompatible, Rejected, Unavailable
     "--port",
     "--http.port",
     "rpc_port",
-    type=click.IntRange(1, 65_535),
+    type=click.IntRange(0, 65_535),
     default=8545,
-    help="Port of the JSON-RPC server.",
+    help="Port of the JSON-RPC server. 0: any free one.",
 )
 @rule_options
 @click.option(
     "--admin-port",
-    type=click.IntRange(1, 65_535),
-    default=8546,
-    help="Port of the admin JSON-RPC server, which asks for a token.",
+    type=click.IntRange(0, 65_535),
+    help="Port of the admin JSON-RPC server, which asks for a token. 0: any free one.",
+    show_default=f"{ADMIN_PORT}, or 0 with --port 0",
 )
 @click.option(
     "--min-epoch-ms",
@@ -124,11 +127,13 @@ def main(
     """
     console = open_console(logs)
     rules = rules_of(options)
+    if options["admin_port"] is None:
+        options["admin_port"] = ADMIN_PORT if options["rpc_port"] else 0
     wanted = Options(**options, rules=rules)
     check_options(wanted)
     directory = DataDirectory(data_dir)
     directory.check_is_ours()
-    with directory.lock() as lock:
+    with directory.lock() as lock, PortReservations() as ports:
         lock.take_alone()
         if clean:
             directory.clear()
@@ -143,8 +148,10 @@ def main(
             lock.take_alone()
         if (wanted.replicas or 1) > 1:  # before anything is written
             check_installed()
-        config = _without_running_slaves(console, directory, directory.prepare(wanted))
-        check_ports(config)
+        with progress_bars() as track:
+            config = directory.prepare(wanted, ports, track)
+        config = _without_running_slaves(console, directory, config)
+        reserve_ports(config, ports)
         if config.etcd is not None:
             check_installed()
         lock.share()
@@ -194,7 +201,9 @@ async def run(
     reports: list[asyncio.Task[None]] = []
     async with Watchdog(console, directory, children, logs) as watchdog:
         stopped = asyncio.create_task(stop.wait())
-        announced = asyncio.create_task(_announce(console, directory, config, start_timeout_s))
+        announced = asyncio.create_task(
+            _announce(console, directory, config, start_timeout_s, watchdog.progress)
+        )
         ends: list[asyncio.Future[Any]] = [stopped, announced, watchdog.refusal]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         if watchdog.refusal.done():
@@ -215,17 +224,21 @@ async def run(
 
 
 async def _announce(
-    console: Console, directory: DataDirectory, config: ClusterConfig, timeout_s: float
+    console: Console,
+    directory: DataDirectory,
+    config: ClusterConfig,
+    timeout_s: float,
+    progress: StartProgress,
 ) -> int:
-    """Print where everything is once the cluster answers, or `timeout_s` is over. Returns the latest block's number.
+    """Print where everything is once the cluster answers, or has made no progress for `timeout_s`.
 
-    A slave that is missing then may still come, and the others work without it. Raises Unavailable if the master
-    does not answer.
+    A slave that is missing then may still come, and the others work without it. Returns the latest block's number.
+    Raises Unavailable if the master does not answer.
     """
     async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
         public = RpcClient(session, config.gateways[0].url)
         readiness = Readiness(admin, public)
-        missing = await readiness.wait(timeout_s)
+        missing = await readiness.wait(timeout_s, lambda: progress.advanced_s)
         if readiness.cluster is None:
             raise Unavailable(
                 f"{missing} after {timeout_s:g} s. See the logs in {directory.logs}, "

@@ -47,14 +47,23 @@ from cluster.genesis_file import load_genesis, read_genesis, save_genesis
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
 from cluster.local.lost_member import mark_as_new
-from cluster.local.ports import free_bus_ports
-from cluster.local.shape import Replicas, RpcPorts, new_config, with_replicas, with_rpc_ports
+from cluster.local.ports import PortReservations
+from cluster.local.shape import (
+    LOOPBACK,
+    Replicas,
+    RpcPorts,
+    chosen_rpc_ports,
+    new_config,
+    with_replicas,
+    with_rpc_ports,
+)
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since, for_new_chain, parse_genesis
 from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.migration.files import EARLIER_RULES
+from quarkparsec.progress import Track, untracked
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import is_shard_count
 
@@ -68,8 +77,9 @@ class Options(NamedTuple):
     """None: the chain in the data directory, or else the development chain."""
     shards: int | None
     slaves: int | None
-    """None: as many as before, or else two, or one for each replica."""
+    """None: as many as before, or else two (one for a single shard), or one for each replica."""
     rpc_port: int
+    """0: any free one. The same goes for the admin port."""
     admin_port: int
     min_epoch_ms: int | None
     replicas: Replicas | None = None
@@ -143,12 +153,20 @@ class DataDirectory:
             else:
                 path.unlink()
 
-    def prepare(self, options: Options) -> ClusterConfig:
-        """Create what is missing, and return the configuration to run. Raises InvalidInput, Rejected, OSError."""
+    def prepare(
+        self, options: Options, ports: PortReservations | None = None, track: Track = untracked
+    ) -> ClusterConfig:
+        """Create what is missing, and return the configuration to run. Raises InvalidInput, Rejected, OSError.
+
+        The ports that it chooses stay reserved in `ports`.
+        """
+        if ports is None:
+            with PortReservations() as briefly:
+                return self.prepare(options, briefly, track)
         self._check_no_restore()
         if self.config.exists():
-            self._check_chain(options)
-            config = self._resume(options)
+            self._check_chain(options, track)
+            config = self._resume(options, ports)
         elif self.chains or needs_migration(self.path):
             raise InvalidInput(
                 f"{self.path} holds a chain, but {CONFIG_FILE} is missing; "
@@ -157,8 +175,11 @@ class DataDirectory:
         else:
             text = _read_genesis(options.genesis or DEVNET, options.shards)
             text = for_development(text, int(time.time())) if options.dev else text
-            genesis = parse_genesis(text)
-            config = new_config(genesis, options.replicas or 1, options.slaves, options.rpc_ports)
+            genesis = parse_genesis(text, track=track)
+            rpc_ports = chosen_rpc_ports(
+                options.rpc_ports, options.rules.host or LOOPBACK, None, ports
+            )
+            config = new_config(genesis, options.replicas or 1, options.slaves, rpc_ports, ports)
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
             self.create(text, genesis)
         config = with_rules(config, options.rules)
@@ -181,14 +202,16 @@ class DataDirectory:
 
     # --- slaves that come and go
 
-    def add_slave(self, name: str, host: str, port: int | None) -> SlaveConfig:
+    def add_slave(
+        self, name: str, host: str, port: int | None, ports: PortReservations
+    ) -> SlaveConfig:
         """The configuration of a slave. A new one gets the next free port. Raises InvalidInput."""
         config = load_config(self.config)
         known = next((slave for slave in config.slaves if slave.name == name), None)
         if known is not None:
             return known
-        ports = [one.port for one in config.masters] + [one.port for one in config.slaves]
-        slave = SlaveConfig(name, host, port or free_bus_ports(host, max(ports) + 1, 1, ports)[0])
+        taken = [one.port for one in config.masters] + [one.port for one in config.slaves]
+        slave = SlaveConfig(name, host, port or ports.next_free(host, max(taken) + 1, 1, taken)[0])
         self._set_slaves(config, [*config.slaves, slave])
         return slave
 
@@ -208,9 +231,9 @@ class DataDirectory:
                 f"a restore into {self.path} has not finished; if it was killed, run it again"
             )
 
-    def _check_chain(self, options: Options) -> None:
+    def _check_chain(self, options: Options, track: Track) -> None:
         """Raise InvalidInput if the options ask for another chain than the one in the folder."""
-        held = load_genesis(self.genesis)
+        held = load_genesis(self.genesis, track)
         block_0 = self._block_0()
         if block_0 is not None and block_0.header.prevrandao != held.hash:
             raise InvalidInput(f"{self.genesis}: {edited_since(block_0, held)}")
@@ -223,7 +246,7 @@ class DataDirectory:
         if options.shards is not None:
             self._check_shards(held, options.shards)
         if options.genesis is not None:
-            self._check_genesis(held, options.genesis, options)
+            self._check_genesis(held, options.genesis, options, track)
 
     def _block_0(self) -> RootBlock | None:
         """The beginning of the root chain. None if it can't be read; the master will say why."""
@@ -253,12 +276,12 @@ class DataDirectory:
                 counts += [] if topology is None else [topology.shard_count]
         return max(counts)
 
-    def _check_genesis(self, held: Genesis, path: Path, options: Options) -> None:
+    def _check_genesis(self, held: Genesis, path: Path, options: Options, track: Track) -> None:
         text = _read_genesis(path, None if options.shards is None else held.shard_count)
         text = for_development(text, held.timestamp) if options.dev else text
         if text == self.genesis.read_bytes():
             return
-        wanted = parse_genesis(text)
+        wanted = parse_genesis(text, track=track)
         is_included = path.resolve().parent == GENESIS_FILES.resolve()
         earlier = [replace(wanted, **rules) for rules in EARLIER_RULES if is_included]
         if all(each.digest != held.digest for each in (wanted, *earlier)):
@@ -267,7 +290,7 @@ class DataDirectory:
                 f"Start it without --genesis, or choose another --data-dir"
             )
 
-    def _resume(self, options: Options) -> ClusterConfig:
+    def _resume(self, options: Options, ports: PortReservations) -> ClusterConfig:
         held = load_config(self.config)
         if len({master.host for master in held.masters}) > 1:
             raise InvalidInput(
@@ -279,15 +302,17 @@ class DataDirectory:
                 f"this cluster has {len(held.slaves)} slaves; start it without --slaves, "
                 f"then add more with scripts/run_slave.py"
             )
+        host = options.rules.host or (held.gateways[0].host if held.gateways else LOOPBACK)
+        rpc_ports = chosen_rpc_ports(options.rpc_ports, host, held, ports)
         replicas = options.replicas or held.replicas
         if replicas != held.replicas:
             if 1 not in (replicas, held.replicas):
                 raise InvalidInput(
                     f"this cluster has {held.replicas} replicas; start it with --replicas 1 first"
                 )
-            held = with_replicas(held, replicas, options.rpc_ports)
+            held = with_replicas(held, replicas, rpc_ports, ports)
         held = replace(held, min_epoch_ms=options.min_epoch_ms)
-        return with_rpc_ports(held, options.rpc_ports)
+        return with_rpc_ports(held, rpc_ports, ports)
 
 
 def check_options(options: Options) -> None:

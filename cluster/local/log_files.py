@@ -107,15 +107,20 @@ class ImpatientOutput(io.StringIO):
 
 def open_console(options: LogOptions) -> Console:
     """The console of a launcher."""
-    kind = _JsonConsole if options.format == "json" else Console
-    return kind(file=ImpatientOutput(sys.stdout), soft_wrap=True)
+    output = ImpatientOutput(sys.stdout)
+    if options.format == "json":
+        return _JsonConsole(file=output, soft_wrap=True, force_interactive=False)
+    return Console(file=output, soft_wrap=True)
 
 
 def print_record(console: Console, line: str) -> None:
     """Print a line that already has its form."""
     with contextlib.suppress(OSError):  # nobody reads the console any more
-        console.file.write(f"{line}\n")
-        console.file.flush()
+        if console.is_interactive:  # rich puts it above the progress bars
+            console.print(line, markup=False, highlight=False, emoji=False, soft_wrap=True)
+        else:
+            console.file.write(f"{line}\n")
+            console.file.flush()
 
 
 class _JsonConsole(Console):

@@ -1,8 +1,12 @@
-"""Ports of this machine: which are free, and what to do about the others.
+"""Port reservations: a launcher binds the ports of its cluster before it starts any process.
 
-If another program had a port of the cluster, clients would talk to that program. So the launcher checks all ports
-before it starts anything. The two ports for clients are chosen at each start. The ports between the processes are
-written into the topology of a new chain, and stay the same from then on.
+It binds the UDP port of each number, and holds it as a lock until it ends. So two clusters that start together never
+choose the same port, and none takes that of a process that is being restarted. The TCP port stays free for the
+process itself. It can't be handed over instead: etcd takes no socket, and the port of a master that doesn't lead, or
+of a process that is down, must refuse connections.
+
+The two ports for clients are chosen at each start. The ports between the processes are written into the topology of a
+new chain, and stay the same from then on.
 """
 
 from __future__ import annotations
@@ -10,8 +14,8 @@ from __future__ import annotations
 import errno
 import itertools
 import socket
-from collections.abc import Collection
-from typing import Final
+from collections.abc import Collection, Iterator
+from typing import Final, Self
 
 from cluster.config import ClusterConfig, ProcessConfig
 from quarkparsec.errors import InvalidInput, Rejected
@@ -20,66 +24,108 @@ BUS_PORTS: Final = range(1_024, 32_768 - 65)
 """Ports that need no privilege, below the range that Linux uses for outgoing connections. Such a connection would
 keep a process from listening on its port."""
 
-ROW_GAPS_MAX: Final = 1_000
-"""Free ports that are passed over in search of a row."""
+_LOOPBACK_OF: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - to avoid it
+"""The reservation for all addresses is made on loopback, where the other clusters of this machine make theirs."""
 
 
-def is_free(host: str, port: int) -> bool:
-    """Whether a server could listen there now. Raises OSError if it never could."""
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as servers do
+class PortReservations:
+    """The ports that this process has reserved, as a context. They are free again when it or the process ends."""
+
+    def __init__(self) -> None:
+        self._held: Final[dict[tuple[str, int], socket.socket]] = {}
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for lock in self._held.values():
+            lock.close()
+        self._held.clear()
+
+    def reserve(self, host: str, port: int) -> bool:
+        """Reserve a port, unless another cluster or a server has it. Raises OSError if nobody could listen there."""
+        address = _lock_address(host, port)
+        if address in self._held:
+            return True
         try:
-            probe.bind((host, port))
+            with _new_socket(host, socket.SOCK_STREAM) as server:
+                server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as servers do
+                server.bind((host, port))
+            self._held[address] = _bind_lock(address)
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
                 raise
             return False
-    return True
+        return True
+
+    def next_free(self, host: str, first: int, count: int, others: Collection[int]) -> list[int]:
+        """Reserve the next `count` free ports from `first` on, except `others`. Raises Rejected."""
+        found = list(itertools.islice(self._reserving(host, first, others), count))
+        if len(found) < count:
+            raise Rejected("no free ports are left on this machine")
+        return found
+
+    def next_row(self, host: str, first: int, count: int, others: Collection[int]) -> range:
+        """Likewise, but the ports are in a row."""
+        row = range(first, first)
+        for port in self._reserving(host, first, others):
+            if port != row.stop:
+                for passed in row:
+                    self._held.pop(_lock_address(host, passed)).close()
+                row = range(port, port)
+            row = range(row.start, port + 1)
+            if len(row) == count:
+                return row
+        raise Rejected(f"no {count} free ports in a row are left on this machine")
+
+    def _reserving(self, host: str, first: int, others: Collection[int]) -> Iterator[int]:
+        start = (first - BUS_PORTS.start) % len(BUS_PORTS)
+        for port in itertools.chain(BUS_PORTS[start:], BUS_PORTS[:start]):
+            is_ours = port in others or _lock_address(host, port) in self._held
+            if not is_ours and self.reserve(host, port):
+                yield port
 
 
-def free_bus_ports(host: str, first: int, count: int, others: Collection[int]) -> list[int]:
-    """The next `count` free ports from `first` on, except `others`. Raises Rejected if there are too few."""
-    start = (first - BUS_PORTS.start) % len(BUS_PORTS)
-    candidates = itertools.chain(BUS_PORTS[start:], BUS_PORTS[:start])
-    free = (port for port in candidates if port not in others and is_free(host, port))
-    found = list(itertools.islice(free, count))
-    if len(found) < count:
-        raise Rejected("no free ports are left on this machine")
-    return found
+def _lock_address(host: str, port: int) -> tuple[str, int]:
+    return _LOOPBACK_OF.get(host, host), port
 
 
-def free_row(host: str, first: int, count: int, others: Collection[int]) -> range:
-    """The next `count` free ports in a row from `first` on, except `others`. Raises Rejected if there are none."""
-    row = range(first, first)
-    for port in free_bus_ports(host, first, count + ROW_GAPS_MAX, others):
-        row = range(row.start if port == row.stop else port, port + 1)
-        if len(row) == count:
-            return row
-    raise Rejected(f"no {count} free ports in a row are left on this machine")
+def _new_socket(host: str, kind: socket.SocketKind) -> socket.socket:
+    return socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, kind)
 
 
-def check_ports(config: ClusterConfig) -> None:
-    """Raise Rejected if a process of the cluster could not listen on its port, and say what to do."""
+def _bind_lock(address: tuple[str, int]) -> socket.socket:
+    lock = _new_socket(address[0], socket.SOCK_DGRAM)
+    try:
+        lock.bind(address)
+    except OSError:
+        lock.close()
+        raise
+    return lock
+
+
+def reserve_ports(config: ClusterConfig, ports: PortReservations) -> None:
+    """Reserve all ports of a cluster. Raises Rejected if one is taken, and says what to do."""
     gateway, *others = config.gateways
     if gateway.port == gateway.admin.port:
         raise InvalidInput("--rpc-port and --admin-port must differ")
-    _check_policy(gateway.host, gateway.port, "--rpc-port")
-    _check_policy(gateway.admin.host, gateway.admin.port, "--admin-port")
+    _reserve_for_clients(ports, gateway.host, gateway.port, "--rpc-port")
+    _reserve_for_clients(ports, gateway.admin.host, gateway.admin.port, "--admin-port")
     for other in others:
-        _check_own(other.name, other.host, other.port)
-        _check_own(other.name, other.admin.host, other.admin.port)
+        _reserve_own(ports, other.name, other.host, other.port)
+        _reserve_own(ports, other.name, other.admin.host, other.admin.port)
     processes: list[ProcessConfig] = [*config.masters, *config.slaves]
     for process in processes:
-        _check_own(process.name, process.host, process.port)
+        _reserve_own(ports, process.name, process.host, process.port)
     for index, member in enumerate(config.etcd.endpoints if config.etcd else ()):
         for port in (member.port, member.port + 1):
-            _check_own(f"etcd-{index}", member.host, port)
+            _reserve_own(ports, f"etcd-{index}", member.host, port)
 
 
-def _check_policy(host: str, port: int, option: str) -> None:
-    """Check a port for clients."""
+def _reserve_for_clients(ports: PortReservations, host: str, port: int, option: str) -> None:
+    """Reserve a port for clients."""
     try:
-        if is_free(host, port):
+        if ports.reserve(host, port):
             return
     except PermissionError as error:
         raise Rejected(
@@ -88,10 +134,10 @@ def _check_policy(host: str, port: int, option: str) -> None:
     raise Rejected(f"port {port} is already in use; choose another one with {option}")
 
 
-def _check_own(name: str, host: str, port: int) -> None:
-    """Check a port between the processes."""
-    if not is_free(host, port):
+def _reserve_own(ports: PortReservations, name: str, host: str, port: int) -> None:
+    """Reserve a port between the processes."""
+    if not ports.reserve(host, port):
         raise Rejected(
             f"port {port}, which {name} needs, is already in use; stop the program that uses it "
-            f"(`ss -ltnp sport = :{port}` shows which one)"
+            f"(`ss -ltunp sport = :{port}` shows which one)"
         )

@@ -8,8 +8,9 @@ at the latest block, which it knows once it takes part.
 from __future__ import annotations
 
 import asyncio
+import math
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from cluster.limits import REQUEST_TIMEOUT_MS
@@ -30,11 +31,16 @@ class Readiness:
         self.cluster: Mapping[str, Any] | None = None
         """The latest answer of `admin_status`; None before the first one."""
 
-    async def wait(self, timeout_s: float) -> str:
-        """Wait until everything answers. Returns what does not after `timeout_s`, or an empty string."""
-        deadline = time.monotonic() + timeout_s
+    async def wait(
+        self, timeout_s: float, advanced_s: Callable[[], float] = lambda: -math.inf
+    ) -> str:
+        """Wait until everything answers. Returns what does not after `timeout_s` without progress, or "".
+
+        `advanced_s` returns the time of the latest progress.
+        """
+        began_s = time.monotonic()
         while missing := await self._look():
-            if time.monotonic() > deadline:
+            if time.monotonic() > max(began_s, advanced_s()) + timeout_s:
                 return missing
             await asyncio.sleep(_POLL_S)
         return ""

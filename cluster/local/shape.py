@@ -4,11 +4,12 @@ With one replica, that is a master with a gateway inside, and slaves. With three
 gateways and members of etcd, and at least as many slaves.
 
 The ports for clients are chosen at each start. The first gateway has those that the user asked for, and the others
-have the next free ones. All other ports stay the same.
+have the next free ones. Port 0 stands for any free one. All other ports stay the same.
 """
 
 from __future__ import annotations
 
+import secrets
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -21,7 +22,7 @@ from cluster.config import (
     MasterConfig,
     SlaveConfig,
 )
-from cluster.local.ports import free_bus_ports, free_row
+from cluster.local.ports import PortReservations
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import LOCALHOST
@@ -32,7 +33,13 @@ BUS_PORT_OFFSET: Final = 10_000
 LOOPBACK: Final = "127.0.0.1"
 
 SLAVES: Final = 2
-"""The number of slaves of a new cluster with one replica, unless --slaves says otherwise."""
+"""The number of slaves of a new cluster with one replica and enough shards, unless --slaves says otherwise."""
+
+ADMIN_PORT: Final = 8546
+
+_ANY_PORT: Final = range(10_000, 18_000)
+"""Where the search for any free port begins, at random. So a new cluster rarely takes the ports of one that is
+stopped. The ports between the processes, which follow from it, are clear of those of the usual port 8545."""
 
 Replicas = Literal[1, 3, 5]
 
@@ -44,19 +51,34 @@ class RpcPorts(NamedTuple):
     admin_port: int
 
 
+def chosen_rpc_ports(
+    asked: RpcPorts, host: str, held: ClusterConfig | None, ports: PortReservations
+) -> RpcPorts:
+    """The same ports for clients, with a free one for each 0. `held`: the cluster as it was before, if any."""
+    taken = [*asked, *(_inner_ports(held) if held else ())]
+    first = secrets.choice(_ANY_PORT)
+    rpc_port = asked.rpc_port or ports.next_free(host, first, 1, taken)[0]
+    admin_port = asked.admin_port or ports.next_free(LOOPBACK, first, 1, [*taken, rpc_port])[0]
+    return RpcPorts(rpc_port, admin_port)
+
+
 def new_config(
-    genesis: Genesis, replicas: Replicas, slaves: int | None, rpc_ports: RpcPorts
+    genesis: Genesis,
+    replicas: Replicas,
+    slaves: int | None,
+    rpc_ports: RpcPorts,
+    ports: PortReservations,
 ) -> ClusterConfig:
     """The configuration of a new cluster. Raises InvalidInput."""
-    count = max(SLAVES, replicas) if slaves is None else slaves
-    if count > genesis.shard_count:
+    count = slaves or max(replicas, min(SLAVES, genesis.shard_count))
+    if count > max(genesis.shard_count, replicas):
         raise InvalidInput(
             f"cannot spread {genesis.shard_count} shards over {count} slaves; choose fewer slaves"
         )
     if count < replicas:
         raise InvalidInput(f"{replicas} replicas need at least {replicas} slaves")
     first = rpc_ports.rpc_port + BUS_PORT_OFFSET
-    master_port, *slave_ports = free_bus_ports(LOOPBACK, first, 1 + count, rpc_ports)
+    master_port, *slave_ports = ports.next_free(LOOPBACK, first, 1 + count, rpc_ports)
     alone = ClusterConfig(
         genesis="genesis.json",
         secret="secret",  # noqa: S106 - a file's name
@@ -67,10 +89,12 @@ def new_config(
         ],
         gateways=[],
     )
-    return with_rpc_ports(with_replicas(alone, replicas, rpc_ports), rpc_ports)
+    return with_rpc_ports(with_replicas(alone, replicas, rpc_ports, ports), rpc_ports, ports)
 
 
-def with_replicas(config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts) -> ClusterConfig:
+def with_replicas(
+    config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts, ports: PortReservations
+) -> ClusterConfig:
     """The same cluster with another number of masters, and with enough slaves. It keeps those that it has."""
     first, gateways = config.masters[0], config.gateways[:replicas]
     if replicas == 1:
@@ -79,7 +103,7 @@ def with_replicas(config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts
         )
     taken = [first.port, *(slave.port for slave in config.slaves)]
     names = [f"slave-{index}" for index in range(len(config.slaves), replicas)]
-    (*row,) = free_row(
+    (*row,) = ports.next_row(
         LOOPBACK, max(taken) + 1, 3 * replicas - 1 + len(names), (*taken, *rpc_ports)
     )
     slaves = [SlaveConfig(name, LOOPBACK, row.pop()) for name in names]
@@ -98,21 +122,31 @@ def with_replicas(config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts
     )
 
 
-def with_rpc_ports(config: ClusterConfig, rpc_ports: RpcPorts) -> ClusterConfig:
+def with_rpc_ports(
+    config: ClusterConfig, rpc_ports: RpcPorts, ports: PortReservations
+) -> ClusterConfig:
     """The same cluster with these ports for clients. Gateways that a user has added stay as they are."""
     added = config.gateways[config.replicas :]
     taken = [*rpc_ports, *(port for one in added for port in (one.port, one.admin.port))]
-    others = free_bus_ports(LOOPBACK, rpc_ports.rpc_port + 1, 2 * config.replicas - 2, taken)
+    taken += _inner_ports(config)
+    others = ports.next_free(LOOPBACK, rpc_ports.rpc_port + 1, 2 * config.replicas - 2, taken)
     public = [rpc_ports.rpc_port, *others[: config.replicas - 1]]
     admin = [rpc_ports.admin_port, *others[config.replicas - 1 :]]
     gateways = []
-    for index, ports in enumerate(zip(public, admin, strict=True)):
-        at = Endpoint(LOOPBACK, ports[1])
+    for index, (port, admin_port) in enumerate(zip(public, admin, strict=True)):
+        at = Endpoint(LOOPBACK, admin_port)
         if index < len(config.gateways):
             known = config.gateways[index]
-            at = msgspec.structs.replace(known.admin, port=ports[1])
-            gateways.append(msgspec.structs.replace(known, port=ports[0], admin=at))
+            at = msgspec.structs.replace(known.admin, port=admin_port)
+            gateways.append(msgspec.structs.replace(known, port=port, admin=at))
         else:
             name = f"gateway-{index}"
-            gateways.append(GatewayConfig(name, LOOPBACK, ports[0], at, origins=(LOCALHOST,)))
+            gateways.append(GatewayConfig(name, LOOPBACK, port, at, origins=(LOCALHOST,)))
     return msgspec.structs.replace(config, gateways=[*gateways, *added])
+
+
+def _inner_ports(config: ClusterConfig) -> list[int]:
+    """The ports between the processes."""
+    members = config.etcd.endpoints if config.etcd else ()
+    found = [one.port for one in (*config.masters, *config.slaves)]
+    return found + [member.port + offset for member in members for offset in (0, 1)]

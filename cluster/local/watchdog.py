@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import io
 import sys
 from pathlib import Path
 from types import TracebackType
@@ -24,7 +25,9 @@ from cluster.lifeline import tied_environment
 from cluster.limits import LOG_POLL_MS, STOP_TIMEOUT_MS
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import LogFile, print_record
+from cluster.local.start_progress import StartProgress
 from cluster.logs import LogOptions
+from cluster.progress import REPORT_VARIABLE, parse_progress
 from cluster.system_errors import explain
 from quarkparsec.restarts import Restarts
 
@@ -46,6 +49,7 @@ class Watchdog:
         self._directory: Final = directory
         self._children: Final = children
         self._logs: Final = logs
+        self.progress: Final = StartProgress(console)
         self._is_stopping = False
         self._tasks: list[asyncio.Task[None]] = []
         self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
@@ -122,17 +126,33 @@ class Watchdog:
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
-                env={**tied_environment(), "PYTHONPATH": str(ROOT)},
+                env={**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"},
                 process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
             )
         with contextlib.suppress(OSError):  # the disk is full; nothing depends on this file
             (self._directory.run / f"{child.name}.pid").write_text(f"{process.pid}\n")
         try:
-            reason, _ = await process.communicate()
+            reason = await self._read_output(child, process)
+            return ProcessExit(await process.wait(), reason)
         except asyncio.CancelledError:
             await _stop(process)
             raise
-        return ProcessExit(await process.wait(), reason.decode(errors="replace").strip())
+        finally:
+            self.progress.end(child.name)
+
+    async def _read_output(self, child: Child, process: asyncio.subprocess.Process) -> str:
+        """Pass on the progress that a process reports. Returns all else that it writes: the reason for its exit."""
+        reason, rest = "", b""
+        while process.stdout is not None and (
+            piece := await process.stdout.read(io.DEFAULT_BUFFER_SIZE)
+        ):
+            *lines, rest = (rest + piece).split(b"\n")
+            for line in (each.decode(errors="replace") + "\n" for each in lines):
+                if (progress := parse_progress(line)) is None:
+                    reason += line
+                else:
+                    self.progress.take(child.name, progress)
+        return (reason + rest.decode(errors="replace")).strip()
 
     def _command(self, child: Child) -> list[str]:
         options = ["--config", str(self._directory.config), "--log-level", self._logs.level]

@@ -18,12 +18,13 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.locating import candidates
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
-from quarkparsec.audit.auditor import Auditor, Databases, Track
+from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.genesis import Genesis, parse_genesis, with_first_block
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.migration.databases import convert_root_chain, convert_shard
 from quarkparsec.migration.files import MASTER, old_gas_limit
 from quarkparsec.migration.transition import JoinedContract, MigrationBlock
+from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -46,7 +47,7 @@ class Migrated(NamedTuple):
 
 def build(folder: Path, draft: Path, text: bytes, track: Track) -> Migrated:
     """Fill `draft` from the data directory `folder` and its genesis file. Raises QuarkparsecError, OSError."""
-    genesis, gas_limit = parse_genesis(text), old_gas_limit(text)
+    genesis, gas_limit = parse_genesis(text, track=track), old_gas_limit(text)
     with ExitStack() as held:
         copies = _OldDatabases(folder, draft, held, genesis)
         with _blaming(folder / OLD_MASTER):

@@ -25,7 +25,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from quarkparsec.audit.bodies import BodyAudit, read_block
@@ -39,6 +39,7 @@ from quarkparsec.audit.tables import TableAudit, is_shown
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
+from quarkparsec.progress import Track
 from quarkparsec.root.blocks import coinbase_home, undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
@@ -46,9 +47,6 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch, ShardId, Wei
-
-Track = Callable[[str, Sequence[int]], Iterable[int]]
-"""Shows progress: takes a description and its epochs, and returns these epochs one after the other."""
 
 
 class Databases(NamedTuple):
@@ -229,7 +227,7 @@ class Auditor:
             if root is not None:
                 sums = {
                     each.shard_id: self._check_replicas(root, each.shard_id)
-                    for each in root.summaries
+                    for each in self._track("shards of the state", root.summaries)
                 }
                 self._money.check(root, sums)
         for (shard_id, slave), epoch in self.lagging.items():

@@ -10,7 +10,7 @@ chain's head. An earlier copy must prove everything that it shows: each block, a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from quarkparsec.audit.bodies import BodyAudit
@@ -21,6 +21,7 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
 from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.progress import Track
 from quarkparsec.root.blocks import coinbase_home, undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -36,9 +37,6 @@ from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 
 Sources = Callable[[ShardId], Sequence[Reader]]
 """The databases in which blocks of a shard may still be found, the best one first."""
-
-Track = Callable[[Sequence[int]], Iterable[int]]
-"""Shows progress: returns these epochs one after the other."""
 
 
 class Restoration:
@@ -61,7 +59,7 @@ class Restoration:
     def run(self, track: Track) -> Epoch:
         """Bring the store to the root chain's head, and return its epoch. Raises Corrupt if that is impossible."""
         follower, head = self._begin(track), self._chain.head()
-        for number in track(range(follower.root.epoch + 1, head.number + 1)):
+        for number in track("running blocks", range(follower.root.epoch + 1, head.number + 1)):
             root = self._chain.require(number)
             here = self._whole_id(self._chain.require(number - 1))
             if here in root.participants:
@@ -118,7 +116,7 @@ class Restoration:
         if named != (follower.root.root_hash, follower.header.hash):
             raise Corrupt("the copy's last block isn't one that the root chain names")
         blocks = BlockStore(self._store)
-        for number in track(range(blocks.born + 1, root.number + 1)):
+        for number in track("checking blocks", range(blocks.born + 1, root.number + 1)):
             self._check_block(blocks, place.shard_id, number)
         audit = TableAudit(
             self._store, place, read_head(self._store).epoch, read_sweep(self._store), _refuse

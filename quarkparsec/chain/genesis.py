@@ -30,6 +30,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.limits import BLOCK_GAS_MAX, OSAKA_BLOCK_GAS_MAX, OSAKA_TRANSACTION_GAS_MAX
 from quarkparsec.migration.files import current_genesis
+from quarkparsec.progress import Track, track_if_many, untracked
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import (
     RECIPIENT_BYTES,
@@ -82,8 +83,12 @@ class AllocSummary(msgspec.Struct, frozen=True):
 class Alloc:
     """A summary of the accounts. The accounts themselves are only read when they are needed."""
 
-    def __init__(self, summary: AllocSummary, read: Callable[[], Entries]) -> None:
+    def __init__(
+        self, summary: AllocSummary, read: Callable[[], Entries], track: Track = untracked
+    ) -> None:
         self.summary: Final = summary
+        self.track: Final = track
+        """Shows the progress of all long work on these accounts."""
         self._read: Final = read
 
     @cached_property
@@ -92,19 +97,20 @@ class Alloc:
         return self._read()
 
 
-def sum_up(entries: Entries) -> Alloc:
+def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
     """Summarise accounts that have been read."""
     summary = AllocSummary(
-        digest_of(entries),
+        digest_of(entries, track),
         Wei(sum(entry.balance for entry in entries.values())),
         {recipient: entry.shard_key for recipient, entry in entries.items() if entry.code},
     )
-    return Alloc(summary, lambda: entries)
+    return Alloc(summary, lambda: entries, track)
 
 
-def digest_of(entries: Entries) -> Hash32:
+def digest_of(entries: Entries, track: Track = untracked) -> Hash32:
     """A hash of accounts that doesn't depend on their order."""
-    return keccak(b"".join([_encode(*item) for item in sorted(entries.items())]))
+    recipients = track_if_many(track, "hashing genesis accounts", sorted(entries))
+    return keccak(b"".join([_encode(each, entries[each]) for each in recipients]))
 
 
 def _encode(recipient: Recipient, entry: GenesisEntry) -> bytes:
@@ -298,7 +304,7 @@ class _Account(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     shard_key: str | None = None
 
 
-def parse_genesis(text: bytes, known: Alloc | None = None) -> Genesis:
+def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untracked) -> Genesis:
     """Read a genesis file. Raises InvalidInput with the path of the bad field.
 
     If the accounts of exactly this text have been read before, pass them as `known`, and they aren't read again.
@@ -323,7 +329,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None) -> Genesis:
         contract_key=file.contract_key,
         shuffle=file.shuffle,
         extra_data=_bytes_at("extra_data", file.extra_data),
-        alloc=known or sum_up(_accounts(file)),
+        alloc=known or sum_up(_accounts(file, track), track),
         well_known=_parse_section("well_known", file.well_known, _parse_contract),
         everywhere=frozenset(
             _recipient_at("well_known", text)
@@ -339,9 +345,9 @@ def parse_genesis(text: bytes, known: Alloc | None = None) -> Genesis:
     return genesis
 
 
-def parse_accounts(text: bytes) -> Entries:
+def parse_accounts(text: bytes, track: Track = untracked) -> Entries:
     """Read only the accounts of a genesis file that has already been checked."""
-    return _accounts(_decode(current_genesis(text), _File))
+    return _accounts(_decode(current_genesis(text), _File), track)
 
 
 def with_first_block(text: bytes, genesis: Genesis, block_0: RootBlock, first: RootBlock) -> bytes:
@@ -366,8 +372,8 @@ def _parse_migration(migrated: _Migrated) -> Migration:
     )
 
 
-def _accounts(file: _File) -> Entries:
-    return _parse_section("alloc", _decode(file.alloc, dict[str, _Account]), _parse_entry)
+def _accounts(file: _File, track: Track) -> Entries:
+    return _parse_section("alloc", _decode(file.alloc, dict[str, _Account]), _parse_entry, track)
 
 
 def _decode(text: bytes | msgspec.Raw, kind: type[T]) -> T:
@@ -474,10 +480,11 @@ def _parse_section(
     section: str,
     members: Mapping[str, T],
     parse: Callable[[str, Recipient, T], GenesisEntry],
+    track: Track = untracked,
 ) -> dict[Recipient, GenesisEntry]:
     """Read a section that is keyed by recipients. Raises InvalidInput with the path of the bad field."""
     entries: dict[Recipient, GenesisEntry] = {}
-    for text, member in members.items():
+    for text, member in track_if_many(track, "reading genesis accounts", members.items()):
         path = f"{section}.{text}"
         recipient = _recipient_at(path, text)
         if recipient in entries:

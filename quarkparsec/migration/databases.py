@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from typing import Final
 
 import msgspec
@@ -14,6 +14,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, Corrupt
 from quarkparsec.migration import blocks
 from quarkparsec.migration.last_block import complete
+from quarkparsec.progress import Track
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import HEAD_ROW, TOPOLOGY_ROW, RootStore, topology_batch
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
@@ -32,9 +33,6 @@ _DIRECTORY: Final = b"d"
 _STARTS: Final = b"p:starts"
 _GARBAGE_CODES: Final = (b"gc", b"gm")
 """Lists of codes to delete. Today, a shard keeps all codes."""
-
-Track = Callable[[str, Sequence[int]], Iterable[int]]
-"""Shows progress: takes a description and its steps, and returns these steps one after the other."""
 
 
 def old_genesis_hash(genesis: Genesis, gas_limit: int) -> Hash32:

@@ -22,11 +22,11 @@ from quarkparsec.chain.legs import NO_LEGS
 from quarkparsec.chain.log import EMPTY_BLOOM, Log
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.limits import BLOCK_HASH_WINDOW
-from quarkparsec.migration.databases import Track
 from quarkparsec.migration.edits import StateEdits, blank_account
 from quarkparsec.migration.joining import JoinedSlot, join
 from quarkparsec.migration.parts import part_of
 from quarkparsec.migration.stubs import swept
+from quarkparsec.progress import Track
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch

@@ -22,7 +22,6 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache, share_of_room
-from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt, invariant
 from quarkparsec.limits import (
     ACCOUNT_CACHE_MAX,
@@ -30,13 +29,14 @@ from quarkparsec.limits import (
     TRIE_CACHE_NODES_MAX,
     WORD_CACHE_MAX,
 )
+from quarkparsec.progress import Track, untracked
 from quarkparsec.state import history
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.entry import EntryChange, GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.rewinding import rewind_state
-from quarkparsec.state.sealing import Sealing
+from quarkparsec.state.sealing import Sealing, seal_first_state
 from quarkparsec.state.stored import (
     StateHead,
     check_marks,
@@ -319,19 +319,14 @@ def create_state(
     place: Place,
     accounts: Mapping[Recipient, GenesisEntry],
     epoch: Epoch = Epoch(0),
+    track: Track = untracked,
 ) -> Hash32:
     """Write the state after the chain's first block to an empty store, and return its root.
 
     Everything is one synced batch, so after a power cut the store has either all of it or nothing.
     """
     invariant(not is_created(store), "a state is created once")
-    sealing = Sealing(store, NodeCache())
-    changes = {recipient: entry.change() for recipient, entry in sorted(accounts.items())}
-    root, _ = sealing.run(EMPTY_TRIE_ROOT, changes)
-    batch = sealing.batch
-    for recipient, change in changes.items():
-        if change.account and change.account.has_code:
-            batch[code_key(change.account.code_hash)] = accounts[recipient].code
+    root, batch = seal_first_state(accounts, f"building shard {place.shard_id}", track)
     batch[HEAD_KEY] = StateHead(epoch, root).encode()
     batch[OLDEST_KEY] = encode_epoch(epoch)
     batch[PLACE_KEY], batch[SWEEP_KEY] = place.encode(), b""

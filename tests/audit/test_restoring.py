@@ -8,6 +8,7 @@ import pytest
 
 from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt
+from quarkparsec.progress import untracked
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import ENTRY, HEADER
 from quarkparsec.state.tables import ACCOUNT
@@ -30,7 +31,7 @@ def restore(made: Books, shard_id: ShardId, base: MemoryStore | None = None) -> 
     chain = RootStore(made.master)
     with small_pieces(made.piece):
         restoration = Restoration(made.genesis, chain, shard_id, store, sources)
-        assert restoration.run(lambda epochs: epochs) == made.head
+        assert restoration.run(untracked) == made.head
     return store
 
 

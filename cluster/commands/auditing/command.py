@@ -17,6 +17,7 @@ from cluster.commands.auditing.report import as_json, render
 from cluster.options import data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.auditor import Auditor, Databases
+from quarkparsec.progress import Track
 from quarkparsec.types import Epoch
 
 _EPOCHS = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")
@@ -41,8 +42,8 @@ def main(data_dir: Path, epochs: str | None, everything: bool, is_json: bool) ->
 
     Exits with status 1 if it finds an error.
     """
-    with opened(data_dir) as databases:
-        auditor = audit(databases, epochs, everything)
+    with progress_bars() as track, opened(data_dir, track) as databases:
+        auditor = audit(databases, epochs, everything, track)
     if is_json:
         click.echo(orjson.dumps(as_json(auditor), option=orjson.OPT_INDENT_2))
     else:
@@ -51,12 +52,11 @@ def main(data_dir: Path, epochs: str | None, everything: bool, is_json: bool) ->
         sys.exit(exit_status.FAILED)
 
 
-def audit(databases: Databases, epochs: str | None, everything: bool) -> Auditor:
+def audit(databases: Databases, epochs: str | None, everything: bool, track: Track) -> Auditor:
     """Verify the epochs asked for, and show the progress."""
-    with progress_bars() as track:
-        auditor = Auditor(databases, track)
-        first, last = _range(epochs, everything, auditor.head())
-        auditor.check(first, last, replay=everything)
+    auditor = Auditor(databases, track)
+    first, last = _range(epochs, everything, auditor.head())
+    auditor.check(first, last, replay=everything)
     return auditor
 
 

@@ -27,6 +27,7 @@ from cluster.local.layout import DataDirectory
 from cluster.migration.directory import check_is_current
 from quarkparsec.audit.auditor import Databases
 from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.progress import Track, untracked
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_place
@@ -39,14 +40,14 @@ COPY_TRIES_MAX: Final = 3
 
 
 @contextmanager
-def opened(data_dir: Path) -> Iterator[Databases]:
+def opened(data_dir: Path, track: Track = untracked) -> Iterator[Databases]:
     """Open copies of a cluster's databases, and delete them at the end.
 
     The copies are in the data directory, where hard links are possible, or in the system's temporary folder if the
     data directory is read-only. Raises InvalidInput, Unavailable, Corrupt.
     """
     check_is_current(data_dir)
-    identity = load_identity(data_dir / "cluster.json")
+    identity = load_identity(data_dir / "cluster.json", track)
     where = data_dir if os.access(data_dir, os.W_OK) else None
     with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as open_ones:
         copies = _copy_all(data_dir, Path(folder), open_ones)

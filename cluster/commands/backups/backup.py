@@ -32,8 +32,8 @@ from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from cluster.system_errors import explain
-from quarkparsec.audit.auditor import Track
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
+from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore, portable_rows
 
 UNFINISHED_PREFIX: Final = "unfinished-backup-"
@@ -146,5 +146,5 @@ def _write(identity: Identity, draft: Path, track: Track) -> None:
 
 def _verify(path: Path, folder: Path, track: Track) -> Description:
     with open_backup(path) as backup:
-        unpack(backup, genesis_of(backup), folder, track)
+        unpack(backup, genesis_of(backup, track), folder, track)
         return backup.description

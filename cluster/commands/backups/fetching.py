@@ -35,11 +35,12 @@ from cluster.identity import Identity
 from cluster.limits import BACKUP_SNAPSHOTS_MAX, FOLLOW_INTERVAL_MS
 from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
-from quarkparsec.audit.auditor import Databases, Track
+from quarkparsec.audit.auditor import Databases
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
+from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place

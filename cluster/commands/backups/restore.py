@@ -33,12 +33,13 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from cluster.identity import load_identity
 from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
-from cluster.local.shape import SLAVES, Replicas, RpcPorts, new_config
+from cluster.local.ports import PortReservations
+from cluster.local.shape import Replicas, RpcPorts, new_config
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
-from quarkparsec.audit.auditor import Track
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.progress import Track
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import RootStore, topology_batch
 from quarkparsec.root.topology import first_topology
@@ -62,7 +63,10 @@ class WantedShape(NamedTuple):
 @click.argument("path", type=UserPath(), metavar="BACKUP")
 @data_dir_option
 @click.option(
-    "--slaves", type=click.IntRange(1, 64), help="Number of slave processes.", show_default="2"
+    "--slaves",
+    type=click.IntRange(1, 64),
+    help="Number of slave processes.",
+    show_default="2, or 1 for a single shard",
 )
 @click.option(
     "--replicas",
@@ -91,8 +95,8 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
         if print_genesis:
             click.echo(backup.genesis, nl=False)
             return
-        genesis, is_host = genesis_of(backup), directory.config.exists()
         with progress_bars() as track:
+            genesis, is_host = genesis_of(backup, track), directory.config.exists()
             restore(backup, genesis, directory, shape, track)
     click.echo(f"Verified and restored {backup.description}")
     if is_host:
@@ -136,8 +140,8 @@ def restore(
 
 def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
     replicas, port = shape.replicas or 1, shape.rpc_port or RPC_PORT
-    slaves = shape.slaves or max(replicas, min(SLAVES, genesis.shard_count))
-    return new_config(genesis, replicas, slaves, RpcPorts(port, port + 1))
+    with PortReservations() as ports:
+        return new_config(genesis, replicas, shape.slaves, RpcPorts(port, port + 1), ports)
 
 
 def _host_config(

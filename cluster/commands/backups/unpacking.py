@@ -11,10 +11,11 @@ from pathlib import Path
 from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
 from cluster.commands.backups.workspace import new_databases, put
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.audit.auditor import Auditor, Databases, Track
+from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
+from quarkparsec.progress import Track
 from quarkparsec.root.development.record import read_record
 from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.store import MemoryStore
@@ -31,10 +32,10 @@ def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
     )
 
 
-def genesis_of(backup: BackupReader) -> Genesis:
+def genesis_of(backup: BackupReader, track: Track) -> Genesis:
     """The chain of a backup. Raises Corrupt."""
     try:
-        return parse_genesis(backup.genesis)
+        return parse_genesis(backup.genesis, track=track)
     except InvalidInput as error:
         raise Corrupt(f"the genesis file in the backup is invalid: {error}") from error
 
@@ -57,7 +58,9 @@ def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -
         _audit(Databases(genesis, root, replicas, (), True, lambda _: MemoryStore()), track)
 
 
-def unpack_shard(path: Path, shard_id: ShardId, chain: RootStore, folder: Path) -> None:
+def unpack_shard(
+    path: Path, shard_id: ShardId, chain: RootStore, folder: Path, track: Track
+) -> None:
     """Create the database of one shard, or of the shard that it was split from since. The caller must verify it.
 
     Raises Corrupt, DiskFull, or Rejected if the backup is not of `chain`.
@@ -68,7 +71,8 @@ def unpack_shard(path: Path, shard_id: ShardId, chain: RootStore, folder: Path) 
         if root is None or f"0x{root.hash.hex()}" != said.block_hash:
             raise Rejected(f"{path} ends with a block {said.block} that this chain doesn't have")
         backup.skip_databases(1 + shard_id % said.shards)
-        _fill(backup, store, chain)
+        for _ in track("unpacking shards", [shard_id]):
+            _fill(backup, store, chain)
 
 
 def _fill(backup: BackupReader, store: LevelDBStore, chain: RootStore) -> None:

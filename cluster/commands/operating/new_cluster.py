@@ -19,6 +19,7 @@ from cluster.local.hosts import config_of_hosts
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import RpcPorts
 from cluster.options import GenesisPath, data_dir_option
+from cluster.progress import progress_bars
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Unavailable
 
@@ -66,7 +67,8 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
     text = read_genesis(genesis)
-    directory.create(text, parse_genesis(text))
+    with progress_bars() as track:
+        directory.create(text, parse_genesis(text, track=track))
     if config.etcd is not None:
         _write_etcd(directory.path, config.etcd)
     save_config(directory.config, config)

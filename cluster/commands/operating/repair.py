@@ -7,7 +7,7 @@ verified. The slave then opens it by itself.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,8 +15,6 @@ from typing import Final
 
 import click
 import plyvel
-from rich.console import Console
-from rich.progress import track
 
 from cluster.command import Command
 from cluster.commands.backups.unpacking import unpack_shard
@@ -27,8 +25,10 @@ from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
+from cluster.progress import progress_bars
 from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId
@@ -71,7 +71,8 @@ def repair(data_dir: Path, shard_id: ShardId, backup: Path | None) -> tuple[Epoc
     """
     DataDirectory(data_dir).check_is_there()
     with TemporaryDirectory(prefix="repair-", dir=data_dir) as folder, ExitStack() as open_ones:
-        repairing = _Repairing(data_dir, Path(folder), open_ones)
+        track = open_ones.enter_context(progress_bars())
+        repairing = _Repairing(data_dir, Path(folder), open_ones, track)
         damaged = repairing.folder(shard_id)
         with _unused(damaged):
             made = Path(folder) / "made"
@@ -82,8 +83,9 @@ def repair(data_dir: Path, shard_id: ShardId, backup: Path | None) -> tuple[Epoc
 class _Repairing:
     """Copies of everything that a repair reads."""
 
-    def __init__(self, data_dir: Path, folder: Path, open_ones: ExitStack) -> None:
-        self._genesis: Final = load_identity(data_dir / "cluster.json").genesis
+    def __init__(self, data_dir: Path, folder: Path, open_ones: ExitStack, track: Track) -> None:
+        self._genesis: Final = load_identity(data_dir / "cluster.json", track).genesis
+        self._track: Final = track
         self._data_dir: Final = data_dir
         self._folder: Final = folder
         self._open_ones: Final = open_ones
@@ -116,10 +118,10 @@ class _Repairing:
         with suppress(Corrupt):
             self._blocks_of(shard_id)  # refuses another release's database, which isn't damaged
         if backup is not None:
-            unpack_shard(backup, shard_id, self._chain, made)
+            unpack_shard(backup, shard_id, self._chain, made, self._track)
         with closing(LevelDBStore(made)) as store:
             restoration = Restoration(self._genesis, self._chain, shard_id, store, self._blocks_of)
-            return restoration.run(_track)
+            return restoration.run(self._track)
 
     def _blocks_of(self, shard_id: ShardId) -> Sequence[LevelDBStore]:
         """What can still be read of a shard's database."""
@@ -162,8 +164,3 @@ def _replace(damaged: Path, made: Path) -> Path | None:
         rename(damaged, aside)
     rename(made, damaged)
     return aside
-
-
-def _track(epochs: Sequence[int]) -> Iterable[int]:
-    console = Console(stderr=True)
-    return track(epochs, description="blocks", console=console, transient=True)

@@ -17,8 +17,10 @@ from cluster.data_lock import DataLock, running_slaves, slave_lock
 from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
+from cluster.local.ports import PortReservations
 from cluster.local.rpc_client import RpcClient
 from cluster.local.shape import LOOPBACK
+from cluster.local.start_progress import StartProgress
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
 from cluster.options import (
@@ -42,7 +44,7 @@ POLL_S: Final = 0.2
 )
 @click.option(
     "--port",
-    type=click.IntRange(1, 65_535),
+    type=click.IntRange(0, 65_535),
     help="Port on which it listens.",
     show_default="the next free one",
 )
@@ -64,13 +66,14 @@ def main(
     """
     directory = DataDirectory(data_dir)
     directory.check_is_there()
-    slave = directory.add_slave(parse_slave_name(name), host, port)
-    if running_slaves(directory.path, [slave.name]):
-        raise Rejected(f"{slave.name} is already running")
-    with DataLock(directory.path, slave_lock(slave.name)) as lock:
-        lock.share()
-        directory.make_folders()
-        asyncio.run(_run(open_console(logs), directory, slave, logs, start_timeout_s))
+    with PortReservations() as ports:
+        slave = directory.add_slave(parse_slave_name(name), host, port, ports)
+        if running_slaves(directory.path, [slave.name]):
+            raise Rejected(f"{slave.name} is already running")
+        with DataLock(directory.path, slave_lock(slave.name)) as lock:
+            lock.share()
+            directory.make_folders()
+            asyncio.run(_run(open_console(logs), directory, slave, logs, start_timeout_s))
 
 
 async def _run(
@@ -83,7 +86,9 @@ async def _run(
     stop = stop_signal()
     child = Child(slave.name, ("slave", "--name", slave.name))
     async with Watchdog(console, directory, [child], logs) as watchdog:
-        joining = asyncio.create_task(_join(console, directory, slave, start_timeout_s))
+        joining = asyncio.create_task(
+            _join(console, directory, slave, start_timeout_s, watchdog.progress)
+        )
         ends = [asyncio.create_task(watchdog.over()), asyncio.create_task(stop.wait())]
         done, _ = await asyncio.wait((joining, *ends), return_when=asyncio.FIRST_COMPLETED)
         if joining in done:
@@ -100,10 +105,14 @@ async def _is_member(admin: RpcClient, name: str) -> bool:
 
 
 async def _join(
-    console: Console, directory: DataDirectory, slave: SlaveConfig, timeout_s: float
+    console: Console,
+    directory: DataDirectory,
+    slave: SlaveConfig,
+    timeout_s: float,
+    progress: StartProgress,
 ) -> None:
     """Ask the cluster to add the slave until it is a member. Raises Rejected, Unavailable."""
-    deadline = time.monotonic() + timeout_s
+    began_s = time.monotonic()
     async with admin_client(directory.path) as admin:
         while True:
             try:
@@ -111,7 +120,7 @@ async def _join(
                     break
                 await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
             except (Rejected, Unavailable):
-                if time.monotonic() > deadline:
+                if time.monotonic() > max(began_s, progress.advanced_s) + timeout_s:
                     raise
             await asyncio.sleep(POLL_S)
     console.print(

@@ -37,7 +37,8 @@ def _create(store: Store, genesis: Genesis, shard_id: ShardId) -> Hash32:
             f"shard {shard_id} has no data, and the genesis file of a migrated chain doesn't have its state"
         )
     place = Place(shard_id, genesis.shard_count)
-    return create_state(store, genesis.hash, place, genesis.accounts(shard_id))
+    accounts = genesis.accounts(shard_id)
+    return create_state(store, genesis.hash, place, accounts, track=genesis.alloc.track)
 
 
 def _header(genesis: Genesis, state_root: Hash32) -> Header:

@@ -16,6 +16,7 @@ from cluster.local.layout import DataDirectory, Options
 from cluster.migration.directory import migrate, needs_migration
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected
 from quarkparsec.migration.transition import MigrationBlock
+from quarkparsec.progress import untracked
 from quarkparsec.state.tables import FIRST_STATE
 from tests.processes.running_cluster import ROOT
 from tests.releases.stored import files_of, unpack
@@ -63,7 +64,7 @@ def check_is_migrated(data_dir, original):
     kept = files_of(data_dir / "format-2")
     assert {name: kept.get(name) for name in original} == original
     with opened(data_dir) as databases:
-        assert audit(databases, None, everything=False).findings.noted == []
+        assert audit(databases, None, everything=False, track=untracked).findings.noted == []
 
 
 def killed_at(data_dir, step):
@@ -182,7 +183,7 @@ def test_the_audit_finds_a_changed_first_state(old):
         key, _ = next(store.scan(FIRST_STATE + b"a", FIRST_STATE + b"b"))
         store.write({key: None}, sync=True)
     with opened(old) as databases:
-        (finding,) = audit(databases, None, everything=True).findings.noted
+        (finding,) = audit(databases, None, everything=True, track=untracked).findings.noted
     assert (finding.shard_id, finding.check) == (2, "replay")
 
 

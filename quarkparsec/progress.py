@@ -1,0 +1,27 @@
+"""Progress reporting for long work, without I/O: the work passes its loops through a function of its caller."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import Final, Protocol, TypeVar
+
+Step = TypeVar("Step")
+
+MANY_STEPS: Final = 2_000
+"""So many accounts take some 50 ms in each stage. Fewer aren't worth a bar."""
+
+
+class Track(Protocol):
+    """Returns the steps of a stage, and observes how many have been taken."""
+
+    def __call__(self, stage: str, steps: Collection[Step], /) -> Iterable[Step]: ...
+
+
+def untracked(_stage: str, steps: Collection[Step], /) -> Iterable[Step]:
+    """The `Track` that shows nothing."""
+    return steps
+
+
+def track_if_many(track: Track, stage: str, steps: Collection[Step]) -> Iterable[Step]:
+    """Track a stage of small steps, if there are many of them."""
+    return track(stage, steps) if len(steps) >= MANY_STEPS else steps
