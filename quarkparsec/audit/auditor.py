@@ -39,7 +39,7 @@ from quarkparsec.audit.tables import TableAudit, is_shown
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
-from quarkparsec.progress import Track
+from quarkparsec.progress import Track, untracked
 from quarkparsec.root.blocks import coinbase_home, undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
@@ -225,9 +225,12 @@ class Auditor:
         for number in self._track("states", range(first, last + 1)):
             root = self._root(number)
             if root is not None:
+                track = (
+                    self._track if number == last else untracked
+                )  # a bar for each would cost more
                 sums = {
                     each.shard_id: self._check_replicas(root, each.shard_id)
-                    for each in self._track("shards of the state", root.summaries)
+                    for each in track("shards of the state", root.summaries)
                 }
                 self._money.check(root, sums)
         for (shard_id, slave), epoch in self.lagging.items():

@@ -19,7 +19,7 @@ import pytest
 from cluster.config import Endpoint, EtcdConfig, load_config, save_config
 from cluster.identity import Identity, load_identity
 from cluster.local.lost_member import mark_as_new
-from cluster.local.ports import free_row
+from cluster.local.ports import PortReservations
 from cluster.master.etcd import Access, Etcd, get
 from quarkparsec.errors import Unavailable
 from tests.patience import PATIENCE_S, wait_for
@@ -90,7 +90,8 @@ def running_etcd(identity: Identity, count: int = 3) -> Iterator[tuple[Identity,
     """Run etcd for a cluster. Returns the identity with etcd in its configuration."""
     if shutil.which("etcd") is None:
         pytest.skip("etcd isn't installed")
-    row = free_row("127.0.0.1", random.randrange(10_000, 30_000), 2 * count, ())
+    ports = PortReservations()
+    row = ports.next_row("127.0.0.1", random.randrange(10_000, 30_000), 2 * count, ())
     endpoints = [Endpoint("127.0.0.1", port) for port in row[::2]]
     path = identity.folder / "cluster.json"
     save_config(
@@ -104,4 +105,5 @@ def running_etcd(identity: Identity, count: int = 3) -> Iterator[tuple[Identity,
         etcd.wait_until_ready()
         yield load_identity(path), etcd
     finally:
-        etcd.stop()
+        with ports:
+            etcd.stop()

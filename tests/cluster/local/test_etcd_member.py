@@ -8,6 +8,7 @@ import pytest
 
 from cluster.config import save_config
 from cluster.local.etcd_member import check_installed, member_names, run_member
+from cluster.local.ports import PortReservations
 from cluster.local.shape import RpcPorts, new_config
 from quarkparsec.errors import InvalidInput, Unavailable
 from tests.cluster.local.test_shape import GENESIS
@@ -22,7 +23,8 @@ def test_the_error_for_a_missing_etcd_says_how_to_install_it(
 
 
 def test_a_member_must_be_in_the_configuration(tmp_path: Path) -> None:
-    config = new_config(GENESIS, 3, None, RpcPorts(8545, 8546))
+    with PortReservations() as ports:
+        config = new_config(GENESIS, 3, None, RpcPorts(8545, 8546), ports)
     assert member_names(config) == ["etcd-0", "etcd-1", "etcd-2"]
     save_config(tmp_path / "cluster.json", config)
     with pytest.raises(InvalidInput, match="no etcd-3"):

@@ -14,7 +14,7 @@ from threading import Thread
 import pytest
 
 from cluster.config import Endpoint, EtcdConfig
-from cluster.local.ports import free_row
+from cluster.local.ports import PortReservations
 from cluster.master.etcd import (
     Access,
     Etcd,
@@ -211,7 +211,8 @@ def test_a_cancelled_watch_is_no_change(client: Etcd, etcd: RunningEtcd) -> None
 
 
 def test_a_client_with_a_certificate_can_use_tls(tmp_path: Path, etcd: RunningEtcd) -> None:
-    port, peer_port = free_row("127.0.0.1", free_port() % 10_000 + 10_000, 2, ())
+    with PortReservations() as ports:
+        port, peer_port = ports.next_row("127.0.0.1", free_port() % 10_000 + 10_000, 2, ())
     files = f"-keyout {tmp_path}/key.pem -out {tmp_path}/cert.pem -days 2 -subj /CN=etcd"
     kind = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
     names = "-addext subjectAltName=IP:127.0.0.1"

@@ -131,8 +131,8 @@ def test_a_large_body_gets_more_time_as_it_comes(monkeypatch: pytest.MonkeyPatch
     deadlines_s: list[float] = []
     reschedule = asyncio.Timeout.reschedule
 
-    def record(timeout: asyncio.Timeout, when: float) -> None:
-        deadlines_s.append(when - asyncio.get_running_loop().time())
+    def record(timeout: asyncio.Timeout, when: float | None) -> None:
+        deadlines_s.append((when or 0) - asyncio.get_running_loop().time())
         reschedule(timeout, when)
 
     monkeypatch.setattr(asyncio.Timeout, "reschedule", record)

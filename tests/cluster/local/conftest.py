@@ -1,0 +1,15 @@
+"""Port reservations that end with their test."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from cluster.local.ports import PortReservations
+
+
+@pytest.fixture
+def reserved() -> Iterator[PortReservations]:
+    with PortReservations() as ports:
+        yield ports
