@@ -15,6 +15,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.types import Demand, Gas, Wei
 
@@ -76,8 +77,10 @@ def next_base_fee(parent_base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:
     return Wei(parent_base_fee - change)
 
 
-def base_fee_after(block: RootBlock) -> Wei:
-    """The base fee of the epoch that follows `block`."""
+def base_fee_after(block: RootBlock | Header) -> Wei:
+    """The base fee of the epoch that follows `block`. A header alone knows no shards, so Ethereum's rule holds."""
+    if isinstance(block, Header):
+        return next_base_fee(block.base_fee, block.gas_used, block.gas_limit)
     base_fee, gas_limit = block.header.base_fee, block.header.gas_limit
     if not base_fee:
         return Wei(0)

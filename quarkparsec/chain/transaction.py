@@ -54,7 +54,7 @@ AccessList = tuple[tuple[Recipient, tuple[Slot, ...]], ...]
 """Recipients, each with storage slots. Duplicates are allowed, and paid for."""
 
 
-def _decode_access_list(item: rlp.Item) -> AccessList:
+def decode_access_list(item: rlp.Item) -> AccessList:
     """Read the access list of a transaction. Raises InvalidInput."""
     if not isinstance(item, list):
         raise InvalidInput("rlp: expected an access list")
@@ -117,7 +117,7 @@ class Authorization(NamedTuple):
             return None
 
 
-def _decode_authorizations(item: rlp.Item) -> tuple[Authorization, ...]:
+def decode_authorizations(item: rlp.Item) -> tuple[Authorization, ...]:
     """Read the authorization list of a transaction. Raises InvalidInput."""
     if not isinstance(item, list):
         raise InvalidInput("rlp: expected an authorization list")
@@ -237,7 +237,7 @@ def _decode_legacy(raw: bytes, sender: Recipient | None) -> Transaction:
     r, s = rlp.scalar(r_item), rlp.scalar(s_item)
     check_signature(parity, r, s)
     if sender is None:
-        sender = recover(_legacy_signing_hash(raw, chain_id, parity, r, s), parity, r, s)
+        sender = recover(legacy_signing_hash(raw, chain_id, parity, r, s), parity, r, s)
     price = rlp.scalar(price_item)
     _, key = split_chain_id(chain_id)
     return Transaction(
@@ -269,7 +269,7 @@ def _decode_typed(kind: int, raw: bytes, sender: Recipient | None, is_signed: bo
         raise InvalidInput(f"rlp: a type {kind} transaction has {_TYPED_FIELDS[kind]} fields")
     if kind == ACCESS_LIST:
         fields.insert(2, fields[2])  # the gas price is both tip and fee cap
-    authorizations = _decode_authorizations(fields.pop(9)) if kind == SET_CODE else ()
+    authorizations = decode_authorizations(fields.pop(9)) if kind == SET_CODE else ()
     chain_id = rlp.scalar(fields.pop(0), bits=64)
     from_key, to_key = _read_keys(kind, chain_id, fields)
     nonce, tip, fee_cap, gas_limit, to, value, data, accessed, *signature = fields
@@ -291,7 +291,7 @@ def _decode_typed(kind: int, raw: bytes, sender: Recipient | None, is_signed: bo
         _read_to(to),
         rlp.scalar(value),
         _read_data(data),
-        _decode_access_list(accessed),
+        decode_access_list(accessed),
         authorizations,
         parity,
         r,
@@ -324,7 +324,7 @@ def _read_v(item: rlp.Item) -> tuple[int, int]:
         raise Rejected("only replay-protected (EIP-155) transactions allowed over RPC")
     if v < 35:
         raise InvalidInput("invalid transaction v, r, s values")
-    return _split_legacy_v(v)
+    return split_legacy_v(v)
 
 
 def _read_to(item: rlp.Item) -> Recipient | None:
@@ -383,12 +383,12 @@ def legacy_v(chain_id: int, parity: int) -> int:
     return _EIP155_OFFSET + 2 * chain_id + parity
 
 
-def _split_legacy_v(v: int) -> tuple[int, int]:
+def split_legacy_v(v: int) -> tuple[int, int]:
     """Chain id and parity from a `v` of at least 35."""
     return divmod(v - _EIP155_OFFSET, 2)
 
 
-def _legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) -> Hash32:
+def legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) -> Hash32:
     """The hash that was signed in `raw`, a well-formed legacy transaction."""
     signature_bytes = _size(legacy_v(chain_id, parity)) + _size(r) + _size(s)
     signed = raw[rlp.list_payload_offset(raw) : -signature_bytes]

@@ -5,3 +5,5 @@ building  a subtree or a whole trie from its leaves
 update    many changes at once: the new root, and which nodes to write and delete
 trie      one trie at one root: get, prove, update
 """
+
+__path__.append(f"{__path__[0]}/aliases")

@@ -1,0 +1,1 @@
+"""Module names that a release has offered. Programs import them as if they were in `quarkparsec.trie`."""
