@@ -20,8 +20,7 @@ from contextlib import contextmanager
 from time import monotonic, thread_time
 from typing import Any, Final
 
-import plyvel
-
+from cluster.disk.binding import plyvel
 from cluster.limits import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US
 
 

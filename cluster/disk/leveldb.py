@@ -37,8 +37,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
-import plyvel
-
+from cluster.disk.binding import plyvel
 from cluster.disk.cursor import Cursor
 from cluster.disk.durable import make_folder, sync_folder
 from cluster.disk.recovery import recover

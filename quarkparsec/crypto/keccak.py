@@ -1,12 +1,18 @@
-"""Keccak-256, Ethereum's hash, from the C implementation in safe-pysha3."""
+"""Keccak-256, Ethereum's hash, from safe-pysha3 where that is installed, else from the slower pycryptodome."""
 
 from __future__ import annotations
 
-from typing import Final
-
-from sha3 import keccak_256
+from typing import Any, Final
 
 from quarkparsec.types import Hash32
+
+try:
+    from sha3 import keccak_256
+except ImportError:
+    from Crypto.Hash.keccak import new
+
+    def keccak_256(data: bytes) -> Any:
+        return new(data=data, digest_bits=256)
 
 
 def keccak(data: bytes) -> Hash32:

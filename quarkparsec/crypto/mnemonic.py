@@ -10,9 +10,8 @@ import hashlib
 import hmac
 from typing import Final
 
-from coincurve import PrivateKey
-
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.types import Recipient
 
@@ -38,15 +37,20 @@ def derive_keys(mnemonic: str, count: int) -> list[bytes]:
 
 def recipient_of(private_key: bytes) -> Recipient:
     """The account that a key belongs to."""
-    public_key = PrivateKey(private_key).public_key.format(compressed=False)
-    return Recipient(keccak(public_key[1:])[12:])
+    return Recipient(keccak(public_key_of(private_key))[12:])
 
 
 def _child(node: bytes, index: int) -> bytes:
     """BIP-32's private child derivation. A node is key ‖ chain code."""
     key, chain_code = node[:32], node[32:]
-    public = PrivateKey(key).public_key.format()
-    data = (b"\0" + key if index >= _HARDENED else public) + index.to_bytes(4, "big")
+    data = (
+        b"\0" + key if index >= _HARDENED else _compressed(public_key_of(key))
+    ) + index.to_bytes(4, "big")
     digest = hmac.digest(chain_code, data, "sha512")
     tweaked = (int.from_bytes(digest[:32], "big") + int.from_bytes(key, "big")) % CURVE_ORDER
     return tweaked.to_bytes(32, "big") + digest[32:]
+
+
+def _compressed(public_key: bytes) -> bytes:
+    """SEC 1's short form of a point: the parity of y, and x."""
+    return bytes((2 + public_key[-1] % 2,)) + public_key[:32]

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from coincurve import PrivateKey, PublicKey
-
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import recover_public_key, signer_of
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Hash32, Recipient
 
@@ -31,7 +30,7 @@ def sign(message_hash: Hash32, private_key: bytes) -> tuple[int, int, int]:
         raise InvalidInput(
             "a private key has 32 bytes, and is above 0 and below the curve's order"
         )
-    signature = PrivateKey(private_key).sign_recoverable(message_hash, hasher=None)
+    signature = signer_of(private_key)(message_hash)
     r, s = signature[:32], signature[32:64]
     return signature[64], int.from_bytes(r, "big"), int.from_bytes(s, "big")
 
@@ -40,8 +39,7 @@ def recover(message_hash: Hash32, parity: int, r: int, s: int) -> Recipient:
     """The account whose key signed `message_hash`. Raises InvalidInput for a bad signature."""
     check_signature(parity, r, s)
     signature = r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((parity,))
-    try:
-        key = PublicKey.from_signature_and_message(signature, message_hash, hasher=None)
-    except ValueError as error:
-        raise InvalidInput("invalid signature") from error
-    return Recipient(keccak(key.format(compressed=False)[1:])[12:])
+    key = recover_public_key(message_hash, signature)
+    if key is None:
+        raise InvalidInput("invalid signature")
+    return Recipient(keccak(key)[12:])

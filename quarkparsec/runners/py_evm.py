@@ -3,6 +3,7 @@
 - Its *opcode tables* say which instructions Cancun and Prague have, and what they cost. They also bring the code of
   the rare instructions; `evm/instructions/table.py` lists those that we replace.
 - Its *exceptions* say how a frame ended.
+- Its *BLAKE2b compression* is the fallback for machines without the native one.
 
 The rest is ours: the interpreter, the state and the precompiled contracts because py-evm's are slow, and Osaka
 because py-evm is no longer developed.
@@ -36,6 +37,7 @@ __all__ = [
     "Revert",
     "VMError",
     "WriteProtection",
+    "blake2b_compress",
     "opcode_values",
 ]
 
@@ -69,6 +71,7 @@ def _as_plain_folders(packages: tuple[str, ...]) -> Iterator[None]:
 
 
 with _as_plain_folders(_PACKAGES):
+    from eth._utils.blake2.compression import blake2b_compress
     from eth.exceptions import (
         FullStack,
         Halt,

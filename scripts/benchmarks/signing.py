@@ -11,10 +11,9 @@ from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 from typing import Final, NamedTuple
 
-from coincurve import PrivateKey
-
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.types import Hash32, Recipient
 
 DYNAMIC_FEE: Final = b"\x02"
@@ -52,15 +51,15 @@ class Wallet:
 
     def __init__(self, private_key: bytes) -> None:
         self.private_key: Final = private_key
-        self._key: Final = PrivateKey(private_key)
-        public_key = self._key.public_key.format(compressed=False)
-        self.recipient: Final = Recipient(keccak(public_key[1:])[12:])
+        self._sign: Final = signer_of(private_key)
+        public_key = public_key_of(private_key)
+        self.recipient: Final = Recipient(keccak(public_key)[12:])
 
     def sign(self, unsigned: DynamicFeeTransaction) -> Signed:
         """Sign with libsecp256k1, whose signatures are deterministic and have a low s."""
         fields = _encode_fields(unsigned)
         digest = keccak(DYNAMIC_FEE + rlp.encode_sequence(fields))
-        signature = self._key.sign_recoverable(digest, hasher=None)
+        signature = self._sign(digest)
         fields += [
             rlp.encode_scalar(signature[64]),
             rlp.encode_scalar(int.from_bytes(signature[:32], "big")),

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-import coincurve
-
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
+from quarkparsec.crypto.secp256k1 import signer_of
 
 CHAIN_ID: Final = 20803
 KEYS: Final = derive_keys(TEST_MNEMONIC, 10)
@@ -36,7 +35,7 @@ class Signature(NamedTuple):
 
 def sign(unsigned: bytes, key: bytes = ALICE) -> Signature:
     """Sign the hash of some bytes."""
-    signed = coincurve.PrivateKey(key).sign_recoverable(keccak(unsigned), hasher=None)
+    signed = signer_of(key)(keccak(unsigned))
     return Signature(
         signed[64], int.from_bytes(signed[:32], "big"), int.from_bytes(signed[32:64], "big")
     )

@@ -9,11 +9,11 @@ import random
 from typing import Any, Final
 
 import rlp
-from coincurve import PrivateKey
 
 from quarkparsec.chain.fork import PRECOMPILES, Fork
 from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.state.account import DELEGATION_PREFIX
 from tests.conformance.block_case import GAS_LIMIT, BlockCase, Holding
 from tests.conformance.random_programs import Generator
@@ -38,8 +38,9 @@ class Wallet:
     """An account with a private key."""
 
     def __init__(self, name: str) -> None:
-        self._key: Final = PrivateKey(keccak(name.encode()))
-        self.recipient: Final = keccak(self._key.public_key.format(compressed=False)[1:])[12:]
+        private_key = keccak(name.encode())
+        self._sign: Final = signer_of(private_key)
+        self.recipient: Final = keccak(public_key_of(private_key))[12:]
         self.nonce = 0
         """The nonce that it signs next, if its transactions are valid."""
 
@@ -53,7 +54,7 @@ class Wallet:
 
     def signature(self, message: bytes) -> tuple[int, int, int]:
         """Parity, r and s for the hash of a message."""
-        signed = self._key.sign_recoverable(keccak(message), hasher=None)
+        signed = self._sign(keccak(message))
         r, s = int.from_bytes(signed[:32], "big"), int.from_bytes(signed[32:64], "big")
         return signed[64], r, s
 

@@ -12,11 +12,11 @@ from functools import cached_property
 from typing import Any
 
 import rlp
-from coincurve import PrivateKey
 
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import signer_of
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.dispatch import execute
@@ -103,7 +103,7 @@ def protected(raw: bytes, secret: bytes) -> bytes:
     if v not in (b"\x1b", b"\x1c"):
         return raw
     payload = rlp.encode([*fields, MAINNET, b"", b""])
-    signature = PrivateKey(secret).sign_recoverable(keccak(payload), hasher=None)
+    signature = signer_of(secret)(keccak(payload))
     r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
     encoded: bytes = rlp.encode([*fields, MAINNET * 2 + 35 + signature[64], r, s])
     return encoded

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import orjson
-import plyvel
 import pytest
 from eth_account.signers.local import LocalAccount
 
+from cluster.disk.binding import plyvel
 from tests.cluster.local.test_layout import DEVNET
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.operator import Operator

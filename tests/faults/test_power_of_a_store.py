@@ -9,9 +9,9 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-import plyvel
 import pytest
 
+from cluster.disk.binding import plyvel
 from cluster.disk.durable import make_folder, sync_file, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.manifest import logs_of

@@ -15,13 +15,13 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, Final
 
-import plyvel
 import pytest
 import requests
 from msgspec.structs import replace
 from web3 import HTTPProvider, Web3
 
 from cluster.config import save_config
+from cluster.disk.binding import plyvel
 from cluster.exit_status import INCOMPATIBLE
 from cluster.lifeline import tied_environment
 from cluster.local.launcher import processes

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from coincurve import PrivateKey
-
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.transaction import (
     DYNAMIC_FEE,
@@ -16,6 +14,7 @@ from quarkparsec.chain.transaction import (
 )
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.types import Recipient, ShardKey
 
 CHAIN_ID = 20803
@@ -27,15 +26,16 @@ class Signer:
     """An account with a private key, for authorizations: their signer is recovered from the signature."""
 
     def __init__(self, name: str) -> None:
-        self._key = PrivateKey(keccak(name.encode()))
-        public = self._key.public_key.format(compressed=False)
-        self.recipient = Recipient(keccak(public[1:])[12:])
+        private_key = keccak(name.encode())
+        self._sign = signer_of(private_key)
+        public = public_key_of(private_key)
+        self.recipient = Recipient(keccak(public)[12:])
 
     def authorize(self, delegate: Recipient, nonce: int, key: ShardKey | None = None) -> rlp.Item:
         """Let the account run the delegate's code (EIP-7702)."""
         chain_id = CHAIN_ID if key is None else key_chain_id(CHAIN_ID, key)
         fields: list[rlp.Item] = [rlp.scalar_bytes(chain_id), delegate, rlp.scalar_bytes(nonce)]
-        signature = self._key.sign_recoverable(keccak(b"\x05" + rlp.encode(fields)), hasher=None)
+        signature = self._sign(keccak(b"\x05" + rlp.encode(fields)))
         r, s = signature[:32].lstrip(b"\0"), signature[32:64].lstrip(b"\0")
         return [*fields, rlp.scalar_bytes(signature[64]), r, s]
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from functools import cache
 from typing import Final
 
-from coincurve import PrivateKey
-
 from quarkparsec.chain.transaction import (
     DYNAMIC_FEE,
     SET_CODE,
@@ -15,6 +13,7 @@ from quarkparsec.chain.transaction import (
 )
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.types import Recipient, ShardId, home_key, shard_of
 
 CHAIN_ID: Final = 20803
@@ -30,9 +29,10 @@ class Wallet:
     """One account."""
 
     def __init__(self, name: str) -> None:
-        self._key: Final = PrivateKey(keccak(name.encode()))
-        public = self._key.public_key.format(compressed=False)
-        self.recipient: Final = Recipient(keccak(public[1:])[12:])
+        private_key = keccak(name.encode())
+        self._sign: Final = signer_of(private_key)
+        public = public_key_of(private_key)
+        self.recipient: Final = Recipient(keccak(public)[12:])
 
     def sign(
         self,
@@ -69,7 +69,7 @@ class Wallet:
 
     def _signed(self, prefix: bytes, fields: list[rlp.Item]) -> list[rlp.Item]:
         """The fields and their signature."""
-        signature = self._key.sign_recoverable(keccak(prefix + rlp.encode(fields)), hasher=None)
+        signature = self._sign(keccak(prefix + rlp.encode(fields)))
         r, s = signature[:32].lstrip(b"\0"), signature[32:64].lstrip(b"\0")
         return [*fields, rlp.scalar_bytes(signature[64]), r, s]
 

@@ -14,10 +14,10 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 import click
-import plyvel
 
 from cluster.command import Command
 from cluster.commands.backups.unpacking import unpack_shard
+from cluster.disk.binding import plyvel
 from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore

@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-import plyvel
 import rlp
 from eth.consensus import ConsensusContext
 from eth.db.account import AccountDB
@@ -35,6 +34,7 @@ from benchmarks.engine.scenario import (
     Block,
     Scenario,
 )
+from cluster.disk.binding import plyvel
 from cluster.disk.leveldb import BLOOM_FILTER_BITS
 from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_CACHE_BYTES
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak

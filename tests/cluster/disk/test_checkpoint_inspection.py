@@ -16,7 +16,8 @@ from quarkparsec.errors import InvalidInput
 ROUNDS = 8
 KEYS = 20
 HOLDER = """
-import sys, plyvel
+import sys
+from cluster.disk.binding import plyvel
 database = plyvel.DB(sys.argv[1])
 print("open", flush=True)
 sys.stdin.read()
@@ -85,7 +86,11 @@ def test_a_database_that_another_process_uses_is_not_still(tmp_path: Path) -> No
 
 def test_no_process_can_open_a_database_that_is_kept_still(tmp_path: Path) -> None:
     LevelDBStore(tmp_path / "database").close()
-    opening = [sys.executable, "-c", "import sys, plyvel; plyvel.DB(sys.argv[1])"]
+    opening = [
+        sys.executable,
+        "-c",
+        "import sys, cluster.disk.binding as b; b.plyvel.DB(sys.argv[1])",
+    ]
     command = [*opening, str(tmp_path / "database")]
     with still(tmp_path / "database"):
         assert subprocess.run(command, capture_output=True).returncode == 1

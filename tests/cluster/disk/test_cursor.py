@@ -10,12 +10,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
-import plyvel
 import pytest
 from benchmarks.cpu_time import wait_for_compactions
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cluster.disk.binding import plyvel
 from cluster.disk.cursor import Cursor
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import plyvel
 import pytest
 
+from cluster.disk.binding import plyvel
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Corrupt, DiskFull, Unavailable
 

@@ -6,9 +6,9 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-import plyvel
 import pytest
 
+from cluster.disk.binding import plyvel
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.manifest import CURRENT, logs_of, read_manifest
 from cluster.disk.records import read_records

@@ -134,7 +134,7 @@ def test_a_master_of_today_may_have_the_name_of_the_old_folder(tmp_path):
 
 
 def test_a_running_old_cluster_is_left_alone(old):
-    hold = "import plyvel, sys; db = plyvel.DB(sys.argv[1]); print(flush=True); input()"
+    hold = "import sys, cluster.disk.binding as b; db = b.plyvel.DB(sys.argv[1]); print(flush=True); input()"
     command = [sys.executable, "-c", hold, old / "slave-1" / "shard-0003"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         holder.stdout.readline()

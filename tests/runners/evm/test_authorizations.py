@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from coincurve import PrivateKey
 
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.transaction import SET_CODE, Authorization
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.runners.outcome import Done, NeedKeys
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import LockType, Recipient, ShardKey, home_key
@@ -18,8 +18,8 @@ from quarkparsec.wire.borrowing import Need
 from tests.runners.assembler import assemble, returning
 from tests.runners.scene import CHAIN_ID, ETHER, Scene, recipient
 
-KEY = PrivateKey(b"\x22" * 32)
-AUTHORITY = Recipient(keccak(KEY.public_key.format(compressed=False)[1:])[12:])
+KEY = b"\x22" * 32
+AUTHORITY = Recipient(keccak(public_key_of(KEY))[12:])
 HOME = home_key(AUTHORITY)
 DELEGATE = recipient(3)
 NOBODY = Recipient(bytes(20))
@@ -29,7 +29,7 @@ def authorization(
     delegate: Recipient = DELEGATE, nonce: int = 0, chain_id: int = CHAIN_ID
 ) -> Authorization:
     message = rlp.encode([rlp.scalar_bytes(chain_id), delegate, rlp.scalar_bytes(nonce)])
-    signature = KEY.sign_recoverable(keccak(b"\x05" + message), hasher=None)
+    signature = signer_of(KEY)(keccak(b"\x05" + message))
     r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
     return Authorization(chain_id, delegate, nonce, signature[64], r, s)
 

@@ -1,14 +1,17 @@
-"""BLAKE2F at 0x09: the compression function of BLAKE2b (EIP-152), with a native library."""
+"""BLAKE2F at 0x09: the compression function of BLAKE2b (EIP-152), by blake2b-py, or in Python by py-evm."""
 
 from __future__ import annotations
 
 from struct import Struct
 from typing import Final
 
-from blake2b import compress
-
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.call_data import CallData
+
+try:
+    from blake2b import compress
+except ImportError:
+    from quarkparsec.runners.py_evm import blake2b_compress as compress
 
 _INPUT_BYTES: Final = 213
 _WORDS: Final = Struct("<26Q")

@@ -5,9 +5,8 @@ Unlike in a transaction's signature, s may be high. An invalid signature isn't a
 
 from __future__ import annotations
 
-from coincurve import PublicKey
-
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import recover_public_key
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.runners.evm.call_data import CallData
 
@@ -20,9 +19,5 @@ def run(data: CallData) -> bytes:
     s = int.from_bytes(data[96:128], "big")
     if v not in (27, 28) or not 0 < r < CURVE_ORDER or not 0 < s < CURVE_ORDER:
         return b""
-    signature = data[64:128] + bytes((v - 27,))
-    try:
-        key = PublicKey.from_signature_and_message(signature, data[:32], hasher=None)
-    except ValueError:
-        return b""
-    return keccak(key.format(compressed=False)[1:])[12:].rjust(32, b"\x00")
+    key = recover_public_key(data[:32], data[64:128] + bytes((v - 27,)))
+    return b"" if key is None else keccak(key)[12:].rjust(32, b"\x00")

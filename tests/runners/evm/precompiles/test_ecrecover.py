@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import pytest
-from coincurve import PrivateKey
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.runners.evm.precompiles import ecrecover
 
-KEY = PrivateKey(b"\x33" * 32)
-SIGNER = keccak(KEY.public_key.format(compressed=False)[1:])[12:]
+KEY = b"\x33" * 32
+SIGNER = keccak(public_key_of(KEY))[12:]
 HASH = keccak(b"message")
-SIGNATURE = KEY.sign_recoverable(HASH, hasher=None)
+SIGNATURE = signer_of(KEY)(HASH)
 R, S = int.from_bytes(SIGNATURE[:32], "big"), int.from_bytes(SIGNATURE[32:64], "big")
 V = 27 + SIGNATURE[64]
 

@@ -1,0 +1,60 @@
+"""The curve secp256k1, by libsecp256k1 (coincurve) where that is installed, else by eth-keys' Python code.
+
+Both give the same bytes. A public key is x ‖ y, and a signature is r ‖ s ‖ parity. Callers check that private keys, r
+and s are above 0 and below the curve's order, and that the parity is 0 or 1.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+Signer = Callable[[bytes], bytes]
+"""Signs a 32-byte hash (RFC 6979, low s)."""
+
+try:
+    from coincurve import PrivateKey, PublicKey
+except ImportError:
+    from eth_keys.backends.native import ecdsa
+    from eth_keys.exceptions import BadSignature
+
+    def public_key_of(private_key: bytes) -> bytes:
+        """The public key of a private one."""
+        return bytes(ecdsa.private_key_to_public_key(private_key))
+
+    def signer_of(private_key: bytes) -> Signer:
+        """What signs with this key."""
+
+        def sign(message_hash: bytes) -> bytes:
+            parity, r, s = ecdsa.ecdsa_raw_sign(message_hash, private_key)
+            return bytes(r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((parity,)))
+
+        return sign
+
+    def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
+        """The key that made a signature, or None if no key can have made it."""
+        r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
+        try:
+            return bytes(ecdsa.ecdsa_raw_recover(message_hash, (signature[64], r, s)))
+        except BadSignature:
+            return None
+
+else:
+
+    def public_key_of(private_key: bytes) -> bytes:
+        """The public key of a private one."""
+        key: bytes = PrivateKey(private_key).public_key.format(compressed=False)
+        return key[1:]
+
+    def signer_of(private_key: bytes) -> Signer:
+        """What signs with this key."""
+        return partial(PrivateKey(private_key).sign_recoverable, hasher=None)
+
+    def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
+        """The key that made a signature, or None if no key can have made it."""
+        try:
+            point = PublicKey.from_signature_and_message(signature, message_hash, hasher=None)
+        except ValueError:
+            return None
+        key: bytes = point.format(compressed=False)
+        return key[1:]
