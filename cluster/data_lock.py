@@ -19,6 +19,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
+import psutil
+
 from cluster.limits import LAST_BREATH_MS
 from quarkparsec.errors import Rejected
 
@@ -64,6 +66,7 @@ class DataLock:
     def __init__(self, folder: Path, name: str = LOCK_FILE) -> None:
         """The folder must exist. Raises OSError if it cannot be written to."""
         self._folder: Final = folder
+        self._name: Final = name
         self._descriptor: Final = os.open(folder / name, os.O_RDWR | os.O_CREAT, 0o600)
 
     def __enter__(self) -> Self:
@@ -106,12 +109,16 @@ class DataLock:
         )
 
     def _holders(self) -> list[int]:
-        """The processes that hold the lock. The first one started the others."""
-        inode = f":{os.fstat(self._descriptor).st_ino}"
-        try:
-            lines = Path("/proc/locks").read_text().splitlines()
-        except OSError:  # not on Linux
-            return []
-        # 1: FLOCK  ADVISORY  READ 4711 08:01:131145 0 EOF
-        fields = (line.split() for line in lines)
-        return sorted(int(each[4]) for each in fields if each[5].endswith(inode))
+        """The processes that have the lock's file open, as far as we may see them. The oldest comes first."""
+        ours = os.fstat(self._descriptor)
+        found = []
+        for process in psutil.process_iter():
+            with contextlib.suppress(psutil.Error, OSError):  # it has ended, or is another user's
+                if any(
+                    Path(file.path).name == self._name
+                    and os.path.samestat(os.stat(file.path), ours)
+                    and (process.pid, file.fd) != (os.getpid(), self._descriptor)
+                    for file in process.open_files()
+                ):
+                    found.append((process.create_time(), process.pid))
+        return [pid for _, pid in sorted(found)]

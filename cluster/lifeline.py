@@ -1,8 +1,9 @@
-"""Processes that don't outlive their parent.
+"""Parent-death signal: processes that don't outlive their parent.
 
 A process that is killed with `kill -9` cannot stop its children, which would keep its ports and databases. So each
-child asks Linux to kill it when its parent ends. That does not work if the parent has already ended; the child
-notices this by the parent's process id, which it gets as an argument or from the environment.
+child asks Linux to kill it when its parent ends, which works even while the child is stuck. Elsewhere, a thread
+polls for that. A parent may also have ended already; the child notices this by the parent's process id, which it gets
+as an argument or from the environment.
 """
 
 from __future__ import annotations
@@ -11,6 +12,8 @@ import ctypes
 import os
 import signal
 import sys
+import threading
+import time
 from typing import Final
 
 from quarkparsec.errors import Unavailable
@@ -18,6 +21,7 @@ from quarkparsec.errors import Unavailable
 _VARIABLE: Final = "QUARKPARSEC_PARENT"
 _PR_SET_PDEATHSIG: Final = 1
 """From <linux/prctl.h>."""
+_POLL_S: Final = 0.1
 
 
 def tied_environment() -> dict[str, str]:
@@ -37,8 +41,15 @@ def end_with(parent: int) -> None:
 
     Linux watches the thread that started this process, so that thread must live as long as the parent.
     """
-    if sys.platform != "linux":
-        return
-    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    else:
+        threading.Thread(target=_watch, args=(parent,), name="lifeline", daemon=True).start()
     if os.getppid() != parent:
         raise Unavailable("the parent process has exited")
+
+
+def _watch(parent: int) -> None:
+    while os.getppid() == parent:
+        time.sleep(_POLL_S)
+    os.kill(os.getpid(), signal.SIGKILL)

@@ -446,6 +446,9 @@ LONG_CALLS_MAX: Final = 3
 SANDBOX_MEMORY_BYTES_MAX: Final = 384 * 2**20
 """The memory that CALL_GAS_MAX can pay for, in addition to the EVM and full caches."""
 
+FORK_ORDER_BYTES: Final = 32
+"""The length of every order to the fork server. It separates the orders in a stream, each with its own socket."""
+
 SCANNED_BYTES_MAX: Final = 2**20
 """Bytes in one answer to a scan, which limits large rows."""
 

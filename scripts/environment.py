@@ -1,24 +1,43 @@
-"""Creates the Python environment of the scripts on first use.
+"""Creates the Python environment of the scripts on first use: a virtual environment with pinned wheels.
 
 In a virtual environment, `ensure` installs the pinned packages that are missing. Outside of one, it creates `.venv`
 beside setup.cfg and runs the same script again there. A program that needs other versions of the same packages gets a
-second environment inside the first (`ensure_beside`). Only the standard library may be imported here.
+second environment inside the first (`ensure_beside`).
+
+An environment is changed only under a lock, and has a mark for as long as it is incomplete. So whoever gets the lock
+and finds the mark knows that an earlier run was killed, and starts again.
+
+Only the standard library may be imported here, and Python 3.8 must get as far as the advice to use a newer one.
 """
 
 from __future__ import annotations
 
 import configparser
+import contextlib
+import fcntl
 import hashlib
 import os
+import platform
 import re
+import shlex
+import shutil
 import subprocess
 import sys
 import venv
+from collections.abc import Iterator
+from importlib.util import find_spec
 from pathlib import Path
+from typing import NoReturn
 
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 CONSTRAINTS = ROOT / "scripts" / "constraints.txt"
+PYTHONS = ("3.13", "3.12", "3.11", "3.14")
+"""The versions for which the packages have wheels, best first. 3.14 lacks the fast library for signatures."""
+RUNNING = f"{sys.version_info[0]}.{sys.version_info[1]}"
+LOCK = "quarkparsec.lock"
+INCOMPLETE = "quarkparsec.incomplete"
+INTERRUPTED = 130
 BAR_WIDTH = 30
 CLEAR_LINE = "\r\033[K"
 """Goes back to the beginning of the line, and empties it."""
@@ -26,64 +45,259 @@ CLEAR_LINE = "\r\033[K"
 
 def ensure(extras: tuple[str, ...] = ()) -> None:
     """Return in an environment that has the pinned packages, including those of `extras`."""
-    if sys.version_info < (3, 11):  # noqa: UP036 - the user may have an older one
-        sys.exit(
-            f"Error: QuarkParsec needs Python 3.11 or newer; this is {sys.version.split()[0]}"
-        )
     requirements = _requirements(extras)
-    if sys.prefix == sys.base_prefix:
-        _enter_own_environment(requirements)
-    _install_missing(Path(sys.prefix), requirements)
+    with _explained():
+        if sys.prefix == sys.base_prefix:
+            _provide(VENV, requirements, CONSTRAINTS)
+            _run_again(VENV / "bin" / "python")
+        _complete_running(Path(sys.prefix), requirements)
     if str(ROOT) not in sys.path:
         sys.path.insert(0, str(ROOT))
 
 
 def ensure_beside(name: str) -> None:
     """Create a second environment inside this one, with only the packages that scripts/<name>.txt pins."""
-    folder = Path(sys.prefix) / name
     pins = ROOT / "scripts" / f"{name}.txt"
-    _make(folder)
-    _install_missing(folder, _bare(pins.read_text()), constraints=pins)
+    with _explained():
+        _provide(Path(sys.prefix) / name, _bare(pins.read_text()), pins)
 
 
-def _enter_own_environment(requirements: list[str]) -> None:
-    _make(VENV)
-    _install_missing(VENV, requirements)
-    python = VENV / "bin" / "python"
-    os.execv(python, [str(python), *sys.argv])  # noqa: S606 - our own interpreter
-
-
-def _make(folder: Path) -> None:
-    if not (folder / "bin" / "python").exists():
-        _say(f"Creating a virtual environment in {folder.name}/\n")
-        venv.create(folder, with_pip=True, symlinks=True)
-
-
-def _install_missing(
-    environment: Path, requirements: list[str], constraints: Path = CONSTRAINTS
-) -> None:
-    stamp = environment / f"quarkparsec-{_digest(requirements)}.installed"
-    if stamp.exists():
+def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
+    """Make `folder` a working environment with these packages. If that fails, nothing incomplete is left."""
+    if _has(folder, requirements) and _works(folder):
         return
-    _install(environment / "bin" / "python", requirements, constraints)
-    stamp.touch()
+    if not _works(folder):
+        _check_can_create(folder)
+    with _locked(folder) as lock:
+        try:
+            if (folder / INCOMPLETE).exists() or not _works(folder):
+                _create(folder, lock)
+            if not _has(folder, requirements):
+                _install(folder, lock, requirements, constraints)
+        finally:
+            if (folder / INCOMPLETE).exists() and not folder.is_symlink():
+                _remove(folder)
 
 
-def _install(python: Path, requirements: list[str], constraints: Path) -> None:
-    command = [str(python), "-m", "pip", "install", "--disable-pip-version-check"]
+def _complete_running(folder: Path, requirements: list[str]) -> None:
+    """Install into the environment in which this runs. It may be the user's own, so it is never removed."""
+    if _has(folder, requirements):
+        return
+    if RUNNING not in PYTHONS:
+        _fail(f"{_versions()}, but {folder} has {RUNNING}; leave it with `deactivate`")
+    if not find_spec("pip"):
+        _fail(f"{folder} has no pip; add it with `{sys.executable} -m ensurepip`")
+    with _locked(folder) as lock:
+        if not _has(folder, requirements):
+            repair = ("--force-reinstall",) if (folder / INCOMPLETE).exists() else ()
+            _install(folder, lock, requirements, CONSTRAINTS, repair)
+
+
+def _has(folder: Path, requirements: list[str]) -> bool:
+    return _stamp(folder, requirements).exists() and not (folder / INCOMPLETE).exists()
+
+
+def _stamp(folder: Path, requirements: list[str]) -> Path:
+    return folder / f"quarkparsec-{_digest(requirements)}.installed"
+
+
+def _works(folder: Path) -> bool:
+    """Whether its interpreter starts, is a supported one, and finds pip. An upgraded Python finds none."""
+    probe = (
+        "import importlib.util, sys;"
+        f"sys.exit('%d.%d' % sys.version_info[:2] not in {PYTHONS}"
+        " or sys.prefix == sys.base_prefix or not importlib.util.find_spec('pip'))"
+    )
+    try:
+        done = subprocess.run([folder / "bin" / "python", "-I", "-c", probe], capture_output=True)
+    except OSError:
+        return False
+    return done.returncode == 0
+
+
+def _check_can_create(folder: Path) -> None:
+    """Return if this interpreter is a supported one. Otherwise run the script with one that is on the PATH."""
+    _check_is_no_link(folder)
+    if RUNNING in PYTHONS:
+        return
+    for version in PYTHONS:
+        python = shutil.which(f"python{version}")
+        # A version manager has such a command even for a version that isn't selected.
+        if (
+            python
+            and version in subprocess.run([python, "-V"], capture_output=True, text=True).stdout
+        ):
+            _run_again(Path(python))
+    _fail(
+        f"{_versions()}, but this is {RUNNING}; "
+        f"install one, for example with `uv python install {PYTHONS[0]}`"
+    )
+
+
+def _check_is_no_link(folder: Path) -> None:
+    """What a link leads to may be shared with others."""
+    if folder.is_symlink():
+        _fail(f"{folder} is a link to a broken environment; remove it with `rm {_quoted(folder)}`")
+
+
+def _create(folder: Path, lock: int) -> None:
+    _check_is_no_link(folder)
+    _say(f"Creating a virtual environment in {folder.name}/\n")
+    if folder == VENV and PYTHONS[-1] == RUNNING:
+        _say(f"Note: signatures are checked about 50 times faster on Python {PYTHONS[0]}\n")
+    _empty(folder)
+    venv.create(folder, symlinks=True)
+    command = [str(folder / "bin" / "python"), "-I", "-m", "ensurepip", "--default-pip"]
+    done = subprocess.run(command, stdin=lock, capture_output=True, text=True)
+    if done.returncode:
+        output = done.stdout + done.stderr
+        if "No space left" in output:
+            _fail(_no_space())
+        _fail(
+            f"Python {RUNNING} can't put pip into a virtual environment; "
+            f"on Debian or Ubuntu, run `sudo apt install python{RUNNING}-venv`"
+        )
+
+
+def _empty(folder: Path) -> None:
+    """Remove everything but the lock, and mark the folder as incomplete."""
+    (folder / INCOMPLETE).touch()
+    for path in folder.iterdir():
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        elif path.name not in (LOCK, INCOMPLETE):
+            path.unlink()
+
+
+def _remove(folder: Path) -> None:
+    with contextlib.suppress(
+        OSError
+    ):  # then the mark stays, or the folder is another run's by now
+        _empty(folder)
+        (folder / INCOMPLETE).unlink()
+        (folder / LOCK).unlink()
+        folder.rmdir()
+
+
+@contextlib.contextmanager
+def _locked(folder: Path) -> Iterator[int]:
+    """The descriptor of the folder's lock. As pip's standard input, it stays locked while an orphaned pip runs."""
+    while True:
+        folder.mkdir(exist_ok=True)
+        with contextlib.ExitStack() as held:
+            try:
+                lock = held.enter_context((folder / LOCK).open("a+b")).fileno()
+                _take(lock, folder)
+                if not os.path.samestat(os.fstat(lock), (folder / LOCK).stat()):
+                    continue
+            except FileNotFoundError:  # the last holder has failed, and removed the folder
+                continue
+            yield lock
+            return
+
+
+def _take(lock: int, folder: Path) -> None:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        _say(f"Waiting for another command that installs into {folder.name}/\n")
+        fcntl.flock(lock, fcntl.LOCK_EX)
+
+
+def _install(
+    folder: Path,
+    lock: int,
+    requirements: list[str],
+    constraints: Path,
+    flags: tuple[str, ...] = (),
+) -> None:
+    command = [str(folder / "bin" / "python"), "-m", "pip", "install", "--no-input", *flags]
+    # Building from source would take minutes, and end in a compiler's complaint on most machines.
+    command += ["--disable-pip-version-check", "--only-binary", ":all:"]
     command += ["--constraint", str(constraints), *requirements]
     output: list[str] = []
     seen: set[str] = set()
     with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        command, stdin=lock, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     ) as pip:
-        for line in pip.stdout or ():
-            output.append(line)
-            seen |= _named(line)
-            _draw(len(seen), line)
+        try:
+            for line in pip.stdout or ():
+                if line.startswith("Installing collected"):  # until here, pip has changed nothing
+                    (folder / INCOMPLETE).touch()
+                output.append(line)
+                seen |= _named(line)
+                _draw(len(seen), line)
+        except KeyboardInterrupt:
+            pip.kill()
+            pip.wait()
+            raise
     if pip.returncode:
-        sys.exit("\nError: cannot install the dependencies:\n" + "".join(output[-20:]))
-    _say(f"{CLEAR_LINE}Installed {len(requirements)} packages and their dependencies\n")
+        _fail(_why_not_installed("".join(output)))
+    _stamp(folder, requirements).touch()
+    (folder / INCOMPLETE).unlink(missing_ok=True)
+    _say(f"{_line_start()}Installed {len(seen)} packages\n")
+
+
+def _why_not_installed(output: str) -> str:
+    """One sentence for what pip has printed, with the command that mends it."""
+    if "No space left" in output:
+        return _no_space()
+    # Without an index, pip goes on to say that it has found no version.
+    if re.search(r"after connection broken|Could not fetch URL|ConnectionPool\(", output):
+        return (
+            "the package index can't be reached; connect this machine, or name a mirror with "
+            f"`PIP_INDEX_URL=https://… {shlex.join(['python3', *sys.argv])}`"
+        )
+    build = f"`cd {_quoted(ROOT)} && python3 -m venv .venv && .venv/bin/pip install .`"
+    lacking = re.search(
+        r"(?:No matching distribution found for|Cannot install) ([\w.=-]+)", output
+    )
+    if lacking:
+        return (
+            f"pip finds no wheel of {lacking[1]} for {platform.system()} on {platform.machine()} "
+            f"and this Python; install a compiler, and build it with {build}"
+        )
+    last = (output.strip().splitlines() or ["no output"])[-1].strip()
+    return f"pip has failed ({last}); see all that it says with {build}"
+
+
+def _no_space() -> str:
+    return f"a disk is full; free 1 GB on those that `df -h {_quoted(ROOT)} /tmp` shows"
+
+
+def _versions() -> str:
+    return f"QuarkParsec needs Python {min(PYTHONS)} to {max(PYTHONS)}"
+
+
+@contextlib.contextmanager
+def _explained() -> Iterator[None]:
+    """Exit without a traceback after Ctrl-C, or if the environment's folder can't be written."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        _say("\n")
+        sys.exit(INTERRUPTED)
+    except OSError as error:
+        _fail(
+            f"the environment can't be made ({error}); make one elsewhere with "
+            "`python3 -m venv ~/quarkparsec-venv && . ~/quarkparsec-venv/bin/activate`"
+        )
+
+
+def _run_again(python: Path) -> NoReturn:
+    os.execv(python, [str(python), *sys.argv])  # noqa: S606 - an interpreter that was checked
+
+
+def _fail(sentence: str) -> NoReturn:
+    sys.exit(f"{_line_start()}Error: {sentence}")
+
+
+def _line_start() -> str:
+    return CLEAR_LINE if sys.stderr.isatty() else ""
+
+
+def _quoted(path: Path) -> str:
+    return shlex.quote(str(path))
 
 
 def _named(line: str) -> set[str]:

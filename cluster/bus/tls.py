@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import os
 import ssl
+from collections.abc import Iterator
 from functools import cache
 from typing import Final
 
@@ -92,12 +93,25 @@ def tls_context(secret: bytes, *, initiator: bool) -> ssl.SSLContext:
     context.verify_mode = ssl.CERT_REQUIRED
     if not initiator:
         context.num_tickets = 0  # every connection is proved anew
-    with os.fdopen(os.memfd_create("certificate"), "wb", buffering=0) as file:
-        file.write(certificate_with_key(secret))
-        path = f"/proc/self/fd/{file.fileno()}"  # `ssl` reads keys only from paths
-        context.load_cert_chain(path)
-        context.load_verify_locations(path)
+    both = certificate_with_key(secret)
+    with _piped(both) as certificate, _piped(both) as key:
+        context.load_cert_chain(certificate, key)
+    context.load_verify_locations(cadata=both.decode())
     return context
+
+
+@contextlib.contextmanager
+def _piped(text: bytes) -> Iterator[str]:
+    """A path from which a short text can be read once. `ssl` reads keys only from paths."""
+    reading, writing = os.pipe()
+    try:
+        try:
+            os.write(writing, text)
+        finally:
+            os.close(writing)
+        yield f"/dev/fd/{reading}"
+    finally:
+        os.close(reading)
 
 
 def _explain(error: ssl.SSLError) -> str:

@@ -17,8 +17,9 @@ FROM system
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/quarkparsec quarkparsec \
     && install --directory --owner quarkparsec --group quarkparsec --mode 700 /var/lib/quarkparsec
 COPY --from=build /opt/quarkparsec /opt/quarkparsec
-# A published port doesn't reach the container's loopback address. The admin port stays there.
-ENV PATH=/opt/quarkparsec/bin:$PATH QUARKPARSEC_HOST=0.0.0.0
+# A published port doesn't reach the container's loopback address, so even a development chain listens on all.
+# The admin port stays on loopback.
+ENV PATH=/opt/quarkparsec/bin:$PATH QUARKPARSEC_HOST=0.0.0.0 QUARKPARSEC_OPEN_DEV=1
 USER 10001
 WORKDIR /var/lib/quarkparsec
 VOLUME /var/lib/quarkparsec

@@ -6,12 +6,14 @@ x-container: &container
     context: ../..
     dockerfile: cluster/deploy/Dockerfile
   network_mode: host # the processes listen at the addresses by which the other hosts know them
+  environment:
+    QUARKPARSEC_OPEN_DEV: "0" # the host's network has no published ports that would protect a development chain
   volumes:
     - chain:/var/lib/quarkparsec
   restart: unless-stopped
   stop_grace_period: 60s # longer than the launcher waits for its processes
   read_only: true
-  tmpfs: [/tmp]
+  tmpfs: [/tmp] # Docker mounts it noexec, so the node unpacks its pairing library in the volume
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
 

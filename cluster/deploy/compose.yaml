@@ -14,7 +14,7 @@ services:
     restart: unless-stopped
     stop_grace_period: 60s # longer than the launcher waits for its processes
     read_only: true
-    tmpfs: [/tmp]
+    tmpfs: [/tmp] # Docker mounts it noexec, so the node unpacks its pairing library in the volume
     cap_drop: [ALL]
     security_opt: [no-new-privileges]
 

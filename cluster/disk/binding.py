@@ -1,4 +1,4 @@
-"""LevelDB's Python binding: plyvel, or its fork plyvel-next where plyvel has no wheel. Their interface is the same."""
+"""LevelDB's Python binding: plyvel, or its fork plyvel-next where plyvel has no wheel."""
 
 try:
     import plyvel

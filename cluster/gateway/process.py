@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import time
 from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -152,8 +153,19 @@ def _public_server(
 
 
 def check_private(host: str) -> None:
-    """Raise InvalidInput if other machines could reach a development chain: whoever can may change it."""
-    if not is_loopback(host):
+    """Raise InvalidInput if other machines could reach a development chain: whoever can may change it.
+
+    In a container, the published ports decide that, so the image lifts the check with QUARKPARSEC_OPEN_DEV=1.
+    """
+    if is_loopback(host):
+        return
+    if os.environ.get("QUARKPARSEC_OPEN_DEV") == "1":
+        log.warning(
+            "this development chain listens on %s, and whoever can reach it may change it; "
+            "publish its port only on 127.0.0.1",
+            host,
+        )
+    else:
         raise InvalidInput(
             f"a development chain can't listen on {host}, because whoever can reach it may change it; "
             f"use 127.0.0.1, or a chain that wasn't made with --dev"

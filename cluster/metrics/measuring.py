@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import resource
 import shutil
 import time
@@ -15,6 +14,8 @@ from bisect import bisect_left
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Final
+
+import psutil
 
 from cluster.metrics.catalogue import BUCKETS_S, Metric
 from quarkparsec.errors import QuarkparsecError
@@ -47,10 +48,10 @@ def measure_process(name: str) -> Iterator[Measurement]:
     yield Metric.PROCESS_START_TIME_SECONDS.at(_STARTED_S, name)
     yield Metric.PROCESS_CPU_SECONDS_TOTAL.at(time.process_time(), name)
     yield Metric.PROCESS_MAX_FDS.at(resource.getrlimit(resource.RLIMIT_NOFILE)[0], name)
-    with contextlib.suppress(OSError):  # only Linux has these
-        pages = int(Path("/proc/self/statm").read_text().split()[1])
-        yield Metric.PROCESS_RESIDENT_MEMORY_BYTES.at(pages * resource.getpagesize(), name)
-        yield Metric.PROCESS_OPEN_FDS.at(len(os.listdir("/proc/self/fd")), name)
+    with contextlib.suppress(OSError, psutil.Error):  # it may have no descriptor left to ask with
+        process = psutil.Process()
+        yield Metric.PROCESS_RESIDENT_MEMORY_BYTES.at(process.memory_info().rss, name)
+        yield Metric.PROCESS_OPEN_FDS.at(process.num_fds(), name)
 
 
 def measure_disk(folder: Path) -> Iterator[Measurement]:

@@ -19,6 +19,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from inspect import isawaitable
 from typing import Any, Final
 
+from cluster import IS_MCL_REFUSED
 from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
 from cluster.disk.free_space import check_room, shortage
@@ -326,6 +327,11 @@ def _candidate(submission: queries.Submission) -> Candidate:
 
 async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
     """Run a slave until `stop`. Raises Removed if it is removed from the cluster."""
+    if IS_MCL_REFUSED:
+        log.warning(
+            "arithmetic on alt_bn128 is hundreds of times slower, because its library can't be loaded; "
+            "set TMPDIR to a folder that isn't mounted noexec"
+        )
     config = identity.config.slave(name)
     credentials = identity.credentials(Role.SLAVE, name)
     slave = Slave(identity, name)

@@ -34,6 +34,7 @@ from cluster import ROOT
 from cluster.limits import (
     ASKING_TIMEOUT_MS,
     FAST_PATH_CALL_MS,
+    FORK_ORDER_BYTES,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
 )
@@ -229,19 +230,12 @@ class ForkServerLink:
         ):
             return self._control
         self.close()
-        self._control, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._control, theirs = socket.socketpair()
         self._control.setblocking(False)
-        control, parent = theirs.fileno(), os.getpid()
+        control = theirs.fileno()
         with theirs:
             self._process = subprocess.Popen(
-                [
-                    sys.executable,
-                    "-P",
-                    "-m",
-                    "cluster.slave.sandbox_process",
-                    str(control),
-                    str(parent),
-                ],
+                [sys.executable, "-P", "-m", "cluster.slave.sandbox_process", str(control)],
                 stdin=subprocess.DEVNULL,
                 pass_fds=[control],
                 env={**os.environ, "PYTHONPATH": str(ROOT)},
@@ -254,7 +248,7 @@ class ForkServerLink:
         with contextlib.suppress(
             OSError
         ):  # then the other end of the pair reports a lost connection
-            socket.send_fds(control, [f"begin {number}".encode()], [end.fileno()])
+            socket.send_fds(control, [_padded(f"begin {number}")], [end.fileno()])
         return number
 
     def lower(self, number: int) -> None:
@@ -278,7 +272,11 @@ class ForkServerLink:
     def _order(self, words: str) -> None:
         if self._control is not None:
             with contextlib.suppress(OSError):  # the server has died, and every sandbox with it
-                self._control.send(words.encode())
+                self._control.send(_padded(words))
+
+
+def _padded(order: str) -> bytes:
+    return order.encode().ljust(FORK_ORDER_BYTES)
 
 
 @cache

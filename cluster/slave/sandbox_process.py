@@ -2,13 +2,14 @@
 
 The first one is the *fork server*. It loads the EVM, which takes most of a second, and then forks a process for each
 sandbox. So a new sandbox is ready within milliseconds, and shares the memory of the loaded code. The slave sends
-orders over a socket:
+orders of one length over a stream socket:
 
     begin N, with a socket      start sandbox N, which talks to the slave over that socket
     lower N                     give sandbox N the lowest priority for the rest of its life
     end N                       kill sandbox N
 
-A sandbox answers one task after the other. Its memory is limited. It exits if it needs more, and the slave notices.
+A sandbox answers one task after the other. On Linux, its memory is limited: it exits if it needs more, and the
+slave notices.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from typing import Any, Final
 import msgspec
 
 from cluster.lifeline import end_with
-from cluster.limits import SANDBOX_MEMORY_BYTES_MAX
+from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from quarkparsec.calls.batch import execute_quickly
 from quarkparsec.calls.dry_run import dry_run
 from quarkparsec.calls.execution import execute, find
@@ -59,7 +60,6 @@ from quarkparsec.wire.queries import BatchCalls, DryRunTransaction, ReadLogs
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall, TraceTransactions
 
-ORDER_BYTES_MAX: Final = 32
 RECEIVED_BYTES_MAX: Final = 65_536
 
 NICENESS: Final = 5
@@ -156,7 +156,7 @@ class ForkServer:
     def work(self) -> None:
         """Carry out orders until the slave is gone."""
         while True:
-            order, sockets, _, _ = socket.recv_fds(self._control, ORDER_BYTES_MAX, 1)
+            order, sockets, _, _ = socket.recv_fds(self._control, FORK_ORDER_BYTES, 1)
             if not order:
                 return
             verb, number = order.split()
@@ -179,7 +179,8 @@ class ForkServer:
         end_with(fork_server)
         self._control.close()
         os.nice(NICENESS)
-        resource.setrlimit(resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX,) * 2)
+        if sys.platform == "linux":  # macOS counts memory that is only reserved, and would refuse
+            resource.setrlimit(resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX,) * 2)
         SandboxProcess(end).work()
         sys.exit()  # not back into the fork server's loop
 
@@ -188,13 +189,12 @@ class ForkServer:
         os.waitpid(pid, 0)
 
 
-def main(control: int, slave: int) -> None:
-    """Be the fork server of the process `slave`, which speaks over the socket `control`."""
-    end_with(slave)
+def main(control: int) -> None:
+    """Be the fork server of the slave that speaks over the socket `control`, until the slave's end of it closes."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the slave
     gc.freeze()  # memory is shared until somebody writes to it, and so would a collection
     ForkServer(socket.socket(fileno=control)).work()
 
 
 if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))
+    main(int(sys.argv[1]))

@@ -1,4 +1,4 @@
-"""The files in cluster/deploy agree with the node. They aren't run here, which would need Docker and systemd."""
+"""The files in cluster/deploy agree with the node. tests/platforms/test_deployments.py runs them."""
 
 from __future__ import annotations
 

@@ -16,6 +16,7 @@ CHILD = """
 import os, sys, time
 from cluster.lifeline import end_with_parent
 time.sleep(float(sys.argv[1]))
+sys.platform = sys.argv[2]
 end_with_parent()
 print(os.getpid(), flush=True)
 time.sleep(60)
@@ -29,12 +30,11 @@ print(child.pid, flush=True)
 time.sleep(60)
 """
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux can do it")
 
-
+@pytest.mark.parametrize("system", [sys.platform, "another"])
 @pytest.mark.parametrize("delay_s", ["0", "1.5"], ids=["while it works", "before it asks for it"])
-def test_a_child_ends_when_its_parent_is_killed(delay_s: str) -> None:
-    command = [sys.executable, "-c", PARENT, CHILD, delay_s]
+def test_a_child_ends_when_its_parent_is_killed(delay_s: str, system: str) -> None:
+    command = [sys.executable, "-c", PARENT, CHILD, delay_s, system]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as parent:
         assert parent.stdout is not None
         child = int(parent.stdout.readline())
@@ -49,5 +49,5 @@ def test_a_child_ends_when_its_parent_is_killed(delay_s: str) -> None:
 
 
 def test_an_untied_process_survives_its_parent() -> None:
-    command = [sys.executable, "-c", CHILD.replace("sleep(60)", "sleep(0)"), "0"]
+    command = [sys.executable, "-c", CHILD.replace("sleep(60)", "sleep(0)"), "0", sys.platform]
     assert subprocess.run(command, capture_output=True, check=True).stdout

@@ -32,7 +32,8 @@ IDLE_S = 600
 """The daemon stops after this long without a request."""
 
 needed = pytest.mark.skipif(
-    not TOOL.exists(), reason="no Ethereum specification: scripts/test installs it"
+    not TOOL.exists(),
+    reason="no Ethereum specification: scripts/test installs it, up to Python 3.12",
 )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple, Protocol
 
-import pyrevm
+import pytest
 from eth.constants import BLANK_ROOT_HASH
 from eth.db.atomic import AtomicDB
 from eth.vm.execution_context import ExecutionContext
@@ -104,6 +104,7 @@ class Revm:
     """
 
     def __init__(self, contracts: Mapping[bytes, bytes]) -> None:
+        pyrevm = self._pyrevm = pytest.importorskip("pyrevm", reason="pyrevm has no wheel here")
         self.contracts = contracts
         block = Scene(base_fee=0).block
         environment = pyrevm.Env(
@@ -130,7 +131,7 @@ class Revm:
         """This build has no BLS precompiles, so their addresses would be cold. A first call keeps them warm."""
         looks = " ".join(f"{number} BALANCE" for number in range(0x0B, 0x12))
         looker = b"\x77" * 20
-        info = pyrevm.AccountInfo(code=assemble(f"{looks} STOP"))
+        info = self._pyrevm.AccountInfo(code=assemble(f"{looks} STOP"))
         self.evm.insert_account_info(_hex(looker), info)
         self.evm.message_call(_hex(SENDER), _hex(looker))
 

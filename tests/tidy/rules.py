@@ -38,7 +38,6 @@ EXEC_FILES: Final = {
 
 DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}
 SCRATCH_WRITERS: Final = {
-    "cluster/bus/tls.py": {"fdopen"},  # a file in memory
     "cluster/disk/checkpoint.py": {"open", "copytree"},  # a lock, and temporary copies
     "cluster/data_lock.py": {"open"},  # a lock ends with its process
     "cluster/local/layout.py": {"mkdir"},  # the folders for logs and process ids

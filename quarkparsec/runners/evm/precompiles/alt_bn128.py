@@ -3,8 +3,8 @@
     G1: y² = x³ + 3 over Fp        a point is x ‖ y, 32 bytes each
     G2: y² = x³ + 3/(9 + i) over Fp² = Fp[i]   a point is x.i ‖ x.1 ‖ y.i ‖ y.1
 
-The point at infinity is all zeros. The arithmetic is mcl's, or py_ecc's where mcl can't be loaded. Each of them checks
-the coordinates, curve and order of G2 points. G1 points are checked here: that group is the whole curve, but mcl would
+The point at infinity is all zeros. The arithmetic is mcl's, or py_ecc's where mcl can't be loaded. Both check the
+coordinates, curve and order of G2 points. G1 points are checked here: that group is the whole curve, but mcl would
 still check the point's order, which takes longer than adding it.
 """
 

@@ -1,0 +1,1 @@
+"""The node on the Pythons, systems and mounts that people have."""

@@ -1,0 +1,221 @@
+"""scripts/environment.py in a small project, whose only package is a wheel in a folder. Nothing is downloaded."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import zipfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+import environment
+import pytest
+
+from tests.patience import PATIENCE_S, wait_for
+
+PYTHON: Final = Path(sys.executable).resolve()
+"""The interpreter outside of any environment."""
+SCRIPT: Final = """
+import os, environment
+environment.RUNNING = os.environ.pop("PRETEND", environment.RUNNING)
+environment.ensure()
+import tiny
+print("ran")
+"""
+
+pytestmark = pytest.mark.processes
+
+
+class Project:
+    """A folder with setup.cfg, the module under test, and a script that uses it."""
+
+    def __init__(self, root: Path) -> None:
+        self.root: Final = root
+        self.venv: Final = root / ".venv"
+
+    def require(self, *packages: str) -> None:
+        lines = "".join(f"    {each}  # a reason\n" for each in packages)
+        (self.root / "setup.cfg").write_text(f"[options]\ninstall_requires =\n{lines}")
+
+    @contextmanager
+    def started(self, python: Path = PYTHON, **variables: str) -> Iterator[subprocess.Popen[str]]:
+        """The script, in a process group of its own, as a shell starts it."""
+        pip = {
+            "PIP_CONFIG_FILE": os.devnull,
+            "PIP_NO_INDEX": "1",
+            "PIP_FIND_LINKS": str(self.root),
+        }
+        with subprocess.Popen(
+            [python, "scripts/first.py"],
+            cwd=self.root,
+            env={"PATH": os.environ["PATH"], **pip, **variables},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            process_group=0,
+        ) as script:
+            try:
+                yield script
+            finally:
+                with suppress(ProcessLookupError):
+                    os.killpg(script.pid, signal.SIGKILL)
+
+    def run(self, python: Path = PYTHON, **variables: str) -> str:
+        with self.started(python, **variables) as script:
+            return script.communicate(timeout=PATIENCE_S)[0]
+
+    def error(self, python: Path = PYTHON, **variables: str) -> str:
+        """The one line with which the script fails."""
+        lines = self.run(python, **variables).splitlines()
+        (error,) = (line for line in lines if not line.startswith(("Creating", "Note")))
+        assert error.startswith("Error: ")
+        return error
+
+
+def make_project(root: Path) -> Project:
+    (root / "scripts").mkdir()
+    shutil.copy(environment.__file__, root / "scripts")
+    (root / "scripts" / "constraints.txt").write_text("tiny==1\nabsent==1\n")
+    (root / "scripts" / "first.py").write_text(SCRIPT)
+    with zipfile.ZipFile(root / "tiny-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("tiny.py", "")
+        wheel.writestr(
+            "tiny-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: tiny\nVersion: 1\n"
+        )
+        wheel.writestr("tiny-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+        wheel.writestr("tiny-1.dist-info/RECORD", "")
+    project = Project(root)
+    project.require("tiny==1", 'absent==1; python_version < "3"')
+    return project
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Project:
+    return make_project(tmp_path)
+
+
+@pytest.fixture(scope="module")
+def finished(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    project = make_project(tmp_path_factory.mktemp("finished"))
+    assert project.run().endswith("ran\n")
+    return project.venv
+
+
+@pytest.fixture
+def installed(project: Project, finished: Path) -> Project:
+    shutil.copytree(finished, project.venv, symlinks=True)
+    return project
+
+
+def test_a_finished_environment_is_used_without_a_word(installed: Project) -> None:
+    assert installed.run() == "ran\n"
+
+
+def test_ctrl_c_leaves_nothing(project: Project) -> None:
+    with project.started() as script:
+        wait_for((project.venv / "bin" / "activate").exists, "nothing is created", 0.005)
+        os.killpg(script.pid, signal.SIGINT)
+        assert "Traceback" not in script.communicate(timeout=PATIENCE_S)[0]
+    assert script.returncode == 130
+    assert not project.venv.exists()
+
+
+def test_after_kill_9_two_commands_at_once_make_one_new_environment(project: Project) -> None:
+    """Only the script is killed, when pip seems to be there. What it has started goes on."""
+    with project.started() as killed:
+        wait_for(lambda: list(project.venv.glob("lib/*/site-packages/pip")), "no pip", 0.005)
+        killed.kill()
+        (project.venv / "remains").touch()
+        with project.started() as one, project.started() as other:
+            said = [each.communicate(timeout=PATIENCE_S)[0] for each in (one, other)]
+    assert all(words.endswith("ran\n") for words in said), said
+    assert "".join(said).count("Creating") == 1
+    assert not (project.venv / "remains").exists()
+
+
+def test_a_command_that_waited_for_a_failed_one_starts_anew_and_cleans_up(
+    project: Project,
+) -> None:
+    project.require("absent==1")
+    project.venv.mkdir()
+    with (project.venv / environment.LOCK).open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with project.started() as script:
+            assert script.stdout is not None
+            assert script.stdout.readline().startswith("Waiting")
+            shutil.rmtree(project.venv)
+            lock.close()
+            assert "no wheel of absent==1" in script.stdout.read()
+    assert not project.venv.exists()
+
+
+def test_an_environment_whose_interpreter_has_gone_is_made_again(installed: Project) -> None:
+    python = installed.venv / "bin" / "python"
+    python.unlink()
+    python.symlink_to(installed.root / "gone")
+    assert installed.run().endswith("ran\n")
+
+
+def test_without_ensurepip_an_environment_without_pip_goes_and_the_package_is_named(
+    installed: Project,
+) -> None:
+    """As on Debian, the interpreter has the module venv, but its environments lack ensurepip."""
+    shutil.rmtree(next(installed.venv.glob("lib/*/site-packages/pip")))
+    home, library = installed.root / "debian", Path(os.__file__).parent
+    (home / "bin").mkdir(parents=True)
+    (home / "lib" / library.name).mkdir(parents=True)
+    for path in (*library.iterdir(), *library.parent.glob("*.so*")):
+        if path.name != "ensurepip":
+            (home / "lib" / path.relative_to(library.parent)).symlink_to(path)
+    python = Path(shutil.copy(PYTHON, home / "bin"))
+    assert f"`sudo apt install {library.name}-venv`" in installed.error(python)
+    assert not installed.venv.exists()
+
+
+def test_a_package_that_cannot_be_had_is_explained_and_spares_a_working_environment(
+    installed: Project,
+) -> None:
+    before = (installed.root / "setup.cfg").read_text()
+    installed.require("tiny==1", "absent==1")
+    assert "no wheel of absent==1" in installed.error()
+    with socket.socket() as closed:  # bound, but it doesn't listen
+        closed.bind(("127.0.0.1", 0))
+        index = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        error = installed.error(PIP_NO_INDEX="0", PIP_INDEX_URL=index, PIP_RETRIES="1")
+    assert "can't be reached" in error
+    assert "python3 scripts/first.py`" in error
+    (installed.root / "setup.cfg").write_text(before)
+    assert installed.run() == "ran\n"
+
+
+def test_an_active_environment_is_repaired_and_not_removed(installed: Project) -> None:
+    next(installed.venv.glob("lib/*/site-packages/tiny.py")).unlink()
+    (installed.venv / environment.INCOMPLETE).touch()
+    (installed.venv / "the user's").touch()
+    assert installed.run(installed.venv / "bin" / "python").endswith("ran\n")
+    assert (installed.venv / "the user's").exists()
+
+
+def test_what_a_link_leads_to_is_never_emptied(installed: Project) -> None:
+    shared = installed.venv.rename(installed.root / "shared")
+    installed.venv.symlink_to(shared)
+    assert installed.run() == "ran\n"
+    (shared / environment.INCOMPLETE).touch()
+    assert f"`rm {installed.venv}`" in installed.error()
+    assert (shared / "pyvenv.cfg").exists()
+
+
+def test_an_unsupported_python_hands_over_to_one_on_the_path(project: Project) -> None:
+    path = project.root / "bin"
+    path.mkdir()
+    assert "3.11 to 3.14, but this is 3.99" in project.error(PRETEND="3.99", PATH=str(path))
+    assert not project.venv.exists()
+    (path / f"python{environment.RUNNING}").symlink_to(PYTHON)
+    assert project.run(PRETEND="3.99", PATH=str(path)).endswith("ran\n")
