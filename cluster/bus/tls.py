@@ -33,6 +33,8 @@ _REASONS: Final = {
         "in its cluster.json, or isn't a QuarkParsec process"
     ),
     "DECRYPTION_FAILED_OR_BAD_RECORD_MAC": "encrypted bytes were changed on their way",
+    # Newer versions of OpenSSL have one reason for both.
+    "RECORD_LAYER_FAILURE": "encrypted bytes were changed on their way, or the peer doesn't speak TLS",
 }
 
 

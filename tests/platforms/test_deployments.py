@@ -138,7 +138,8 @@ class Node(NamedTuple):
 
 @contextmanager
 def running(deployment: Deployment, folder: Path) -> Iterator[Node]:
-    arguments = [*deployment.arguments, "--start-timeout-s", str(PATIENCE_S)]
+    patience = [] if "run-host" in deployment.arguments else ["--start-timeout-s", str(PATIENCE_S)]
+    arguments = [*deployment.arguments, *patience]
     command = confined_command(deployment, folder / "volume", arguments)
     console = folder / "console.log"
     with console.open("wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as launcher:
