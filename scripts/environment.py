@@ -7,7 +7,7 @@ second environment inside the first (`ensure_beside`).
 An environment is changed only under a lock, and has a mark for as long as it is incomplete. So whoever gets the lock
 and finds the mark knows that an earlier run was killed, and starts again.
 
-Only the standard library may be imported here, and Python 3.8 must get as far as the advice to use a newer one.
+Only the standard library may be imported here, and an old Python must get as far as the advice to use a newer one.
 """
 
 from __future__ import annotations
@@ -144,7 +144,7 @@ def _create(folder: Path, lock: int) -> None:
     _check_is_no_link(folder)
     _say(f"Creating a virtual environment in {folder.name}/\n")
     if folder == VENV and PYTHONS[-1] == RUNNING:
-        _say(f"Note: signatures are checked about 50 times faster on Python {PYTHONS[0]}\n")
+        _say(f"Note: signatures are checked about 100 times faster on Python {PYTHONS[0]}\n")
     _empty(folder)
     venv.create(folder, symlinks=True)
     command = [str(folder / "bin" / "python"), "-I", "-m", "ensurepip", "--default-pip"]
