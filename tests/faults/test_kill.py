@@ -25,7 +25,7 @@ from tests.processes.crowd import Crowd
 from tests.processes.running_cluster import RunningCluster
 from tests.settings import amount
 
-ROUNDS = amount("FAULT_ROUNDS", 3)
+ROUNDS = amount("FAULT_ROUNDS", 3, quick=1)
 SEED = amount("FAULT_SEED", 1)
 CLIENTS, HASTY = 8, 3
 EVERYTHING = "everything"

@@ -28,7 +28,7 @@ from tests.ordering.places import EPOCH, at, candidate
 from tests.ordering.random_transactions import random_candidate
 from tests.settings import amount
 
-SEEDS: Final = amount("ORDERING_SEEDS", 1000)
+SEEDS: Final = amount("ORDERING_SEEDS", 1000, quick=100)
 CHUNK: Final = 250
 ONCE_BROKEN: Final = (105, 115, 163, 289, 323, 439, 612, 729, 816, 855, 1090, 1210, 1326, 1917)
 """Seeds that once failed: a read watermark ahead of a lock, a key requested twice."""

@@ -48,7 +48,7 @@ CHANGES: Final = {
     },
     "quarkparsec/wire/member_status.py": {
         "\n\nclass Condition(": '    mood: str = "fine"\n\nclass Condition(',
-        "AttendanceMessage = ": "class Greet(Query, frozen=True): ...\nAttendanceMessage = Greet | ",
+        "MemberStatusMessage = ": "class Greet(BusMessage, frozen=True): ...\nMemberStatusMessage = Greet | ",
     },
     "cluster/bus/connection.py": {
         "log = ": "from quarkparsec.wire.member_status import Greet\nlog = ",

@@ -67,5 +67,5 @@ def test_an_answer_must_be_of_the_kind_that_the_query_says() -> None:
     for broken in (encoded[:-1], b"", b"\xc0"):
         with pytest.raises(InvalidInput, match="a malformed answer"):
             read_response(ReadSize(ShardId(0)), broken)
-        with pytest.raises(InvalidInput, match="a malformed question"):
+        with pytest.raises(InvalidInput, match="a malformed query"):
             decode_query(broken)

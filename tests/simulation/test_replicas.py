@@ -13,7 +13,7 @@ from tests.simulation.replicas.planted import PLANTED
 from tests.simulation.replicas.world import ReplicatedWorld
 from tests.simulation.symptoms import REPLICA_SYMPTOMS
 
-SEEDS = amount("SIMULATION_SEEDS", 12)
+SEEDS = amount("SIMULATION_SEEDS", 12, quick=4)
 SEEDS_PER_TEST = 4
 SEEDS_UNTIL_FOUND = 40
 

@@ -22,7 +22,7 @@ from tests.simulation.symptoms import SYMPTOMS
 from tests.simulation.world import SHUFFLES, Outcome, simulate
 
 SEEDS_BY_DEFAULT = 60
-SEEDS = amount("SIMULATION_SEEDS", SEEDS_BY_DEFAULT)
+SEEDS = amount("SIMULATION_SEEDS", SEEDS_BY_DEFAULT, quick=8)
 SEEDS_PER_TEST = 15
 SEEDS_UNTIL_FOUND = 500
 

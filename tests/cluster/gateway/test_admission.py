@@ -107,7 +107,7 @@ def strict_backpressure(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"quarkparsec.gateway.backpressure.INTAKE_{name}", value)
 
 
-@pytest.mark.usefixtures("strict_intake")
+@pytest.mark.usefixtures("strict_backpressure")
 def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the_pause(
     tmp_path: Path,
 ) -> None:
@@ -125,7 +125,7 @@ def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the
     asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
 
 
-@pytest.mark.usefixtures("strict_intake")
+@pytest.mark.usefixtures("strict_backpressure")
 def test_batches_never_pause_on_a_development_chain(tmp_path: Path) -> None:
     raws = [transfer(ALICE, BOB, nonce) for nonce in range(1, 5)]
 

@@ -1,0 +1,78 @@
+"""The quick tier: what `scripts/test` runs without `--all`.
+
+It has every test that neither starts processes nor lies in a `SLOW` place, and besides those a few for each promise
+of the README. Properties and seeds get fewer examples in it (tests/settings.py).
+"""
+
+SLOW = (
+    "tests/attacks",
+    "tests/clients",
+    "tests/cluster/commands/backups",
+    "tests/cluster/disk/test_checkpoint.py",
+    "tests/cluster/disk/test_cursor.py",
+    "tests/cluster/gateway/test_remote_traces.py",
+    "tests/cluster/local/test_lost_member.py",
+    "tests/cluster/master/test_etcd.py",
+    "tests/cluster/master/test_etcd_log.py",
+    "tests/cluster/master/test_leadership.py",
+    "tests/cluster/master/test_standby.py",
+    "tests/cluster/migration",
+    "tests/conformance",
+    "tests/faults",
+    "tests/hosts",
+    "tests/platforms",
+    "tests/processes",
+    "tests/releases",
+    "tests/replication/test_leader_group.py",
+    "tests/reshard",
+    "tests/runners/evm/jit/test_operations.py",
+    "tests/runners/lua/test_machine_determinism.py",
+    "tests/scripts",
+    "tests/shard/lanes/test_tickets_shuffled.py",
+    "tests/simulation",
+    "tests/sync/test_consistent_cut.py",
+)
+
+PROMISES = {
+    "a receipt is final": (
+        "tests/faults/test_kill.py",
+        "tests/simulation/test_simulation.py::test_the_promises_hold_despite_crashes_and_lost_messages",
+    ),
+    "all shards commit a block, or none does": (
+        "tests/processes/test_between_shards.py",
+        "tests/simulation/test_invariants.py",
+    ),
+    "Ethereum's rules hold": (
+        "tests/conformance/test_random_programs.py",
+        "tests/processes/test_wallets.py",
+    ),
+    "shards double while the cluster runs": (
+        "tests/processes/test_reshard.py::test_everything_that_a_wallet_saw_stays_the_same",
+        "tests/reshard/test_equivalence.py",
+    ),
+    "a client can't stop the node": ("tests/attacks/test_bodies.py",),
+    "no single machine can stop it": (
+        "tests/processes/test_masters.py::test_receipts_stay_when_the_leading_master_is_killed",
+        "tests/simulation/test_replicas.py::test_the_promises_hold",
+    ),
+    "data of releases opens": (
+        "tests/releases/test_reopen.py::test_a_chain_of_a_release_goes_on[b273210]",
+    ),
+}
+
+CHOSEN = tuple(test for tests in PROMISES.values() for test in tests)
+"""Beginnings of test ids."""
+
+
+def has_quick_tests(path):
+    """Whether a file or folder, from the root, is worth collecting."""
+    return not _is_slow(path) or any(test.startswith(path) for test in CHOSEN)
+
+
+def is_quick(test_id, *, starts_processes):
+    """Whether a test belongs to the quick tier."""
+    return test_id.startswith(CHOSEN) or not (starts_processes or _is_slow(test_id.split("::")[0]))
+
+
+def _is_slow(path):
+    return any(f"{path}/".startswith(f"{place}/") for place in SLOW)
