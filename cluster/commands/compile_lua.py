@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 import orjson
 
+from cluster import ROOT
 from cluster.command import Command
 from cluster.options import UserPath
 from quarkparsec.codec.quantities import data
@@ -17,14 +18,32 @@ from quarkparsec.runners.lua import check, deployable
 from quarkparsec.runners.lua.abi import AbiType
 from quarkparsec.runners.lua.interface import Interface, Signature
 
+LUA_EXAMPLES: Final = (ROOT / "cluster" / "examples").resolve()
+"""The contracts that come with the node. In a checkout, this is a link to scripts/examples/."""
+
+_EXAMPLES: Final = {path.stem: path for path in sorted(LUA_EXAMPLES.glob("*.lua"))}
+
 
 @click.command(cls=Command)
-@click.argument("file", type=UserPath())
-def main(file: Path) -> None:
+@click.argument("file", type=UserPath(), required=False)
+@click.option(
+    "--example", type=click.Choice(list(_EXAMPLES)), help="Compile this example instead of a file."
+)
+@click.option("--list-examples", is_flag=True, help="Print the name and the file of each example.")
+def main(file: Path | None, example: str | None, list_examples: bool) -> None:
     """Check a contract in Lua, and print its ABI and bytecode.
 
     The output is JSON, as from a compiler: {"abi": [...], "bytecode": "0x..."}. Tools for Ethereum can deploy it.
     """
+    if (file is not None) + (example is not None) + list_examples != 1:
+        raise click.UsageError("give one of FILE, --example and --list-examples")
+    if list_examples:
+        click.echo("\n".join(f"{name:<10}{path}" for name, path in _EXAMPLES.items()))
+    else:
+        _compile(file or _EXAMPLES[str(example)])
+
+
+def _compile(file: Path) -> None:
     source = file.read_bytes()
     try:
         interface = check(source)

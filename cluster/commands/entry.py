@@ -18,6 +18,7 @@ SUBCOMMANDS: Final = {
     "run": "cluster.local.launcher:main",
     "status": "cluster.commands.operating.status:main",
     "send": "cluster.commands.sending.command:main",
+    "loadtest": "cluster.commands.loadtest.command:main",
     "compile-lua": "cluster.commands.compile_lua:main",
     "new-genesis": "cluster.commands.new_genesis:main",
     "new-cluster": "cluster.commands.operating.new_cluster:main",

@@ -1,1 +1,13 @@
-"""What the load test and the benchmarks measure with. Nothing of the node imports it."""
+"""The benchmarks of `scripts/bench`. They send their loads with `cluster.commands.loadtest`.
+
+All of them share these parts:
+
+local_cluster  starts and funds a cluster, and runs loads on it
+cpu_time       clocks
+results        makes a command of a benchmark: tables, JSON, exit status
+charts         pictures
+report         runs them in turn, and writes the figures of the manual
+manual         the generated parts of its pages
+"""
+
+import cluster as cluster  # chooses the native keccak, before py-evm looks for one

@@ -1,12 +1,14 @@
-"""The CPU time that the processes of a node on this machine have used."""
+"""Clocks: the CPU time of the processes of a node on this machine, and laps within this process."""
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
+
+from cluster.commands.loadtest.report import LoadReport
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 _ENDED_CHILDREN: Final = slice(13, 15)
@@ -18,9 +20,34 @@ QUIET_LOOKS_MAX: Final = 15_000
 """Five minutes, which is enough to compact millions of accounts."""
 
 
+class LapTimer:
+    """Seconds from lap to lap."""
+
+    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
+        self._clock = clock
+        self._last = clock()
+
+    def lap(self) -> float:
+        now = self._clock()
+        elapsed, self._last = now - self._last, now
+        return elapsed
+
+
 def cpu_times_s(processes: Mapping[str, int]) -> dict[str, float]:
     """The seconds of each process, by name. Processes that it has started count as a part of it."""
     return {name: _seconds(process) for name, process in processes.items()}
+
+
+def cpu_meter(processes: Mapping[str, int]) -> Callable[[], dict[str, float]]:
+    """A function that returns the seconds that each process has used from now until it is called."""
+    before = cpu_times_s(processes)
+    return lambda: {name: now - before[name] for name, now in cpu_times_s(processes).items()}
+
+
+def cpu_us(report: LoadReport, prefix: str = "") -> float:
+    """What a transaction of a load has cost the processes whose names begin with `prefix`."""
+    spent_s = sum(each for name, each in report.cpu_s.items() if name.startswith(prefix))
+    return US_PER_S * spent_s / report.transactions
 
 
 def wait_for_compactions() -> None:

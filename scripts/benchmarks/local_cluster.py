@@ -1,133 +1,236 @@
-"""A real cluster on this machine for the duration of a benchmark."""
+"""A real cluster on this machine for the duration of a benchmark, with a rich account on every shard."""
 
 from __future__ import annotations
 
 import asyncio
 import random
-import signal
 import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 import aiohttp
+import orjson
 
-from benchmarks.cpu_time import cpu_times_s
-from cluster.limits import START_TIMEOUT_MS, STOP_TIMEOUT_MS
-from cluster.local.rpc_client import RpcClient
-from quarkparsec.errors import Rejected, Unavailable
+from benchmarks.cpu_time import cpu_meter, cpu_times_s
+from benchmarks.results import console, describe_flaws
+from cluster import ROOT
+from cluster.commands.loadtest.command import funded_wallets, run
+from cluster.commands.loadtest.placement import settle
+from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.report import LoadReport
+from cluster.commands.loadtest.signing import Wallet, wallets
+from cluster.commands.loadtest.workload import Workload
+from cluster.limits import STOP_TIMEOUT_MS
+from cluster.local.layout import DEVNET
+from cluster.local.rpc_client import CALLS_PER_BATCH, RpcClient
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.types import RECIPIENT_BYTES, ShardId, is_shard_count
 
-LAUNCHER: Final = Path(__file__).parent.parent / "run_cluster.py"
+LAUNCHER: Final = ROOT / "scripts" / "run_cluster.py"
 HOST: Final = "127.0.0.1"
 PORTS: Final = range(12_000, 30_000, 2)
 """Below the ports that the system gives out by itself."""
-
 PORT_TRIES_MAX: Final = 100
+START_TIMEOUT_S: Final = 1_200
+"""Enough for a million accounts in the genesis file."""
 READY_POLL_S: Final = 0.1
 REST_S: Final = 0.3
 REST_LOOKS_MAX: Final = 200
 LOG_LINES: Final = 20
-"""Of the launcher's output, when it fails."""
+"""Of a node's output, when it fails."""
+ETHER: Final = 10**18
 
 
-class LocalCluster(NamedTuple):
-    """Where it is."""
+class Node:
+    """Any Ethereum node on this machine, and the accounts that pay for loads on it."""
 
-    url: str
-    data_dir: Path
-    launcher: int
-    """The process id of the launcher."""
+    def __init__(self, url: str, pid: int, payers: Sequence[Wallet]) -> None:
+        self.url: Final = url
+        self.pid: Final = pid
+        """Of the process that was started."""
+        self.payers: Final = list(payers)
 
     @property
-    def processes(self) -> dict[str, int]:
-        """The process ids of the others, by name."""
-        return {path.stem: int(path.read_text()) for path in (self.data_dir / "run").glob("*.pid")}
-
-    def wait_until_at_rest(self) -> None:
-        """Slaves load the EVM after their start. Wait for that, or it would count as the cost of a load."""
-        for _ in range(REST_LOOKS_MAX):
-            before = cpu_times_s(self.processes)
-            time.sleep(REST_S)
-            if all(
-                now - before[name] < REST_S / 20
-                for name, now in cpu_times_s(self.processes).items()
-            ):
-                return
-        raise Unavailable("the cluster stays busy without any load")
+    def processes(self) -> Mapping[str, int]:
+        """The ids of the processes that do the work, by name."""
+        return {"node": self.pid}
 
     def call(self, method: str, *params: Any) -> Any:
         """The result of one call. Raises Rejected, Unavailable."""
 
         async def ask() -> Any:
-            async with aiohttp.ClientSession() as session:
-                return await RpcClient(session, self.url).call(method, *params)
+            async with connect(self.url) as client:
+                return await client.call(method, *params)
 
         return asyncio.run(ask())
+
+    def head(self) -> int:
+        """The number of the latest block."""
+        return int(self.call("eth_blockNumber"), 16)
+
+    def try_load(self, workload: Workload, transactions: int, **plan: Any) -> LoadReport:
+        """Run a load test, by default in batches and without probes. `plan` has further fields of LoadPlan."""
+        plan = {"batch": CALLS_PER_BATCH, "probes": 0, **plan}
+        cpu = partial(cpu_times_s, self.processes)
+        return run(
+            LoadPlan(self.url, transactions, workload, cpu_times_s=cpu, **plan),
+            self.payers,
+            console,
+        )
+
+    def load(self, workload: Workload, transactions: int, **plan: Any) -> LoadReport:
+        """The same, but raises Rejected unless all of it succeeds, because its cost would mean nothing."""
+        report = self.try_load(workload, transactions, **plan)
+        if not report.is_flawless:
+            raise Rejected(describe_flaws(f"{report.kind} on {report.client}", report))
+        return report
+
+
+class LocalCluster(Node):
+    """A cluster whose launcher was started here."""
+
+    def __init__(self, url: str, pid: int, payers: Sequence[Wallet], data_dir: Path) -> None:
+        super().__init__(url, pid, payers)
+        self.data_dir: Final = data_dir
+
+    @property
+    def processes(self) -> dict[str, int]:
+        return {path.stem: int(path.read_text()) for path in (self.data_dir / "run").glob("*.pid")}
+
+    def is_ready(self) -> bool:
+        return all(shard["available"] for shard in self.call("qp_getCluster")["shards"])
+
+    def wait_until_at_rest(self) -> None:
+        """Slaves load the EVM after their start. Wait for that, or it would count as the cost of a load."""
+        for _ in range(REST_LOOKS_MAX):
+            spent_s = cpu_meter(self.processes)
+            time.sleep(REST_S)
+            if max(spent_s().values()) < REST_S / 20:
+                return
+        raise Unavailable("the cluster stays busy without any load")
 
 
 @contextmanager
 def running_cluster(
-    options: Sequence[str],
-    start_timeout_s: float = START_TIMEOUT_MS / 1_000,
+    shards: int | None,
+    slaves: int | None = None,
+    *flags: str,
+    accounts: int = 0,
     data_dir: Path | None = None,
     url: str | None = None,
+    at_rest: bool = True,
 ) -> Iterator[LocalCluster]:
     """Run a cluster with its own ports and folder. Raises Unavailable if it does not start.
 
-    It can also run in a given `data_dir`. `url` then chooses one of the gateways that have been added there.
+    Its genesis file is that of `write_genesis`; without `shards`, the launcher's own. It can also run in a given
+    `data_dir`. `url` then chooses one of the gateways that have been added there.
     """
     port = free_port()
-    with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
-        output = Path(folder) / "launcher.log"
-        data_dir = data_dir or Path(folder) / "data"
-        command = [sys.executable, str(LAUNCHER), "--data-dir", str(data_dir)]
-        command += ["--rpc-port", str(port), "--admin-port", str(port + 1), *options]
-        command += ["--start-timeout-s", str(start_timeout_s)]
-        with output.open("wb") as log:
-            launcher = subprocess.Popen(command, stdout=log, stderr=log)
+    with scratch_folder() as folder:
+        data_dir = data_dir or folder / "data"
+        command = [
+            sys.executable,
+            LAUNCHER,
+            "--data-dir",
+            data_dir,
+            "--start-timeout-s",
+            START_TIMEOUT_S,
+        ]
+        command += ["--rpc-port", port, "--admin-port", port + 1, *flags]
+        command += ["--slaves", slaves] if slaves else []
+        command += ["--genesis", write_genesis(folder, shards, accounts)] if shards else []
+        payers = funders(shards) if shards else funded_wallets()
+        with running("the cluster", command) as (pid, wait_until):
+            local = LocalCluster(url or f"http://{HOST}:{port}", pid, payers, data_dir)
+            wait_until(local.is_ready)
+            if at_rest:
+                local.wait_until_at_rest()
+            yield local
+
+
+@contextmanager
+def running(
+    name: str, command: Sequence[object]
+) -> Iterator[tuple[int, Callable[[Callable[[], object]], None]]]:
+    """Run a program, and stop it in the end.
+
+    Returns its process id, and a function that waits until a check of it succeeds. That raises Unavailable if the
+    program ends before.
+    """
+    with scratch_folder() as folder, (folder / "output").open("wb") as log:
+        process = subprocess.Popen(list(map(str, command)), stdout=log, stderr=log)
         try:
-            url = url or f"http://{HOST}:{port}"
-            if not asyncio.run(_wait_until_ready(url, launcher, start_timeout_s)):
-                lines = output.read_text().splitlines()[-LOG_LINES:]
-                raise Unavailable("the cluster did not start:\n" + "\n".join(lines))
-            yield LocalCluster(url, data_dir, launcher.pid)
+            yield process.pid, partial(_wait_until, name, process, folder / "output")
         finally:
-            _stop(launcher)
+            stop(process)
 
 
-async def _wait_until_ready(url: str, launcher: subprocess.Popen[bytes], timeout_s: float) -> bool:
-    """Whether every shard was available before the launcher exited or the time was up."""
-    deadline = time.monotonic() + timeout_s
-    async with aiohttp.ClientSession() as session:
-        client = RpcClient(session, url)
-        while not await _is_ready(client):
-            if launcher.poll() is not None or time.monotonic() > deadline:
-                return False
-            await asyncio.sleep(READY_POLL_S)
-    return True
+def _wait_until(
+    name: str, process: subprocess.Popen[bytes], output: Path, is_ready: Callable[[], object]
+) -> None:
+    deadline = time.monotonic() + START_TIMEOUT_S
+    with console.status(f"starting {name}"):
+        while process.poll() is None and time.monotonic() < deadline:
+            with suppress(Rejected, Unavailable):
+                if is_ready():
+                    return
+            time.sleep(READY_POLL_S)
+    lines = output.read_text().splitlines()[-LOG_LINES:]
+    raise Unavailable("\n".join([f"{name} did not start:", *lines]))
 
 
-async def _is_ready(client: RpcClient) -> bool:
+def stop(process: subprocess.Popen[bytes]) -> None:
+    """Ask a process to stop, and to stop those that it has started. Kill it if that takes too long."""
+    process.terminate()
     try:
-        cluster: dict[str, Any] = await client.call("qp_getCluster")
-    except (Rejected, Unavailable):
-        return False
-    return all(shard["available"] for shard in cluster["shards"])
-
-
-def _stop(launcher: subprocess.Popen[bytes]) -> None:
-    """Stop the launcher as Ctrl-C does. It stops the other processes."""
-    launcher.send_signal(signal.SIGINT)
-    try:
-        launcher.wait(2 * STOP_TIMEOUT_MS / 1_000)
+        process.wait(2 * STOP_TIMEOUT_MS / 1_000)
     except subprocess.TimeoutExpired:
-        launcher.kill()
-        launcher.wait()
+        process.kill()
+        process.wait()
+
+
+def funders(shards: int) -> list[Wallet]:
+    """The rich account of each shard, in the order of the shards. Raises InvalidInput."""
+    if not is_shard_count(shards):
+        raise InvalidInput(
+            f"the number of shards must be a power of two up to {SHARDS_MAX}, not {shards}"
+        )
+    wanted = {ShardId(each): 1 for each in range(shards)}
+    return [wallet for (wallet,) in settle(wallets(b"funders"), wanted, shards).values()]
+
+
+def write_genesis(folder: Path, shards: int, accounts: int = 0) -> Path:
+    """Write the development chain's genesis file, with the funders and so many more accounts at random places."""
+    chance = random.Random(1)  # noqa: S311 - whose accounts they are is no secret
+    genesis = orjson.loads(DEVNET.read_bytes()) | {"shard_count": shards}
+    rich, poor = {"balance": hex(10**9 * ETHER)}, {"balance": hex(ETHER)}
+    genesis["alloc"] |= {data(each.recipient): rich for each in funders(shards)}
+    genesis["alloc"] |= {data(chance.randbytes(RECIPIENT_BYTES)): poor for _ in range(accounts)}
+    path = folder / "genesis.json"
+    path.write_bytes(orjson.dumps(genesis))
+    return path
+
+
+@asynccontextmanager
+async def connect(url: str) -> AsyncIterator[RpcClient]:
+    """A client with any number of connections."""
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as session:
+        yield RpcClient(session, url)
+
+
+@contextmanager
+def scratch_folder() -> Iterator[Path]:
+    with TemporaryDirectory(prefix="quarkparsec-bench-", ignore_cleanup_errors=True) as folder:
+        yield Path(folder)
 
 
 def free_port() -> int:

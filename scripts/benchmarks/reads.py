@@ -9,23 +9,21 @@ from __future__ import annotations
 import asyncio
 import random
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from enum import StrEnum
 from itertools import islice
 from typing import Final, NamedTuple
 
-import aiohttp
-
-from benchmarks import token
-from benchmarks.cpu_time import cpu_times_s
-from benchmarks.load.fees import choose_fees
-from benchmarks.load.funding import contract_gas, fund, set_up
-from benchmarks.load.payments import issue
-from benchmarks.load.placement import Funder
-from benchmarks.load.preparation import BALANCE_SHARE, ask_chain
-from benchmarks.load.report import Latency, measure_latency
-from benchmarks.load.workload import TRANSFER_GAS, CommonFields
-from benchmarks.signing import Wallet, wallets
+from benchmarks.cpu_time import US_PER_S, cpu_meter
+from benchmarks.local_cluster import Node, connect
+from cluster.commands.loadtest import token
+from cluster.commands.loadtest.fees import choose_fees
+from cluster.commands.loadtest.funding import contract_gas, fund, set_up
+from cluster.commands.loadtest.payments import issue
+from cluster.commands.loadtest.preparation import BALANCE_SHARE, ask_chain
+from cluster.commands.loadtest.report import Latency, measure_latency
+from cluster.commands.loadtest.signing import wallets
+from cluster.commands.loadtest.workload import TRANSFER_GAS, CommonFields
 from cluster.commands.sending.asking import ask_base_fee
 from cluster.local.rpc_client import Call, RpcClient
 from quarkparsec.codec.quantities import data
@@ -53,10 +51,6 @@ class Served(NamedTuple):
     latency: Latency | None
     """Of a request."""
 
-    def to_json(self) -> dict[str, object]:
-        """The same for a file."""
-        return self._asdict() | {"latency": self.latency and self.latency._asdict()}
-
 
 class Holders(NamedTuple):
     """Accounts with money and tokens."""
@@ -73,14 +67,13 @@ class Holders(NamedTuple):
         return query, [call, "latest"]
 
 
-async def create_holders(url: str, funded: Sequence[Wallet]) -> Holders:
+async def create_holders(node: Node) -> Holders:
     """Create a token, and give everybody ether and tokens. Raises Rejected, Unavailable."""
     recipients = [wallet.recipient for wallet in islice(wallets(b"holders"), HOLDERS)]
     contract = issue(recipients)
-    async with aiohttp.ClientSession() as session:
-        client = RpcClient(session, url)
-        found = await ask_chain(client, funded)
-        funder: Funder = next(iter(found.funders.values()))
+    async with connect(node.url) as client:
+        found = await ask_chain(client, node.payers)
+        funder = next(iter(found.funders.values()))
         gas = contract_gas(contract) + HOLDERS * TRANSFER_GAS
         budget = int(funder.balance * BALANCE_SHARE)
         common = CommonFields(found.chain_id, choose_fees(await ask_base_fee(client), gas, budget))
@@ -89,14 +82,11 @@ async def create_holders(url: str, funded: Sequence[Wallet]) -> Holders:
     return Holders(address, recipients)
 
 
-async def ask_many(
-    url: str, processes: Mapping[str, int], draw: Callable[[], Call], count: int, batch: int
-) -> Served:
+async def ask_many(node: Node, draw: Callable[[], Call], count: int, batch: int) -> Served:
     """Ask `count` queries, `batch` in each request. Raises Rejected if one isn't answered."""
     taken_ms: list[float] = []
-    connector = aiohttp.TCPConnector(limit=0)
-    async with aiohttp.ClientSession(connector=connector) as session:
-        client, requests = RpcClient(session, url), iter(range(count // batch))
+    requests = iter(range(count // batch))
+    async with connect(node.url) as client:
 
         async def ask_in_turn() -> None:
             for _ in requests:
@@ -108,11 +98,10 @@ async def ask_many(
                     if not _is_found(answer):
                         raise Rejected(f"the node answered {answer}")
 
-        before, started = cpu_times_s(processes), time.perf_counter()
+        meter, started = cpu_meter(node.processes), time.perf_counter()
         await asyncio.gather(*(ask_in_turn() for _ in range(IN_FLIGHT)))
-        elapsed_s, after = time.perf_counter() - started, cpu_times_s(processes)
-    spent_s = sum(after.values()) - sum(before.values())
-    return Served(count / elapsed_s, 1_000_000 * spent_s / count, measure_latency(taken_ms))
+        elapsed_s, spent_s = time.perf_counter() - started, sum(meter().values())
+    return Served(count / elapsed_s, US_PER_S * spent_s / count, measure_latency(taken_ms))
 
 
 def _is_found(answer: object) -> bool:

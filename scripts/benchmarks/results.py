@@ -1,35 +1,139 @@
-"""What all benchmarks do with their results: name the machine, and save a file if asked to."""
+"""What every benchmark does with its results: it prints tables, saves JSON if asked to, and sets the exit status."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import os
+import platform
+import sys
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from datetime import UTC, datetime
+from functools import wraps
 from pathlib import Path
-from typing import Any
+from typing import Any, Final, NamedTuple, TypeVar
 
+import click
 import orjson
 from rich.console import Console
 from rich.table import Table
 
-from benchmarks.engine.comparison import describe_machine
+from benchmarks.options import json_option
+from cluster import exit_status
+from cluster.commands.loadtest.report import Latency, LoadReport
+
+console: Final = Console(highlight=False)
+
+_Run = TypeVar("_Run")
 
 
-def print_machine(console: Console) -> None:
-    """Print one line with the date and the machine."""
-    console.print(", ".join(describe_machine().values()), style="dim", soft_wrap=True)
-
-
-def figures(title: str, headings: Sequence[str], rows: Iterable[Sequence[str]]) -> Table:
+class Figures(NamedTuple):
     """A table with names in its first column, and figures in the others."""
-    table = Table(headings[0], title=title, title_justify="left", title_style="bold")
-    for heading in headings[1:]:
-        table.add_column(heading, justify="right")
-    for row in rows:
-        table.add_row(*row)
-    return table
+
+    title: str
+    headings: Sequence[str]
+    rows: Sequence[Sequence[str]]
 
 
-def save(path: Path | None, results: dict[str, Any]) -> None:
-    """Write the results and the machine to `path`, if there is one."""
-    if path is not None:
-        everything = {"machine": describe_machine(), **results}
-        path.write_bytes(orjson.dumps(everything, option=orjson.OPT_INDENT_2) + b"\n")
+class Results:
+    """What a benchmark has found so far."""
+
+    def __init__(self) -> None:
+        self.saved: Final[dict[str, Any]] = {}
+        """For the JSON file. A named tuple becomes an object, unless it has a method `as_json`."""
+        self.tables: Final[list[Figures]] = []
+        self.flaws: Final[list[str]] = []
+        """Why the figures mean nothing."""
+        self.misses: Final[list[str]] = []
+        """The goals that sound figures have missed."""
+
+    def show(self, title: str, headings: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
+        """Print a table. Numbers are rounded to whole ones."""
+        cells = [
+            [each if isinstance(each, str) else f"{each:,.0f}" for each in row] for row in rows
+        ]
+        self.tables.append(Figures(title, headings, cells))
+        table = Table(title=title, title_justify="left", title_style="bold")
+        for index, heading in enumerate(headings):
+            table.add_column(heading, justify="right" if index else "left", overflow="fold")
+        for row in cells:
+            table.add_row(*row)
+        console.print(table)
+
+    def show_columns(
+        self,
+        title: str,
+        runs: Mapping[str, _Run],
+        rows: Mapping[str, Callable[[_Run], str | float]],
+    ) -> None:
+        """Print a table with a column for each run."""
+        self.show(
+            title, ("", *runs), [(name, *map(cell, runs.values())) for name, cell in rows.items()]
+        )
+
+    def check(self, name: str, report: LoadReport) -> LoadReport:
+        """Note a flaw unless all of a load has succeeded."""
+        if not report.is_flawless:
+            self.flaws.append(describe_flaws(name, report))
+        return report
+
+
+def benchmark(name: str) -> Callable[[Callable[..., None]], click.Command]:
+    """Make a command of a function that takes `results` and its options. It exits with 1 after a flaw or a miss."""
+
+    def decorate(measure: Callable[..., None]) -> click.Command:
+        @wraps(measure)
+        def run(json_path: Path | None, **options: Any) -> None:
+            results, machine = Results(), describe_machine()
+            console.print(", ".join(machine.values()), style="dim", soft_wrap=True)
+            is_sound = False
+            try:
+                measure(results, **options)
+                is_sound = not results.flaws
+            finally:
+                if json_path and results.saved:
+                    more = {"tables": results.tables, "sound": is_sound}
+                    _save(json_path, {"machine": machine, **results.saved, **more})
+            if complaints := results.flaws + results.misses:
+                console.print("\n".join(complaints), style="red", markup=False)
+                sys.exit(exit_status.FAILED)
+
+        return click.command(name)(json_option(run))
+
+    return decorate
+
+
+def _save(path: Path, saved: Mapping[str, Any]) -> None:
+    def plain(record: Any) -> Any:
+        return record.as_json() if hasattr(record, "as_json") else record._asdict()
+
+    options = orjson.OPT_INDENT_2 | orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATACLASS
+    path.write_bytes(orjson.dumps(saved, plain, options) + b"\n")
+
+
+def describe_flaws(name: str, report: LoadReport) -> str:
+    """What went wrong in a load, with the node's own words."""
+    lost = report.transactions - report.committed
+    errors = "".join(f"; {count:,} × {words}" for words, count in report.errors.items())
+    return f"{name}: {lost:,} not committed, {report.failed:,} failed, {report.wrong_nonces:,} wrong nonces{errors}"
+
+
+def percentiles(latency: Latency | None) -> str:
+    """The cell for a heading "p50 / p99, ms"."""
+    if latency is None:
+        return ""
+    digits = 1 if latency.p50_ms < 10 else 0
+    return f"{latency.p50_ms:,.{digits}f} / {latency.p99_ms:,.{digits}f}"
+
+
+def describe_machine() -> dict[str, str]:
+    """When and where this is measured."""
+    path = Path("/proc/cpuinfo")
+    lines = path.read_text().splitlines() if path.exists() else []
+    names = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return {
+        "date": datetime.now(UTC).isoformat(timespec="seconds"),
+        "cpu": f"{names[0] if names else platform.machine()}, {os.cpu_count()} cores",
+        "memory": f"{memory / 2**30:.0f} GiB of memory",
+        "python": f"Python {platform.python_version()}",
+        "system": f"{platform.system()} {platform.release()}",
+    }

@@ -4,11 +4,17 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from benchmarks.token import CREATION_CODE, DEPLOY_GAS, mint_call, mint_gas, transfer_call
 from eth_account import Account
 from eth_account.signers.local import LocalAccount
 from eth_utils import to_checksum_address
 
+from cluster.commands.loadtest.token import (
+    CREATION_CODE,
+    DEPLOY_GAS,
+    mint_call,
+    mint_gas,
+    transfer_call,
+)
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Recipient
 from tests.patience import wait_for

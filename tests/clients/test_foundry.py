@@ -6,9 +6,9 @@ import json
 from typing import Final
 
 import pytest
-from benchmarks.token import CREATION_CODE
 from eth_account import Account
 
+from cluster.commands.loadtest.token import CREATION_CODE
 from tests.clients.scene import SOMEBODY
 from tests.clients.toolbox import KEYS, Toolbox, node_needed
 from tests.processes.running_cluster import RunningCluster

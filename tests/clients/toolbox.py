@@ -22,7 +22,7 @@ from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from tests.processes.running_cluster import ROOT, RunningCluster
 
 HERE: Final = Path(__file__).parent
-TOKEN: Final = ROOT / "scripts" / "benchmarks" / "token.json"
+TOKEN: Final = ROOT / "cluster" / "commands" / "loadtest" / "token.json"
 KEYS: Final = derive_keys(TEST_MNEMONIC, 10)
 
 TIMEOUT_S: Final = 600

@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from benchmarks import token as solidity_token
 from eth_abi import decode
 from eth_account.signers.local import LocalAccount
 from web3.exceptions import ContractCustomError, ContractLogicError
 from web3.middleware import SignAndSendRawMiddlewareBuilder
 
+from cluster.commands.loadtest import token as solidity_token
 from quarkparsec.crypto.keccak import keccak
 from tests.command import install_command
 from tests.patience import PATIENCE_S

@@ -7,7 +7,6 @@ pipeline    blocks through both, and a check that both came to the same receipts
 ordering    lane 1 through the ordering machine beside the runner in a plain loop
 tries       batched trie updates beside trie's HexaryTrie
 reads       state reads beside py-evm's AccountDB
-comparison  what was measured, as a table and as JSON
+comparison  what was measured, side by side
+command     the command line and the tables
 """
-
-import cluster as cluster  # chooses the native keccak, before py-evm looks for one

@@ -13,14 +13,16 @@ from __future__ import annotations
 
 import gc
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
+from contextlib import closing
 from statistics import median
 from typing import Any, Final, NamedTuple
 
-from rich.table import Table
-
 from benchmarks.engine.ours import ALONE, Ours
-from benchmarks.engine.scenario import Block, Scenario
+from benchmarks.engine.scenario import FULL, QUICK_FULL_BLOCKS, Block, make_scenario
+from benchmarks.local_cluster import scratch_folder
+from benchmarks.options import quick_option
+from benchmarks.results import Results, benchmark, console
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import invariant
 from quarkparsec.runners.dispatch import execute
@@ -52,38 +54,31 @@ class Overhead(NamedTuple):
     runner_us: float
     plain_us: float
     engines_us: float
-    percent: float
+    overhead_percent: float
     """What the engines add to the plain loop."""
 
-    def as_json(self) -> dict[str, Any]:
-        return {
-            "work": self.work,
-            "runner_us": round(self.runner_us, 2),
-            "plain_us": round(self.plain_us, 2),
-            "engines_us": round(self.engines_us, 2),
-            "overhead_percent": round(self.percent, 1),
-        }
 
-
-def measure_ordering(ours: Ours, scenario: Scenario) -> list[Overhead]:
-    """Transfers and token transfers; the blocks are committed as they are measured."""
-    rows = [_measure("transfers", ours, scenario.transfers, runs_code=False)]
-    for block in scenario.set_up:
-        ours.run(block)
-    rows.append(_measure("ERC-20 transfers", ours, scenario.token_transfers, runs_code=True))
-    return rows
-
-
-def render_ordering(rows: Iterable[Overhead]) -> Table:
-    """The overheads for a terminal."""
-    title = "lane 1 through the ordering machine, µs a transaction"
-    table = Table("", title=title, title_justify="left", title_style="bold")
-    for heading in ("runner alone", "plain loop", "engines", "engines' overhead"):
-        table.add_column(heading, justify="right")
-    for row in rows:
-        times = (row.runner_us, row.plain_us, row.engines_us)
-        table.add_row(row.work, *(f"{each:,.1f}" for each in times), f"{row.percent:.1f} %")
-    return table
+@benchmark("ordering")
+@quick_option
+def ordering(results: Results, quick: bool) -> None:
+    """Measure the overhead of the ordering machine in lane 1."""
+    scenario = make_scenario(QUICK_FULL_BLOCKS if quick else FULL)
+    with (
+        scratch_folder() as folder,
+        console.status("lane 1, with and without the engines"),
+        closing(Ours(folder / "ours", scenario)) as ours,
+    ):
+        gc.freeze()
+        rows = [_measure("transfers", ours, scenario.transfers, runs_code=False)]
+        for block in scenario.set_up:
+            ours.run(block)
+        rows.append(_measure("ERC-20 transfers", ours, scenario.token_transfers, runs_code=True))
+    results.saved["ordering"] = rows
+    results.show(
+        "lane 1 through the ordering machine, µs a transaction",
+        ("", "runner alone", "plain loop", "engines", "engines' overhead, %"),
+        [(work, *(f"{each:,.1f}" for each in figures)) for work, *figures in rows],
+    )
 
 
 def _measure(work: str, ours: Ours, blocks: Sequence[Block], *, runs_code: bool) -> Overhead:

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from benchmarks.engine.phases import BlockResult, LapTimer, PhaseTimes
+from benchmarks.cpu_time import LapTimer
+from benchmarks.engine.phases import BlockResult, PhaseTimes
 from benchmarks.engine.scenario import (
     BALANCE,
     BASE_FEE,
@@ -49,6 +50,23 @@ ALONE: Final = LaneRouter(ShardId(0), 1, frozenset({ShardId(0)}))
 """The only shard there is."""
 
 
+def block_context(number: int) -> BlockContext:
+    """What the transactions of a block see of it."""
+    return BlockContext(
+        chain_id=CHAIN_ID,
+        number=number,
+        timestamp=FIRST_TIMESTAMP + number,
+        gas_limit=BLOCK_GAS,
+        base_fee=BASE_FEE,
+        coinbase=COINBASE,
+        prevrandao=PREVRANDAO,
+        block_hash=lambda _: PREVRANDAO,
+        fork=RULES.fork,
+        any_key=True,
+        everywhere=frozenset(),
+    )
+
+
 class ShardPipeline:
     """One shard over a store that has a state."""
 
@@ -60,7 +78,7 @@ class ShardPipeline:
 
     def run(self, block: Block) -> BlockResult:
         """Execute and commit the next block."""
-        context = self._context()
+        context = block_context(self.state.head + 1)
         watch = LapTimer(self._clock)
         transactions = [decode_transaction(raw) for raw in block]
         decode = watch.lap()
@@ -92,7 +110,7 @@ class ShardPipeline:
 
     def draft(self) -> BlockDraft:
         """An empty block upon the head, as if nothing had been read yet in this epoch."""
-        return BlockDraft(self.state.journal(), self._context())
+        return BlockDraft(self.state.journal(), block_context(self.state.head + 1))
 
     def reopened(self) -> ShardState:
         """The state with nothing in its caches."""
@@ -113,22 +131,6 @@ class ShardPipeline:
             return home_key(transaction.sender)
         account = self.state.account(recipient)
         return account.shard_key if account else home_key(recipient)
-
-    def _context(self) -> BlockContext:
-        number = self.state.head + 1
-        return BlockContext(
-            chain_id=CHAIN_ID,
-            number=number,
-            timestamp=FIRST_TIMESTAMP + number,
-            gas_limit=BLOCK_GAS,
-            base_fee=BASE_FEE,
-            coinbase=COINBASE,
-            prevrandao=PREVRANDAO,
-            block_hash=lambda _: None,
-            fork=RULES.fork,
-            any_key=True,
-            everywhere=frozenset(),
-        )
 
 
 class Ours(ShardPipeline):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable
 from typing import NamedTuple
 
 from quarkparsec.types import Hash32
@@ -29,16 +27,3 @@ class BlockResult(NamedTuple):
     gas_used: int
     transactions_root: Hash32
     receipts_root: Hash32
-
-
-class LapTimer:
-    """Seconds from lap to lap."""
-
-    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
-        self._clock = clock
-        self._last = clock()
-
-    def lap(self) -> float:
-        now = self._clock()
-        elapsed, self._last = now - self._last, now
-        return elapsed

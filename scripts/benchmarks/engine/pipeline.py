@@ -85,4 +85,4 @@ def _comparison(
     ]
     stock_total = median(sum(theirs) for theirs, _ in measured) * scale
     ours_total = median(sum(mine) for _, mine in measured) * scale
-    return Comparison(title, [*rows, Row("whole block", stock_total, ours_total, is_total=True)])
+    return Comparison(title, [*rows, Row("whole block", stock_total, ours_total)])

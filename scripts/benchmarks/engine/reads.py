@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import random
-import time
 from collections.abc import Callable, Sequence
 from statistics import median
 from typing import Final
 
+from benchmarks.cpu_time import LapTimer
 from benchmarks.engine.comparison import Comparison, Row
 from benchmarks.engine.ours import Ours
 from benchmarks.engine.stock import Stock
@@ -39,10 +39,10 @@ def compare_reads(stock: Stock, ours: Ours, recipients: Sequence[Recipient]) -> 
 
 
 def _time(read: Callable[[Recipient], object], recipients: Sequence[Recipient]) -> float:
-    before = time.perf_counter()
+    watch = LapTimer()
     for recipient in recipients:
         read(recipient)
-    return time.perf_counter() - before
+    return watch.lap()
 
 
 def _row(work: str, times: Sequence[tuple[float, float]]) -> Row:

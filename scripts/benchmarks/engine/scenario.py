@@ -7,15 +7,16 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
-from benchmarks import token
-from benchmarks.signing import (
+from cluster.commands.loadtest import token
+from cluster.commands.loadtest.signing import (
     CREATION,
     DynamicFeeTransaction,
     Wallet,
-    created_address,
     sign_all,
     wallets,
 )
+from cluster.commands.loadtest.workload import chunks
+from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
@@ -72,7 +73,7 @@ def make_scenario(size: ScenarioSize) -> Scenario:
     owner, *senders = islice(wallets(SEED), size.block + 1)
     signers = [owner.recipient, *(wallet.recipient for wallet in senders)]
     recipients = signers + list(map(stranger, range(size.accounts - len(signers))))
-    address = created_address(owner.recipient, 0)
+    address = create_address(owner.recipient, 0)
     source = random.Random(SEED)  # noqa: S311 - whom to pay is no secret
     ether, tokens = [], []
     for number in range(size.blocks):
@@ -102,9 +103,8 @@ def payment(nonce: int, to: Recipient) -> DynamicFeeTransaction:
 
 def _set_up_blocks(owner: Wallet, address: Recipient, holders: Sequence[Recipient]) -> list[Block]:
     plans = [_unsigned(0, token.DEPLOY_GAS, CREATION, token.CREATION_CODE)]
-    for start in range(0, len(holders), HOLDERS_PER_MINT):
-        some = holders[start : start + HOLDERS_PER_MINT]
-        gas = token.MINT_GAS + len(some) * token.MINT_GAS_PER_HOLDER
+    for some in chunks(holders, HOLDERS_PER_MINT):
+        gas = token.mint_gas(len(some))
         plans.append(_unsigned(len(plans), gas, address, token.mint_call(some, MINTED)))
     return [[owner.sign(plan).raw] for plan in plans]
 

@@ -22,7 +22,8 @@ from eth.vm.chain_context import ChainContext
 from eth.vm.forks.prague import PragueVM
 from eth.vm.forks.prague.blocks import PragueBlockHeader
 
-from benchmarks.engine.phases import BlockResult, LapTimer, PhaseTimes
+from benchmarks.cpu_time import LapTimer
+from benchmarks.engine.phases import BlockResult, PhaseTimes
 from benchmarks.engine.scenario import (
     BALANCE,
     BASE_FEE,

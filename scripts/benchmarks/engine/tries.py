@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import random
-import time
 from collections.abc import Iterator, Sequence
 from statistics import median
 from typing import Final
 
 from trie import HexaryTrie
 
+from benchmarks.cpu_time import LapTimer
 from benchmarks.engine.comparison import Comparison, Row
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import invariant
@@ -36,18 +36,18 @@ def compare_tries(recipients: Sequence[Recipient]) -> Comparison:
     for changes in _changes(keys, source):
         mine.append(ours.update(changes))
         # One by one is the faster way of trie; squash_changes is what py-evm uses.
-        before = time.perf_counter()
+        watch = LapTimer()
         for key, value in changes.items():
             theirs[key] = value
-        one_by_one.append(time.perf_counter() - before)
+        one_by_one.append(watch.lap())
         invariant(theirs.root_hash == ours.root, "both tries have the same root")
         more = next(_changes(keys, source))
         ours.update(more)
-        before = time.perf_counter()
+        watch = LapTimer()
         with theirs.squash_changes() as batch:
             for key, value in more.items():
                 batch[key] = value
-        squashed.append(time.perf_counter() - before)
+        squashed.append(watch.lap())
         invariant(theirs.root_hash == ours.root, "both tries have the same root")
     scale = 1e6 / CHANGES
     best = median(mine[1:]) * scale
@@ -55,7 +55,7 @@ def compare_tries(recipients: Sequence[Recipient]) -> Comparison:
         f"trie update, {CHANGES:,} of {len(keys):,} keys, µs a key",
         [
             Row("HexaryTrie, key by key", median(one_by_one[1:]) * scale, best),
-            Row("HexaryTrie.squash_changes", median(squashed[1:]) * scale, best, is_total=True),
+            Row("HexaryTrie.squash_changes", median(squashed[1:]) * scale, best),
         ],
     )
 
@@ -71,7 +71,7 @@ class _Ours:
 
     def update(self, changes: dict[bytes, bytes]) -> float:
         """Seconds for the new root and its nodes."""
-        before = time.perf_counter()
+        watch = LapTimer()
         trie = Trie(self._nodes.get, self.root, self._cache)
         self.root, writes = trie.update(changes)
         for path, node in writes.items():
@@ -79,7 +79,7 @@ class _Ours:
                 self._nodes.pop(path, None)
             else:
                 self._nodes[path] = node
-        return time.perf_counter() - before
+        return watch.lap()
 
     def nodes_by_hash(self) -> dict[bytes, bytes]:
         """The same trie as HexaryTrie keeps it."""

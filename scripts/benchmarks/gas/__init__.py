@@ -6,5 +6,3 @@ wasted     loops for which compiling is wasted
 measuring  one loop, run until the gas is gone
 command    the command line
 """
-
-import cluster as cluster  # chooses the native keccak, before py-evm looks for one

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import time
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from benchmarks.engine.scenario import CHAIN_ID, COINBASE, FIRST_TIMESTAMP, PREVRANDAO
+from benchmarks.engine.ours import GENESIS_HASH, block_context
 from benchmarks.gas.loops import CALLEES, PROGRAMS, SLOTS, Loop, account, cold_contracts
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.jit.program import Programs
@@ -18,9 +17,8 @@ from quarkparsec.runners.evm.world import World
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
-from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
+from quarkparsec.types import Gas, Recipient, ShardId, ShardKey, Slot, Wei
 
-GENESIS_HASH: Final = Hash32(bytes(32))
 KEY: Final = ShardKey(0)
 SENDER: Final = Recipient(b"\x11" * 20)
 CONTRACT: Final = Recipient(b"\xcc" * 20)
@@ -35,9 +33,6 @@ class Result(NamedTuple):
     """Of processor time."""
     error: str | None
     """What ended it: a loop that fails for another reason than gas was measured wrongly."""
-
-    def as_json(self) -> dict[str, Any]:
-        return {"name": self.name, "seconds": round(self.seconds, 3), "error": self.error}
 
 
 class Bench:
@@ -67,7 +62,8 @@ class Bench:
                 journal.set_code(program, loop.program(number))
         rules = RULES["osaka"]
         rules = rules._replace(programs=cache(rules.instructions))
-        world = World(journal, _block(gas), rules, SENDER, 0)
+        block = block_context(5)._replace(gas_limit=Gas(gas), base_fee=Wei(0), fork="osaka")
+        world = World(journal, block, rules, SENDER, 0)
         make_warm(world, CONTRACT, tuple((program, ()) for program in programs))
         before = time.process_time()
         outermost = run_outermost(world, CONTRACT, 0, loop.data, gas)
@@ -76,19 +72,3 @@ class Bench:
 
     def close(self) -> None:
         self._store.close()
-
-
-def _block(gas: int) -> BlockContext:
-    return BlockContext(
-        CHAIN_ID,
-        5,
-        FIRST_TIMESTAMP,
-        Gas(gas),
-        Wei(0),
-        COINBASE,
-        PREVRANDAO,
-        lambda _: PREVRANDAO,
-        "osaka",
-        any_key=True,
-        everywhere=frozenset(),
-    )

@@ -13,12 +13,12 @@ from pathlib import Path
 from statistics import fmean
 from typing import Final
 
-from benchmarks.cpu_time import US_PER_S, wait_for_compactions
+from benchmarks.cpu_time import US_PER_S, LapTimer, wait_for_compactions
 from benchmarks.engine.ours import ShardPipeline, create_accounts, first_entry
-from benchmarks.engine.phases import LapTimer, PhaseTimes
+from benchmarks.engine.phases import PhaseTimes
 from benchmarks.engine.scenario import SEED, TRANSFER_GAS, payment, stranger
-from benchmarks.signing import Wallet, wallets
 from cluster.__main__ import GARBAGE_THRESHOLDS
+from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, invariant

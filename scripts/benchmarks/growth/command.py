@@ -1,56 +1,72 @@
-"""The command line of the benchmark of growth."""
+"""What more accounts, more shards and more blocks cost."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import click
-from rich.console import Console
-from rich.table import Table
 
+from benchmarks.cpu_time import cpu_times_s, cpu_us
 from benchmarks.growth.accounts import measure_accounts
-from benchmarks.growth.clusters import SLAVES, measure_shards, measure_starts
-from benchmarks.options import count_option, json_option, transactions_option
-from benchmarks.results import figures, print_machine, save
+from benchmarks.local_cluster import running_cluster, scratch_folder
+from benchmarks.options import count_option
+from benchmarks.results import Results, benchmark, console
+from cluster.commands.loadtest.options import transactions_option
+from cluster.commands.loadtest.payments import Transfers
+from quarkparsec.errors import invariant
 from quarkparsec.limits import SHARDS_MAX
+
+SLAVES: Final = 2
+BLOCKS_PER_CALL: Final = 10_000
+"""Even a slow machine mines so many before the request times out."""
 
 Rows = Mapping[int, Mapping[str, float]]
 
 
-def _accounts(folder: Path, given: Mapping[str, Any], console: Console) -> Rows:
+def _accounts(folder: Path, given: Mapping[str, Any]) -> tuple[str, str, Rows]:
     shards = given["spread_over"]
     sizes = [each // shards for each in given["accounts"]]
-    with console.status("writing accounts and making blocks"):
-        measured = measure_accounts(folder, sizes, given["block_size"], given["blocks"])
-    rows = dict(zip(given["accounts"], measured, strict=True))
+    measured = measure_accounts(folder, sizes, given["block_size"], given["blocks"])
     title = f"CPU µs per transfer in one of the {shards} shards that share the accounts"
-    console.print(_table(title, "accounts", rows))
-    return rows
+    return title, "accounts", dict(zip(given["accounts"], measured, strict=True))
 
 
-def _shards(folder: Path, given: Mapping[str, Any], console: Console) -> Rows:
-    rows = {
-        each: measure_shards(folder, each, given["transactions"], console)
-        for each in given["shards"]
-    }
-    console.print(_table(f"CPU µs per transfer on {SLAVES} slaves", "shards", rows))
-    return rows
+def _shards(_: Path, given: Mapping[str, Any]) -> tuple[str, str, Rows]:
+    """What a transfer within a shard costs while all shards are loaded."""
+    rows = {}
+    for shards in given["shards"]:
+        with running_cluster(shards, SLAVES, "--quiet") as local:
+            report = local.load(Transfers(), given["transactions"])
+        invariant(len(report.shards) == shards, "every shard has senders")
+        total, slaves = cpu_us(report), cpu_us(report, "slave")
+        rows[shards] = {"master and gateway": total - slaves, "slaves": slaves, "total": total}
+    return f"CPU µs per transfer on {SLAVES} slaves", "shards", rows
 
 
-def _start(folder: Path, given: Mapping[str, Any], console: Console) -> Rows:
-    with console.status("mining and starting again"):
-        rows = measure_starts(folder, given["height"])
-    console.print(_table("seconds of a start", "blocks", rows))
-    return rows
+def _start(folder: Path, given: Mapping[str, Any]) -> tuple[str, str, Rows]:
+    """The time until all shards of a development chain are available: when it is new, and with empty blocks."""
+    rows, blocks, data_dir = {}, given["height"], folder / "data"
+    for height in (0, blocks):
+        began = time.perf_counter()
+        with running_cluster(
+            None, None, "--dev", "--quiet", data_dir=data_dir, at_rest=False
+        ) as local:
+            elapsed = time.perf_counter() - began
+            rows[height] = {**cpu_times_s({"CPU": local.pid}), "elapsed": elapsed}
+            invariant(local.head() == height, "a start keeps all blocks")
+            for mined in range(height, blocks, BLOCKS_PER_CALL):
+                local.call("hardhat_mine", hex(min(BLOCKS_PER_CALL, blocks - mined)))
+    return "seconds of a start", "blocks", rows
 
 
 PARTS: Final = {"accounts": _accounts, "shards": _shards, "start": _start}
+"""Each returns its title, what grows, and its rows."""
 
 
-@click.command("growth")
+@benchmark("growth")
 @click.option(
     "--only",
     type=click.Choice(list(PARTS)),
@@ -76,25 +92,17 @@ PARTS: Final = {"accounts": _accounts, "shards": _shards, "start": _start}
 )
 @transactions_option(10_000)
 @count_option("--height", 100_000, "blocks before the start")
-@json_option
-def growth(only: tuple[str, ...], json_path: Path | None, **given: Any) -> None:
+def growth(results: Results, only: tuple[str, ...], **given: Any) -> None:
     """Measure what more accounts, more shards and more blocks cost."""
-    console = Console()
-    print_machine(console)
-    results = {}
+    results.saved.update(options=given, growth={})
     for name in only or PARTS:
-        with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
-            rows = PARTS[name](Path(folder), given, console)
-        results[name] = {str(size): row for size, row in rows.items()}
-    save(json_path, {"options": given, "growth": results})
-
-
-def _table(title: str, growing: str, rows: Rows) -> Table:
-    """The last figure of each row is also shown relative to the first row."""
-    first = next(iter(rows.values()))
-    *_, last = first
-    lines = [
-        (f"{size:,}", *(f"{each:,.1f}" for each in row.values()), f"{row[last] / first[last]:.2f}")
-        for size, row in rows.items()
-    ]
-    return figures(title, (growing, *first, "ratio"), lines)
+        with scratch_folder() as folder, console.status(f"measuring: {name}"):
+            title, growing, rows = PARTS[name](folder, given)
+        results.saved["growth"][name] = rows
+        first = next(iter(rows.values()))
+        *_, last = first
+        lines = [
+            (size, *(f"{each:,.1f}" for each in row.values()), f"{row[last] / first[last]:.2f}")
+            for size, row in rows.items()
+        ]
+        results.show(title, (growing, *first, "ratio"), lines)

@@ -8,11 +8,11 @@ import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import aiohttp
 
+from benchmarks.local_cluster import scratch_folder
 from quarkparsec.errors import Rejected, Unavailable
 
 WIDTH_PX: Final = 1_280
@@ -70,7 +70,7 @@ async def open_tab() -> AsyncIterator[Tab]:
     program = shutil.which("chromium") or shutil.which("chromium-browser")
     if program is None:
         raise Unavailable("this needs Chromium: apt-get install chromium")
-    with TemporaryDirectory(prefix="quarkparsec-bench-", ignore_cleanup_errors=True) as folder:
+    with scratch_folder() as folder:
         flags = ["--headless", "--remote-debugging-port=0", f"--user-data-dir={folder}"]
         flags += ["--disable-gpu", "--hide-scrollbars", "--font-render-hinting=none"]
         flags += ["--disable-background-networking", "--disable-component-update"]
@@ -80,7 +80,7 @@ async def open_tab() -> AsyncIterator[Tab]:
         )
         try:
             async with aiohttp.ClientSession() as session:
-                async with session.put(f"{await _devtools_url(Path(folder))}/json/new") as answer:
+                async with session.put(f"{await _devtools_url(folder)}/json/new") as answer:
                     url = (await answer.json())["webSocketDebuggerUrl"]
                 async with session.ws_connect(url) as socket:
                     yield Tab(socket, browser.pid)

@@ -12,21 +12,19 @@ from base64 import b64decode
 from collections.abc import Awaitable, Mapping
 from pathlib import Path
 from statistics import fmean, median
-from tempfile import TemporaryDirectory
 from typing import Final
 
 import click
-from rich.console import Console
 
-from benchmarks.cpu_time import cpu_times_s
-from benchmarks.funded_chain import run_funded, write_funded_genesis
-from benchmarks.load.command import workload_of
-from benchmarks.load.plan import LoadPlan
-from benchmarks.load.report import LoadReport
+from benchmarks.cpu_time import cpu_meter
 from benchmarks.local_cluster import LocalCluster, running_cluster
-from benchmarks.options import count_option, json_option, shards_option, transactions_option
+from benchmarks.options import count_option, shards_option
 from benchmarks.page.browser import HEIGHT_PX, WIDTH_PX, Tab, open_tab
-from benchmarks.results import figures, print_machine, save
+from benchmarks.results import Results, benchmark
+from cluster import ROOT
+from cluster.commands.loadtest.options import transactions_option
+from cluster.commands.loadtest.payments import Transfers
+from cluster.commands.loadtest.report import LoadReport
 from cluster.local.admin_port import admin_client
 from cluster.options import UserPath
 
@@ -35,26 +33,19 @@ PRETENDED_PER_S: Final = 5_000
 SETTLING_S: Final = 10
 """A browser has things of its own to do after its start."""
 
-PICTURE: Final = Path(__file__).parents[3] / "docs" / "pictures" / "live-page.webp"
+PICTURE: Final = ROOT / "docs" / "pictures" / "live-page.webp"
 
 
-@click.command()
-@json_option
+@benchmark("page")
 @shards_option(2)
 @transactions_option(20_000)
 @count_option("--seconds", 20, "seconds for each measurement of CPU time")
-def page(json_path: Path | None, shards: int, transactions: int, seconds: int) -> None:
+def page(results: Results, shards: int, transactions: int, seconds: int) -> None:
     """Measure the live page in Chromium: its delay, and its cost when idle and under load."""
-    console = Console()
-    print_machine(console)
-    with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
-        genesis = write_funded_genesis(Path(folder), shards)
-        with running_cluster(["--genesis", str(genesis)]) as local:
-            local.wait_until_at_rest()
-            results = asyncio.run(_measure(local, shards, transactions, seconds))
-    rows = [(name, f"{value:,.1f}") for name, value in results.items()]
-    console.print(figures(f"The live page with {shards} shards", ("", "measured"), rows))
-    save(json_path, {"page": results})
+    with running_cluster(shards) as local:
+        results.saved["page"] = found = asyncio.run(_measure(local, transactions, seconds))
+    rows = [(name, f"{value:,.1f}") for name, value in found.items()]
+    results.show(f"The live page with {shards} shards", ("", "measured"), rows)
 
 
 @click.command()
@@ -67,13 +58,11 @@ def page(json_path: Path | None, shards: int, transactions: int, seconds: int) -
 )
 def picture(output: Path) -> None:
     """Take a picture of the live page: a minute of its demo traffic, and a split."""
-    with running_cluster([]) as local:
+    with running_cluster(None) as local:
         output.write_bytes(asyncio.run(_take_picture(local)))
 
 
-async def _measure(
-    local: LocalCluster, shards: int, transactions: int, seconds: int
-) -> dict[str, float]:
+async def _measure(local: LocalCluster, transactions: int, seconds: int) -> dict[str, float]:
     async with open_tab() as tab:
         processes = {**local.processes, "browser": tab.process}
         await asyncio.sleep(SETTLING_S)
@@ -86,9 +75,9 @@ async def _measure(
         results["from receipt to screen: median, ms"] = median(delays_ms)
         results["from receipt to screen: longest, ms"] = max(delays_ms)
 
-        await _load(local, shards, transactions // 4 + 1)  # a cluster's first load is slower
+        await _load(local, transactions // 4 + 1)  # a cluster's first load is slower
         await tab.evaluate("void probe.watchFrames()")
-        results |= _speed("load, page open", await _load(local, shards, transactions))
+        results |= _speed("load, page open", await _load(local, transactions))
         results |= await _frames("load, page open", tab)
 
         name = f"{PRETENDED_PER_S:,} made-up tx/s"
@@ -97,26 +86,24 @@ async def _measure(
             name, processes, tab.evaluate(f"probe.pretend({PRETENDED_PER_S}, {seconds})")
         )
         results |= await _frames(name, tab)
-    return results | _speed("load, no browser", await _load(local, shards, transactions))
+    return results | _speed("load, no browser", await _load(local, transactions))
 
 
 async def _cpu(
     name: str, processes: Mapping[str, int], work: Awaitable[object]
 ) -> dict[str, float]:
-    before, began_s = cpu_times_s(processes), time.monotonic()
+    spent_s, began_s = cpu_meter(processes), time.monotonic()
     await work
     scale = 100 / (time.monotonic() - began_s)
-    used = {each: scale * (now - before[each]) for each, now in cpu_times_s(processes).items()}
+    used = {each: scale * seconds for each, seconds in spent_s().items()}
     return {
         f"{name}: browser, % of a core": used.pop("browser"),
         f"{name}: node, % of a core": sum(used.values()),
     }
 
 
-async def _load(local: LocalCluster, shards: int, transactions: int) -> LoadReport:
-    workload = workload_of("transfer", cross_shard=50)
-    plan = LoadPlan(local.url, transactions, workload, 100, probes=0, processes=local.processes)
-    return await asyncio.to_thread(run_funded, plan, shards, Console())
+async def _load(local: LocalCluster, transactions: int) -> LoadReport:
+    return await asyncio.to_thread(local.load, Transfers(cross_percent=50), transactions)
 
 
 def _speed(name: str, report: LoadReport) -> dict[str, float]:

@@ -1,39 +1,44 @@
-"""The command line of the benchmark of replicas."""
+"""What replicas cost, and how fast a cluster goes on after a loss."""
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable
-from pathlib import Path
-from typing import Final
+from collections.abc import Sequence
+from typing import Final, NamedTuple
 
-import click
-from rich.console import Console
-from rich.table import Table
-
-from benchmarks.load.report import Latency
-from benchmarks.options import json_option, shards_option, transactions_option
-from benchmarks.replication.cost import ReplicaCost, measure_cost, middle
+from benchmarks.local_cluster import running_cluster, scratch_folder
+from benchmarks.options import count_option, shards_option
 from benchmarks.replication.recovery import measure_recovery
-from benchmarks.results import print_machine, save
-from cluster import exit_status
+from benchmarks.replication.storage import count_syncs, traced, written_bytes
+from benchmarks.results import Results, benchmark, console, percentiles
+from cluster.commands.loadtest.options import transactions_option
+from cluster.commands.loadtest.payments import Transfers
+from cluster.commands.loadtest.report import LoadReport
 
 REPLICAS: Final = (1, 3)
+SLAVES: Final = 3
+"""Also with one replica, so that only the replicas differ."""
+TRACED_SHARE: Final = 5
+"""Counting synced writes slows a cluster down, so that has a load of its own: a fifth of the other."""
 SHARE_MIN: Final = 0.5
 """Of the rate with one replica."""
 
 
-@click.command("replication")
-@click.option(
-    "--runs", type=click.IntRange(0), default=3, help="Load tests with each number of replicas."
-)
-@click.option("--losses", type=click.IntRange(0), default=10, help="Rounds of each kind of loss.")
+class ReplicaCost(NamedTuple):
+    """One run of one cluster. The writes are those of all its processes."""
+
+    replicas: int
+    bytes_per_epoch: float
+    syncs_per_epoch: float | None
+    """None without strace."""
+    load: LoadReport
+
+
+@benchmark("replication")
+@count_option("--runs", 3, "load tests with each number of replicas", least=0)
+@count_option("--losses", 10, "rounds of each kind of loss", least=0)
 @shards_option()
 @transactions_option(10_000)
-@json_option
-def replication(
-    runs: int, losses: int, shards: int, transactions: int, json_path: Path | None
-) -> None:
+def replication(results: Results, runs: int, losses: int, shards: int, transactions: int) -> None:
     """Measure what three replicas cost, and how fast the cluster goes on after a loss.
 
     Clusters with one and with three replicas take the same load in turn; the run with the median rate counts. Then
@@ -41,59 +46,64 @@ def replication(
 
     Exits with status 1 if three replicas have less than half the rate of one.
     """
-    console = Console()
-    print_machine(console)
-    costs: dict[int, list[ReplicaCost]] = {replicas: [] for replicas in REPLICAS}
-    for _ in range(runs):
-        for replicas, measured in costs.items():
-            measured.append(measure_cost(replicas, shards, transactions, console))
-    times = measure_recovery(shards, losses, console) if losses else {}
+    costs = [_measure(results, replicas, shards, transactions) for replicas in runs * REPLICAS]
+    costs.sort(key=lambda each: each.replicas)
+    results.saved["cost"] = costs
     if runs:
-        console.print(_cost_table([middle(measured) for measured in costs.values()]))
+        _show_costs(results, _middle(costs[:runs]), _middle(costs[runs:]))
+    times = measure_recovery(shards, losses) if losses else {}
+    results.saved["recovery"] = times
     if losses:
-        console.print(_recovery_table(times))
-    save(
-        json_path,
+        rows = [
+            (kind, each.samples, each.p50_ms, each.max_ms) for kind, each in times.items() if each
+        ]
+        results.show(
+            "failover: from a loss to a receipt",
+            ("lost", "rounds", "p50, ms", "longest, ms"),
+            rows,
+        )
+
+
+def _measure(results: Results, replicas: int, shards: int, transactions: int) -> ReplicaCost:
+    with (
+        running_cluster(shards, SLAVES, "--replicas", str(replicas), at_rest=False) as local,
+        scratch_folder() as folder,
+    ):
+        report = results.check(
+            f"--replicas {replicas}", local.try_load(Transfers(), transactions, probes=100)
+        )
+        processes, trace = list(local.processes.values()), folder / "trace"
+        first, written = local.head(), written_bytes(processes)
+        with traced(processes, trace):
+            local.try_load(Transfers(), transactions // TRACED_SHARE)
+        epochs, written = local.head() - first, written_bytes(processes) - written
+        syncs = count_syncs(trace) / epochs if trace.exists() else None
+    console.print(f"--replicas {replicas}: {report.committed_per_s:,.0f} committed/s", style="dim")
+    return ReplicaCost(replicas, written / epochs, syncs, report)
+
+
+def _middle(costs: Sequence[ReplicaCost]) -> ReplicaCost:
+    """The run with the median rate."""
+    return sorted(costs, key=lambda each: each.load.committed_per_s)[(len(costs) - 1) // 2]
+
+
+def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:
+    rate = one.load.committed_per_s
+    results.show_columns(
+        f"transfers in batches on {SLAVES} slaves",
+        {"1 replica": one, "3 replicas": three},
         {
-            "cost": [each.as_json() for measured in costs.values() for each in measured],
-            "recovery": {kind: found and found._asdict() for kind, found in times.items()},
+            "committed/s": lambda each: each.load.committed_per_s,
+            "of the rate with one": lambda each: (
+                f"{each.load.committed_per_s / rate:.2f}" if rate else ""
+            ),
+            "latency under load, p50 / p99, ms": lambda each: percentiles(each.load.loaded),
+            "latency without load, p50 / p99, ms": lambda each: percentiles(each.load.idle),
+            "written to storage per epoch, kB": lambda each: each.bytes_per_epoch / 1e3,
+            "synced writes per epoch": lambda each: (
+                "no strace" if each.syncs_per_epoch is None else f"{each.syncs_per_epoch:,.1f}"
+            ),
         },
     )
-    if runs:
-        one, three = (middle(costs[replicas]).report.committed_per_s for replicas in REPLICAS)
-        if three < SHARE_MIN * one:
-            sys.exit(exit_status.FAILED)
-
-
-_ROWS: Final[dict[str, Callable[[ReplicaCost], str]]] = {
-    "committed/s": lambda cost: f"{cost.report.committed_per_s:,.0f}",
-    "latency under load, p50 / p99, ms": lambda cost: _latency(cost.report.loaded),
-    "latency without load, p50 / p99, ms": lambda cost: _latency(cost.report.idle),
-    "written to storage per epoch, kB": lambda cost: f"{cost.disk.bytes_per_epoch / 1e3:,.0f}",
-    "synced writes per epoch": lambda cost: (
-        "no strace" if cost.disk.syncs_per_epoch is None else f"{cost.disk.syncs_per_epoch:,.1f}"
-    ),
-}
-
-
-def _cost_table(costs: list[ReplicaCost]) -> Table:
-    table = Table("replicas of each shard")
-    for cost in costs:
-        table.add_column(f"{cost.replicas}", justify="right")
-    for label, format_of in _ROWS.items():
-        table.add_row(label, *map(format_of, costs))
-    return table
-
-
-def _recovery_table(times: dict[str, Latency | None]) -> Table:
-    table = Table("lost")
-    for heading in ("rounds", "p50, ms", "longest, ms"):
-        table.add_column(heading, justify="right")
-    for kind, found in times.items():
-        if found is not None:
-            table.add_row(kind, f"{found.samples}", f"{found.p50_ms:,.0f}", f"{found.max_ms:,.0f}")
-    return table
-
-
-def _latency(latency: Latency | None) -> str:
-    return "" if latency is None else f"{latency.p50_ms:,.0f} / {latency.p99_ms:,.0f}"
+    if three.load.committed_per_s < SHARE_MIN * rate:
+        results.misses.append("three replicas have less than half the rate of one")

@@ -16,20 +16,16 @@ from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
 
 import aiohttp
-from rich.console import Console
 
-from benchmarks.load.report import Latency, measure_latency
 from benchmarks.local_cluster import LocalCluster, running_cluster
-from benchmarks.replication.cost import START_TIMEOUT_S
-from benchmarks.signing import DynamicFeeTransaction, Signed, Wallet
+from benchmarks.results import console
+from cluster.commands.loadtest.report import Latency, measure_latency
+from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed
 from cluster.config import load_config
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
-from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.types import home_key, shard_of
 
-PAYERS: Final = 10
 GWEI: Final = 10**9
 POLL_S: Final = 0.005
 CALL_TIMEOUT_S: Final = 10.0
@@ -72,16 +68,13 @@ LOSSES: Final[dict[str, Callable[[View, int], Loss]]] = {
 }
 
 
-def measure_recovery(shards: int, rounds: int, console: Console) -> dict[str, Latency | None]:
+def measure_recovery(shards: int, rounds: int) -> dict[str, Latency | None]:
     """The times until the cluster went on, for each kind of loss."""
-    flags = ["--replicas", "3", "--shards", str(shards)]
-    with console.status("starting a cluster"), running_cluster(flags, START_TIMEOUT_S) as local:
-        return asyncio.run(_lose_all(local, rounds, console))
+    with running_cluster(shards, None, "--replicas", "3", at_rest=False) as local:
+        return asyncio.run(_lose_all(local, rounds))
 
 
-async def _lose_all(
-    local: LocalCluster, rounds: int, console: Console
-) -> dict[str, Latency | None]:
+async def _lose_all(local: LocalCluster, rounds: int) -> dict[str, Latency | None]:
     timeout = aiohttp.ClientTimeout(total=CALL_TIMEOUT_S)
     results = {}
     async with aiohttp.ClientSession(timeout=timeout) as session:
@@ -90,7 +83,7 @@ async def _lose_all(
             times_ms = []
             for number in range(rounds):
                 view = await client.whole_view()
-                times_ms.append(await client.lose(choose(view, number), len(view["shards"])))
+                times_ms.append(await client.lose(choose(view, number)))
                 console.print(f"{kind}: {times_ms[-1]:,.0f} ms", style="dim")
             results[kind] = measure_latency(times_ms)
     return results
@@ -106,7 +99,6 @@ class _Client:
             one.name: RpcClient(session, f"http://{one.host}:{one.port}")
             for one in config.gateways
         }
-        self._wallets: Final = [Wallet(key) for key in derive_keys(TEST_MNEMONIC, PAYERS)]
 
     async def whole_view(self) -> View:
         """The cluster's view, once everybody is there and the first replicas lead. Raises Unavailable."""
@@ -119,41 +111,35 @@ class _Client:
             await asyncio.sleep(0.1)
         raise Unavailable(f"the cluster isn't whole again after {PATIENCE_S:g} s")
 
-    async def lose(self, loss: Loss, shard_count: int) -> float:
+    async def lose(self, loss: Loss) -> float:
         """Kill processes, and pay. Returns the time until the receipt in milliseconds."""
         gateway = next(one for name, one in self._gateways.items() if name not in loss.names)
-        payment = await self._sign(gateway, loss.shard_id, shard_count)
+        payment = await self._sign(gateway, loss.shard_id)
+        processes = self._local.processes
         with self._without_launcher():
             began_s = time.perf_counter()
             for name in loss.names:
-                os.kill(self._pid(name), signal.SIGKILL)
+                os.kill(processes[name], signal.SIGKILL)
             await _pay(gateway, payment)
             return (time.perf_counter() - began_s) * 1_000
 
-    async def _sign(self, gateway: RpcClient, shard_id: int, shard_count: int) -> Signed:
+    async def _sign(self, gateway: RpcClient, shard_id: int) -> Signed:
         """A payment within a shard."""
         chain_id = int(await gateway.call("eth_chainId"), 16)
-        payer = next(
-            one
-            for one in self._wallets
-            if shard_of(home_key(one.recipient), shard_count) == shard_id
-        )
+        payer = self._local.payers[shard_id]
         nonce = int(
             await gateway.call("eth_getTransactionCount", data(payer.recipient), "latest"), 16
         )
         to = payer.recipient
         return payer.sign(DynamicFeeTransaction(chain_id, nonce, GWEI, 100 * GWEI, 21_000, to, 1))
 
-    def _pid(self, name: str) -> int:
-        return int((self._local.data_dir / "run" / f"{name}.pid").read_text())
-
     @contextmanager
     def _without_launcher(self) -> Iterator[None]:
-        os.kill(self._local.launcher, signal.SIGSTOP)
+        os.kill(self._local.pid, signal.SIGSTOP)
         try:
             yield
         finally:
-            os.kill(self._local.launcher, signal.SIGCONT)
+            os.kill(self._local.pid, signal.SIGCONT)
 
 
 async def _pay(gateway: RpcClient, payment: Signed) -> None:

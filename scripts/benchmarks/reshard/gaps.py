@@ -43,11 +43,7 @@ class SplitGaps(NamedTuple):
         return self.sweep_max_ms / self.normal_ms
 
     def as_json(self) -> dict[str, Any]:
-        ratios = {"split_ratio": self.split_ratio, "sweep_ratio": self.sweep_ratio}
-        return {
-            name: round(value, 2) if isinstance(value, float) else value
-            for name, value in {**self._asdict(), **ratios}.items()
-        }
+        return self._asdict() | {"split_ratio": self.split_ratio, "sweep_ratio": self.sweep_ratio}
 
 
 def split_gaps(heard: Sequence[Heard], first: int) -> SplitGaps:

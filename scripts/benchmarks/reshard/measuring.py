@@ -7,26 +7,24 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import signal
 import sys
-from asyncio.subprocess import DEVNULL, Process, create_subprocess_exec
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import Iterable
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from rich.console import Console
-
-from benchmarks.local_cluster import LocalCluster
-from benchmarks.reshard.disk import bytes_of
+from benchmarks.local_cluster import LocalCluster, running
 from benchmarks.reshard.gaps import SETTLING_BLOCKS, SplitGaps, split_gaps
 from benchmarks.reshard.watching import Watch
+from benchmarks.results import console
+from cluster import ROOT
 from cluster.disk.shard_folders import shard_folder
 from cluster.identity import load_identity
 from cluster.local.admin_port import admin_client
+from quarkparsec.codec.quantities import data
 from quarkparsec.types import ShardId
 
-LOADTEST: Final = Path(__file__).parent.parent.parent / "loadtest.py"
+LOADTEST: Final = ROOT / "scripts" / "loadtest.py"
 LOAD_TIMEOUT_S: Final = 120.0
 """From the load's start to its first hundred blocks."""
 BUSY_BLOCKS: Final = 20
@@ -63,23 +61,19 @@ class Doubling(NamedTuple):
         return {**gaps.as_json(), **sizes}
 
 
-async def measure(
-    local: LocalCluster, times: int, plan: ReshardPlan, console: Console
-) -> list[Doubling]:
+async def measure(local: LocalCluster, times: int, plan: ReshardPlan) -> list[Doubling]:
     """Double the shards so many times under load. Raises Rejected, Unavailable."""
     watch = Watch(load_identity(local.data_dir / "cluster.json"))
     task = asyncio.create_task(watch.run())
     try:
-        async with _load(local.url, plan):
+        with _load(local, plan):
             await watch.until(lambda: _busy_blocks(watch) > BUSY_BLOCKS, LOAD_TIMEOUT_S)
-            return [await _double(local, watch, plan, console) for _ in range(times)]
+            return [await _double(local, watch, plan) for _ in range(times)]
     finally:
         task.cancel()
 
 
-async def _double(
-    local: LocalCluster, watch: Watch, plan: ReshardPlan, console: Console
-) -> Doubling:
+async def _double(local: LocalCluster, watch: Watch, plan: ReshardPlan) -> Doubling:
     first = len(watch.heard) - 1
     before = watch.heard[-1].shard_count
     console.print(f"{before} → {2 * before} shards", style="dim")
@@ -111,25 +105,21 @@ def _busy_blocks(watch: Watch) -> int:
     return sum(block.transactions > 0 for block in watch.heard[-2 * BUSY_BLOCKS :])
 
 
-@asynccontextmanager
-async def _load(url: str, plan: ReshardPlan) -> AsyncIterator[Process]:
+def _load(local: LocalCluster, plan: ReshardPlan) -> AbstractContextManager[object]:
     """A load test that runs as long as the context."""
-    options = {
-        "--url": url,
-        "--transactions": plan.transactions,
-        "--cross-shard": plan.cross_shard,
-        "--backlog": plan.backlog,
-        "--batch": 100,
-        "--probes": 0,
-        "--timeout-s": 3_600,
-    }
-    arguments = [str(each) for option in options.items() for each in option]
-    process = await create_subprocess_exec(
-        sys.executable, str(LOADTEST), *arguments, stdout=DEVNULL, stderr=DEVNULL
-    )
-    try:
-        yield process
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            process.send_signal(signal.SIGTERM)
-        await process.wait()
+    command = [sys.executable, LOADTEST, "--url", local.url, "--transactions", plan.transactions]
+    command += ["--cross-shard", plan.cross_shard, "--backlog", plan.backlog]
+    command += ["--batch", 100, "--probes", 0, "--timeout-s", 3_600]
+    command += [f"--private-key={data(each.private_key)}" for each in local.payers]
+    return running("the load test", command)
+
+
+def bytes_of(databases: Iterable[Path]) -> int:
+    """The room that some databases take together: a table that two of them share counts once."""
+    sizes: dict[int, int] = {}
+    for database in databases:
+        for path in database.iterdir():
+            with contextlib.suppress(FileNotFoundError):  # a compaction has just deleted it
+                status = path.stat()
+                sizes[status.st_ino] = status.st_size
+    return sum(sizes.values())

@@ -1,7 +1,6 @@
 """A model of large clusters, from costs that are measured on this machine.
 
 costs      what the model needs to know
-far_token  a token that executes calls from another shard, or lends its slots to it
 epochs     what nearly empty epochs cost a real cluster
 measuring  all costs, from two real clusters
 model      the simulation, and its assumptions

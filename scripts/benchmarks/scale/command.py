@@ -8,12 +8,10 @@ from typing import Any
 
 import click
 import msgspec
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.cpu_time import US_PER_S
-from benchmarks.options import Decorator, count_option, json_option, transactions_option
-from benchmarks.results import figures, print_machine, save
+from benchmarks.options import count_option
+from benchmarks.results import Results, benchmark, console
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts
 from benchmarks.scale.measuring import measure_costs
 from benchmarks.scale.model import (
@@ -25,7 +23,8 @@ from benchmarks.scale.model import (
     assumptions,
     predict,
 )
-from benchmarks.scale.plot import plot
+from benchmarks.scale.plot import plot, rounded
+from cluster.commands.loadtest.options import Decorator, transactions_option
 from cluster.options import UserPath
 from quarkparsec.errors import InvalidInput
 
@@ -40,7 +39,7 @@ def _assumed(name: str, default: float, what: str) -> Decorator:
     )
 
 
-@click.command("scale")
+@benchmark("scale")
 @transactions_option(4_000)
 @count_option("--shards", 16, "shards of the larger cluster that is measured", least=4)
 @count_option("--epochs", 20, "epochs, roughly, in each measurement of fixed costs")
@@ -53,35 +52,29 @@ def _assumed(name: str, default: float, what: str) -> Decorator:
 @click.option(
     "--plot", type=UserPath(), default="bench-results/scale.svg", help="The picture: SVG or PNG."
 )
-@json_option
-def scale(json_path: Path | None, **given: Any) -> None:
+def scale(results: Results, **given: Any) -> None:
     """Measure costs here, and simulate up to 128 hosts. This is a model."""
-    console = Console(highlight=False)
     if given["costs"]:
         costs = _read_costs(given["costs"])
     else:
-        print_machine(console)
-        costs = measure_costs(given["shards"], given["epochs"], given["transactions"], console)
-    console.print(_epoch_table(costs.epoch), _transfer_table(costs))
+        costs = measure_costs(given["shards"], given["epochs"], given["transactions"])
+    _show_epoch(results, costs.epoch)
+    _show_transfers(results, costs)
     console.print("A cost of 0 was lost in the noise. More --epochs and --transactions help.")
     console.print("Lending can only pay if it costs the token's slave less than executing does.\n")
     world = AssumedWorld(*(given[name] for name in AssumedWorld._fields))
     console.print("The rest is a model. No such cluster has run. It assumes:", style="bold")
     console.print("".join(f"- {each}\n" for each in assumptions(world)), soft_wrap=True)
-    results = {use: predict(use, costs, world) for use in TokenUse}
-    console.print(*(_model_table(*each) for each in results.items()))
+    predicted = {use: predict(use, costs, world) for use in TokenUse}
+    for use, by_hosts in predicted.items():
+        _show_model(results, use, by_hosts)
     console.print(
         f"PArSEC has published {PARSEC_PER_S:,}/s, measured on {PARSEC_HOSTS} real hosts."
     )
-    model = {
-        use.value: {str(hosts): each._asdict() for hosts, each in by_hosts.items()}
-        for use, by_hosts in results.items()
-    }
-    save(
-        json_path,
-        {"costs": msgspec.to_builtins(costs), "assumptions": assumptions(world), "model": model},
+    results.saved.update(
+        costs=msgspec.to_builtins(costs), assumptions=assumptions(world), model=predicted
     )
-    plot(results, given["plot"])
+    plot(predicted, given["plot"])
     console.print(f"The picture is in {given['plot']}.")
 
 
@@ -92,23 +85,23 @@ def _read_costs(path: Path) -> MeasuredCosts:
         raise InvalidInput(f"cannot read costs from {path}: {error}") from error
 
 
-def _epoch_table(costs: EpochCosts) -> Table:
+def _show_epoch(results: Results, costs: EpochCosts) -> None:
     rows = {
         "the master": costs.master.base,
-        "  and per shard": costs.master.per_shard,
-        "  and per shard for lane 2 or 3": costs.lane_master,
+        "the master, per shard": costs.master.per_shard,
+        "the master, per shard with lane 2 or 3": costs.lane_master,
         "each gateway": costs.gateway.base,
-        "  and per shard in the cluster": costs.gateway.per_shard,
+        "each gateway, per shard": costs.gateway.per_shard,
         "each shard": costs.shard,
-        "  and for lane 2 or 3": costs.lane_shard,
-        "  and per shard that it sends to": costs.exchange,
+        "each shard, for lane 2 or 3": costs.lane_shard,
+        "each shard, per shard that it sends to": costs.exchange,
     }
-    return figures(
+    results.show(
         "measured: an epoch", ("", "CPU µs"), [(name, _us(each)) for name, each in rows.items()]
     )
 
 
-def _transfer_table(costs: MeasuredCosts) -> Table:
+def _show_transfers(results: Results, costs: MeasuredCosts) -> None:
     loads = {
         "within a shard": costs.in_shard,
         "token's shard executes": costs.across,
@@ -118,26 +111,26 @@ def _transfer_table(costs: MeasuredCosts) -> Table:
     rows = [
         (
             name,
-            f"{each.gas:,}",
+            each.gas,
             *map(_us, (each.gateway, each.home + each.token)),
             _us(each.token) if name.startswith("token") else "",
         )
         for name, each in loads.items()
     ]
-    return figures(
+    results.show(
         "measured: CPU µs per ERC-20 transfer",
         ("", "gas", "gateway", "all slaves", "token's slave"),
         rows,
     )
 
 
-def _model_table(use: TokenUse, by_hosts: Mapping[int, Prediction]) -> Table:
+def _show_model(results: Results, use: TokenUse, by_hosts: Mapping[int, Prediction]) -> None:
     rows = [
         (
             str(hosts),
-            f"{each.per_s:,.0f}",
+            rounded(each.per_s),
             f"{each.shards}, {each.gateways}",
-            f"{each.epoch_s * 1_000:,.0f}",
+            each.epoch_s * 1_000,
             f"{each.busy['master']:.0%}",
             f"{each.busy['slaves']:.0%}",
             each.limit,
@@ -147,13 +140,13 @@ def _model_table(use: TokenUse, by_hosts: Mapping[int, Prediction]) -> Table:
     headings = (
         "hosts",
         "transfers/s",
-        "shards,\ngateways",
-        "epoch,\nms",
-        "master\nbusy",
-        "slave\nbusy",
+        "shards, gateways",
+        "epoch, ms",
+        "master busy",
+        "slave busy",
         "limit",
     )
-    return figures(f"model: {use}", headings, rows)
+    results.show(f"model: {use}", headings, rows)
 
 
 def _us(seconds: float) -> str:

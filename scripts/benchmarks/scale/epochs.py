@@ -13,20 +13,24 @@ import random
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-import aiohttp
 import msgspec
 
-from benchmarks.cpu_time import cpu_times_s
-from benchmarks.funded_chain import funders, write_funded_genesis
-from benchmarks.load.fees import CAP_OVER_BASE_FEE, TIP, Fees
-from benchmarks.load.placement import receivers
-from benchmarks.load.workload import TRANSFER_GAS, VALUE, Action, CommonFields, unsigned
-from benchmarks.local_cluster import HOST, LocalCluster, free_port, running_cluster
-from benchmarks.signing import Signed
+from benchmarks.cpu_time import cpu_meter
+from benchmarks.local_cluster import (
+    HOST,
+    LocalCluster,
+    connect,
+    free_port,
+    running_cluster,
+    scratch_folder,
+    write_genesis,
+)
+from cluster.commands.loadtest.fees import CAP_OVER_BASE_FEE, TIP, Fees
+from cluster.commands.loadtest.placement import receivers
+from cluster.commands.loadtest.signing import Signed
+from cluster.commands.loadtest.workload import TRANSFER_GAS, VALUE, Action, CommonFields, unsigned
 from cluster.commands.sending.asking import wait_for_receipt
 from cluster.config import Endpoint, GatewayConfig, save_config
 from cluster.local.layout import DataDirectory, Options
@@ -59,16 +63,17 @@ class EpochSample(NamedTuple):
 @contextmanager
 def watched_cluster(shards: int) -> Iterator[LocalCluster]:
     """Run such a cluster. Its URL is that of the serving gateway."""
-    with TemporaryDirectory(prefix="quarkparsec-bench-") as folder:
-        directory, port = DataDirectory(Path(folder) / "data"), free_port()
-        genesis = write_funded_genesis(Path(folder), shards)
+    with scratch_folder() as folder:
+        directory, port = DataDirectory(folder / "data"), free_port()
+        genesis = write_genesis(folder, shards)
         config = directory.prepare(Options(genesis, None, len(SLAVES), port, port + 1, None))
         serving = _gateway(SERVING)
         gateways = [*config.gateways, serving, _gateway(FOLLOWING)]
         save_config(directory.config, msgspec.structs.replace(config, gateways=gateways))
         flags = ["--quiet", "--min-epoch-ms", str(PACE_MS)]
-        with running_cluster(flags, data_dir=directory.path, url=serving.url) as local:
-            local.wait_until_at_rest()
+        with running_cluster(
+            shards, None, *flags, data_dir=directory.path, url=serving.url
+        ) as local:
             yield local
 
 
@@ -82,15 +87,11 @@ def sample_epochs(
 async def _sample(
     local: LocalCluster, rounds: Sequence[Sequence[Signed]], shards: int
 ) -> EpochSample:
-    async with aiohttp.ClientSession() as session:
-        client = RpcClient(session, local.url)
+    async with connect(local.url) as client:
         first = await _send(client, rounds[:1])  # opens the connections, and sets the pace
-        before = cpu_times_s(local.processes)
+        spent_s = cpu_meter(local.processes)
         epochs = await _send(client, rounds[1:]) - first
-        spent = {
-            name: (now - before[name]) / epochs
-            for name, now in cpu_times_s(local.processes).items()
-        }
+        spent = {name: seconds / epochs for name, seconds in spent_s().items()}
     shard = sum(spent[name] for name in SLAVES) / shards
     return EpochSample(spent["master-0"] - spent[FOLLOWING], spent[FOLLOWING], shard, epochs)
 
@@ -112,7 +113,7 @@ def _sign(
     common = CommonFields(int(local.call("eth_chainId"), 16), Fees(TIP, CAP_OVER_BASE_FEE * TIP))
     source = random.Random(1)  # noqa: S311 - whom to pay is no secret
     signed: list[list[Signed]] = [[] for _ in range(rounds)]
-    for shard, wallet in enumerate(funders(shards)):
+    for shard, wallet in enumerate(local.payers):
         nonce = int(local.call("eth_getTransactionCount", data(wallet.recipient), "pending"), 16)
         payees = [
             receivers(source, ShardId((shard + step) % shards), shards, 1)[0] for step in steps

@@ -7,23 +7,20 @@ from __future__ import annotations
 
 from typing import Final
 
-from rich.console import Console
-
-from benchmarks.funded_chain import run_funded
-from benchmarks.load.payments import TokenTransfers
-from benchmarks.load.plan import LoadPlan
-from benchmarks.load.workload import Workload
 from benchmarks.local_cluster import LocalCluster
-from benchmarks.lua.one_token import OneToken, Payee, issue_lua
+from benchmarks.results import console
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts, PerEpoch, TransferCosts
 from benchmarks.scale.epochs import SERVING, SLAVES, EpochSample, sample_epochs, watched_cluster
-from benchmarks.scale.far_token import FarToken
-from cluster.local.rpc_client import CALLS_PER_BATCH
+from benchmarks.workloads.far_token import FarToken
+from benchmarks.workloads.one_token import OneToken, Payee, issue_lua
+from cluster.commands.loadtest.payments import TokenTransfers
+from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.workload import Workload
 
 FEW: Final = len(SLAVES)
 
 
-def measure_costs(shards: int, rounds: int, transactions: int, console: Console) -> MeasuredCosts:
+def measure_costs(shards: int, rounds: int, transactions: int) -> MeasuredCosts:
     """Raises Rejected, Unavailable."""
     with console.status("measuring costs"):
         with watched_cluster(shards) as local:
@@ -42,16 +39,7 @@ def measure_costs(shards: int, rounds: int, transactions: int, console: Console)
             )
 
             def costs(workload: Workload, lanes: int) -> TransferCosts:
-                plan = LoadPlan(
-                    local.url,
-                    transactions,
-                    workload,
-                    CALLS_PER_BATCH,
-                    probes=0,
-                    processes=local.processes,
-                    senders=min(transactions, LoadPlan.senders),
-                )
-                return _transfer(local, plan, epoch, lanes, console)
+                return _transfer(local, workload, transactions, epoch, lanes)
 
             return MeasuredCosts(
                 epoch,
@@ -77,22 +65,22 @@ def _line(with_few: float, with_many: float, shards: int) -> PerEpoch:
 
 
 def _transfer(
-    local: LocalCluster, plan: LoadPlan, epoch: EpochCosts, lanes: int, console: Console
+    local: LocalCluster, workload: Workload, transactions: int, epoch: EpochCosts, lanes: int
 ) -> TransferCosts:
     """Run a load, and take off what its epochs would have cost anyway. It needs so many of the lanes 2 and 3."""
-    report = run_funded(plan, FEW, console)
+    report = local.load(workload, transactions, senders=min(transactions, LoadPlan.senders))
 
     def each(process: str, fixed: float) -> float:
         return max(0.0, report.cpu_s[process] - report.blocks * fixed) / report.transactions
 
     first, last = (each(name, epoch.shard + lanes * epoch.lane_shard) for name in SLAVES)
-    home, token = (last, first) if isinstance(plan.workload, FarToken) else (first + last, 0.0)
+    home, token = (last, first) if isinstance(workload, FarToken) else (first + last, 0.0)
     return TransferCosts(_last_gas(local), each(SERVING, epoch.gateway.at(FEW)), home, token)
 
 
 def _last_gas(local: LocalCluster) -> int:
     """The mean gas in the last block that has transactions."""
-    numbers = range(int(local.call("eth_blockNumber"), 16), 0, -1)
+    numbers = range(local.head(), 0, -1)
     blocks = (local.call("eth_getBlockByNumber", hex(number), False) for number in numbers)
     block = next(each for each in blocks if each["transactions"])
     return int(block["gasUsed"], 16) // len(block["transactions"])

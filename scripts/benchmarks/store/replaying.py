@@ -9,8 +9,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.cpu_time import wait_for_compactions
-from benchmarks.engine.phases import LapTimer
+from benchmarks.cpu_time import LapTimer, wait_for_compactions
 from benchmarks.store.recording import StoreRecording, StoreTraffic
 from benchmarks.store.rocks import RocksStore
 from cluster.disk.leveldb import LevelDBStore

@@ -9,8 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 
 from cluster import ROOT
+from cluster.commands.compile_lua import main
 from quarkparsec.runners.lua import deployable
 
 SCRIPT = ROOT / "scripts" / "compile_lua.py"
@@ -98,3 +100,18 @@ def test_it_says_what_is_wrong(tmp_path: Path, source: str | None, words: str) -
     assert f"Error: {path}" in done.stderr
     assert words in done.stderr
     assert done.stdout == ""
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ("", "give one of"),
+        ("a.lua --example token", "give one of"),
+        ("--example token --list-examples", "give one of"),
+        ("--example coin", "'payroll', 'token'"),
+    ],
+)
+def test_it_takes_one_file_or_one_example(arguments: str, words: str) -> None:
+    done = CliRunner().invoke(main, arguments)
+    assert done.exit_code == 2
+    assert words in done.output

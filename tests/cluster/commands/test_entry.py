@@ -5,6 +5,7 @@ The new environment borrows the dependencies of this one, so nothing is download
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import subprocess
@@ -21,11 +22,14 @@ from click.testing import CliRunner
 from cluster import ROOT
 from cluster.advice import subcommand_of
 from cluster.commands.entry import SUBCOMMANDS, main
+from quarkparsec.codec.quantities import data
+from quarkparsec.runners.lua import deployable
 from quarkparsec.versions import RELEASE
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.running_cluster import RunningCluster
 
 PACKAGES: Final = ("cluster", "quarkparsec")
+EXAMPLES: Final = sorted((ROOT / "scripts" / "examples").glob("*.lua"))
 FOR_READERS: Final = re.compile(r"__pycache__|^cluster/deploy/")
 """The files that a package may leave out."""
 
@@ -67,7 +71,8 @@ def files(folder: Path) -> set[str]:
 
 def test_the_package_has_every_file_of_the_node(command: Path) -> None:
     chains = {f"cluster/genesis/{path.name}" for path in (ROOT / "genesis").glob("*.json")}
-    assert files(library(command.parent.parent)) == files(ROOT) | chains
+    examples = {f"cluster/examples/{path.name}" for path in EXAMPLES}
+    assert files(library(command.parent.parent)) == files(ROOT) | chains | examples
 
 
 def test_the_command_and_the_package_have_one_version(command: Path, tmp_path: Path) -> None:
@@ -83,6 +88,26 @@ def test_help_and_errors_name_commands_that_are_installed(command: Path, tmp_pat
     assert not re.findall(r"\S+\.py\b", said)
     said = run(tmp_path, command, "status", "--url", "http://127.0.0.1:1", status=2)
     assert said.endswith("start it with quarkparsec run")
+
+
+def test_the_examples_can_be_listed_and_compiled(command: Path, tmp_path: Path) -> None:
+    listed = run(tmp_path, command, "compile-lua", "--list-examples").split()
+    places = dict(zip(listed[::2], map(Path, listed[1::2]), strict=True))
+    assert list(places) == [path.stem for path in EXAMPLES]
+    assert places["token"].is_relative_to(command.parent.parent)
+    compiled = json.loads(run(tmp_path, command, "compile-lua", "--example", "token"))
+    assert compiled["bytecode"] == data(
+        deployable((ROOT / "scripts/examples/token.lua").read_bytes())
+    )
+
+
+@pytest.mark.processes
+def test_the_load_test_deploys_its_token_and_pays_with_it(command: Path, tmp_path: Path) -> None:
+    flags = "--kind erc20 --transactions 40 --senders 8 --probes 0 --cross-shard 50 --json"
+    with RunningCluster(tmp_path / "data", installed=command) as cluster:
+        said = run(tmp_path, command, "loadtest", "--url", cluster.url, *flags.split())
+    report = json.loads(said)
+    assert (report["committed"], report["flawless"]) == (40, True)
 
 
 @pytest.mark.processes

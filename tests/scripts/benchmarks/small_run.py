@@ -1,22 +1,65 @@
-"""Runs a benchmark in this process."""
+"""Runs a benchmark in this process, and makes sample reports."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-import click
 import orjson
-from benchmarks.local_cluster import LocalCluster
+from benchmarks.command import main
+from benchmarks.local_cluster import LocalCluster, running_cluster
 from click.testing import CliRunner
 
+from cluster.commands.loadtest.report import Latency, LoadReport
 
-def results_of(command: click.Command, options: str, folder: Path) -> Any:
+
+def results_of(command: str, folder: Path) -> Any:
     """What it has saved."""
     path = folder / "results.json"
     # Tests don't look at times, so they needn't wait for a cluster to rest.
     with patch.object(LocalCluster, "wait_until_at_rest"):
-        done = CliRunner().invoke(command, f"{options} --json '{path}'", catch_exceptions=False)
+        done = CliRunner().invoke(main, f"{command} --json '{path}'", catch_exceptions=False)
     assert done.exit_code == 0, done.output
     return orjson.loads(path.read_bytes())
+
+
+@contextmanager
+def one_cluster(module: str) -> Iterator[None]:
+    """Let a benchmark use the same real cluster whenever it would start another one."""
+    with (
+        running_cluster(4, 2, at_rest=False) as local,
+        patch(f"{module}.running_cluster", lambda *_: nullcontext(local)),
+    ):
+        yield
+
+
+def report(committed: int, commit_s: float, errors: dict[str, int] | None = None) -> LoadReport:
+    """A report of 1,000 transactions, of which `committed` were committed in this time."""
+    return LoadReport(
+        url="http://127.0.0.1",
+        client="test",
+        chain_id=1,
+        kind="transfer",
+        batch=1,
+        in_flight=1,
+        senders=1,
+        shards=[],
+        shards_without_funds=[],
+        transactions=1_000,
+        accepted=1_000,
+        committed=committed,
+        failed=0,
+        skipped=0,
+        wrong_nonces=0,
+        errors=errors or {},
+        blocks=1,
+        send_s=1.0,
+        commit_s=commit_s,
+        idle=None,
+        loaded=Latency(10, 50.0, 70.0, 80.0),
+        waits=Latency(10, 150.0, 170.0, 1_234.0),
+        cpu_s={},
+    )

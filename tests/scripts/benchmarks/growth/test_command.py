@@ -8,7 +8,6 @@ import pytest
 from benchmarks.engine.ours import create_accounts
 from benchmarks.engine.scenario import stranger
 from benchmarks.growth.accounts import populate
-from benchmarks.growth.command import growth
 
 from quarkparsec.store import MemoryStore
 from tests.scripts.benchmarks.small_run import results_of
@@ -24,6 +23,6 @@ def test_a_state_that_is_written_in_pieces_equals_one_that_is_written_at_once() 
 @pytest.mark.processes
 def test_every_part_has_a_row_for_each_size(tmp_path: Path) -> None:
     options = "--accounts 20 --accounts 80 --block-size 5 --blocks 2 --shards 2 --transactions 10 --height 5"
-    saved = results_of(growth, options, tmp_path)["growth"]
+    saved = results_of(f"growth {options}", tmp_path)["growth"]
     sizes = {part: list(rows) for part, rows in saved.items()}
     assert sizes == {"accounts": ["20", "80"], "shards": ["2"], "start": ["0", "5"]}

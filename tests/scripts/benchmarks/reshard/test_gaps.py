@@ -55,6 +55,7 @@ def test_too_few_blocks_are_an_error() -> None:
             split_gaps(blocks, 0)
 
 
-def test_plain_values_are_rounded() -> None:
+def test_the_ratios_are_saved_too() -> None:
     plain = split_gaps(heard([30] * 5, [70], [50] * SETTLING_BLOCKS), 0).as_json()
-    assert (plain["shard_count"], plain["split_ratio"], plain["sweep_blocks"]) == (8, 2.33, 1)
+    assert (plain["shard_count"], plain["sweep_blocks"]) == (8, 1)
+    assert plain["split_ratio"] == pytest.approx(70 / 30)

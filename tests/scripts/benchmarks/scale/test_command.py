@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from benchmarks.scale.command import scale
 
 from tests.scripts.benchmarks.small_run import results_of
 
@@ -15,7 +14,7 @@ pytestmark = pytest.mark.processes
 def test_measured_costs_become_a_picture_that_calls_itself_a_model(tmp_path: Path) -> None:
     picture = tmp_path / "scale.svg"
     saved = results_of(
-        scale, f"--shards 4 --epochs 1 --transactions 8 --plot '{picture}'", tmp_path
+        f"scale --shards 4 --epochs 1 --transactions 8 --plot '{picture}'", tmp_path
     )
     assert saved["costs"]["lent"]["gas"] > saved["costs"]["across"]["gas"] > 50_000
     assert all(each["128"]["per_s"] > 0 for each in saved["model"].values())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from benchmarks.store.command import store
 from benchmarks.store.recording import StoreRecording, StoreTraffic
 from benchmarks.store.replaying import replay
 
@@ -12,7 +11,7 @@ from tests.scripts.benchmarks.small_run import results_of
 
 
 def test_both_stores_replay_both_loads(tmp_path: Path) -> None:
-    saved = results_of(store, "--accounts 50 --block-size 5 --blocks 1 --rounds 1", tmp_path)[
+    saved = results_of("store --accounts 50 --block-size 5 --blocks 1 --rounds 1", tmp_path)[
         "store"
     ]
     assert list(saved) == ["transfers", "ERC-20 transfers"]

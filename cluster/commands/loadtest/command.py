@@ -1,0 +1,115 @@
+"""The command line of the load test."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from typing import Any, Final
+
+import click
+import orjson
+import uvloop
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
+
+from cluster import exit_status
+from cluster.command import Command
+from cluster.commands.loadtest.options import (
+    backlog_option,
+    batch_option,
+    cross_shard_option,
+    kind_option,
+    number_option,
+    probes_option,
+    senders_option,
+    timeout_option,
+    transactions_option,
+)
+from cluster.commands.loadtest.payments import TokenTransfers, Transfers
+from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.report import LoadReport, render
+from cluster.commands.loadtest.session import run_load_test
+from cluster.commands.loadtest.signing import Wallet
+from cluster.commands.loadtest.workload import Workload
+from quarkparsec.codec.quantities import parse_data
+from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
+
+MNEMONIC_ACCOUNTS: Final = 10
+
+
+@click.command(cls=Command)
+@click.option("--url", default="http://127.0.0.1:8545", help="JSON-RPC URL of the node.")
+@transactions_option(10_000)
+@senders_option
+@number_option("--in-flight", 32, "Number of concurrent requests.", 1, 1_000)
+@batch_option(1)
+@kind_option
+@cross_shard_option(0)
+@probes_option
+@click.option(
+    "--poll-ms",
+    type=click.FloatRange(1, 1_000),
+    default=3,
+    help="Time between two requests for the receipt of such a transaction.",
+)
+@backlog_option(4_000)
+@timeout_option
+@click.option(
+    "--mnemonic",
+    default=TEST_MNEMONIC,
+    help="The first ten accounts of this mnemonic pay for everything.",
+)
+@click.option(
+    "--private-key",
+    "private_keys",
+    multiple=True,
+    help="Let this account pay instead. Can be repeated.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
+def main(mnemonic: str, private_keys: tuple[str, ...], as_json: bool, **given: Any) -> None:
+    """Send signed transactions to an Ethereum node and measure how fast it commits them.
+
+    The main result is committed/s, measured from the first transaction sent to the last receipt. Afterwards all
+    receipts and nonces are verified.
+
+    Exits with status 1 if a transaction is not committed or fails.
+    """
+    report = run(_plan(**given), funded_wallets(mnemonic, private_keys), Console(stderr=True))
+    if as_json:
+        click.echo(orjson.dumps(report.as_json(), option=orjson.OPT_INDENT_2))
+    else:
+        Console().print(render(report))
+    if not report.is_flawless:
+        sys.exit(exit_status.FAILED)
+
+
+def run(plan: LoadPlan, funded: list[Wallet], console: Console) -> LoadReport:
+    """Run a load test on an event loop of its own, and show the progress on `console`."""
+    columns = (
+        TextColumn("{task.description}"),
+        BarColumn(),
+        MofNCompleteColumn(),
+        TimeElapsedColumn(),
+    )
+    with (
+        Progress(*columns, console=console, transient=True) as progress,
+        asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner,
+    ):
+        return runner.run(run_load_test(plan, funded, progress))
+
+
+def funded_wallets(
+    mnemonic: str = TEST_MNEMONIC, private_keys: tuple[str, ...] = ()
+) -> list[Wallet]:
+    """The wallets that pay for a load test. Raises InvalidInput."""
+    keys = [parse_data(key, size=32) for key in private_keys]
+    return [Wallet(key) for key in keys or derive_keys(mnemonic, MNEMONIC_ACCOUNTS)]
+
+
+def workload_of(kind: str, cross_shard: int) -> Workload:
+    """The ordinary workload of that kind."""
+    return TokenTransfers(cross_shard) if kind == "erc20" else Transfers(cross_shard)
+
+
+def _plan(poll_ms: float, kind: str, cross_shard: int, **given: Any) -> LoadPlan:
+    return LoadPlan(poll_s=poll_ms / 1_000, workload=workload_of(kind, cross_shard), **given)

@@ -1,0 +1,154 @@
+"""Prepares a load test before the measurement: creates and funds the senders, and signs everything."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Mapping, Sequence
+from functools import partial
+from itertools import zip_longest
+from typing import Final, NamedTuple
+
+from rich.progress import Progress
+
+from cluster.commands.loadtest import placement
+from cluster.commands.loadtest.casting import Cast, cast_senders
+from cluster.commands.loadtest.fees import Fees, choose_fees
+from cluster.commands.loadtest.funding import contract_gas, fund, set_up
+from cluster.commands.loadtest.placement import Funder
+from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.signing import Signed, Wallet
+from cluster.commands.loadtest.workload import (
+    CommonFields,
+    Contract,
+    Party,
+    Population,
+    Stream,
+    sign_streams,
+)
+from cluster.commands.sending.asking import ask_base_fee
+from cluster.local.rpc_client import RpcClient
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
+from quarkparsec.types import Recipient, ShardId
+
+BALANCE_SHARE: Final = 0.9
+"""The part of the funders' money that a load test may use."""
+
+
+class ChainInfo(NamedTuple):
+    """What a load test needs to know of the chain."""
+
+    client_version: str
+    chain_id: int
+    shard_count: int
+    funders: dict[ShardId, Funder]
+
+
+class Load(NamedTuple):
+    """Signed and ready to be sent."""
+
+    shards: list[ShardId]
+    """Where senders live."""
+    streams: list[Stream]
+    idle_probes: list[Signed]
+    loaded_probes: list[Stream]
+    """One for each shard, sent side by side."""
+
+
+async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
+    """Ask the node about its chain, and which of the given accounts can pay. Raises Rejected if none can."""
+    version = str(await client.call("web3_clientVersion"))
+    chain_id = int(await client.call("eth_chainId"), 16)
+    shard_count = await placement.ask_shard_count(client)
+    balances = await client.all(
+        ("eth_getBalance", [data(wallet.recipient), "latest"]) for wallet in funded
+    )
+    amounts = (int(balance, 16) for balance in balances)
+    funders = placement.choose_funders(zip(funded, amounts, strict=True), shard_count)
+    if not funders:
+        raise Rejected("none of the paying accounts has money on this chain")
+    return ChainInfo(version, chain_id, shard_count, funders)
+
+
+async def prepare(client: RpcClient, plan: LoadPlan, found: ChainInfo, progress: Progress) -> Load:
+    """Create the senders, fund them and sign everything. Raises Rejected, Unavailable."""
+    workload = plan.workload
+    casts = cast_senders(plan, list(found.funders), found.shard_count)
+    recipients = {cast.shard_id: cast.recipients for cast in casts}
+    contracts = {each: workload.contract(each, recipients) for each in recipients}
+    base_fee = await ask_base_fee(client)
+    common = CommonFields(
+        found.chain_id, _fees(base_fee, workload.gas_limit, casts, contracts, found)
+    )
+    task = progress.add_task("funding", total=None)
+
+    async def fund_shard(cast: Cast) -> Recipient | None:
+        funder, contract = found.funders[cast.shard_id].wallet, contracts[cast.shard_id]
+        address = contract and await set_up(client, funder, contract, common)
+        await fund(client, funder, cast.amounts(workload.gas_limit, common.fees), common)
+        return address
+
+    addresses = await asyncio.gather(*map(fund_shard, casts))
+    progress.update(task, description="signing")
+    made = {shard: each for shard, each in zip(recipients, addresses, strict=True) if each}
+    load = await asyncio.to_thread(_sign, plan, found.shard_count, casts, made, common)
+    progress.remove_task(task)
+    return load
+
+
+def _fees(
+    base_fee: int,
+    gas_limit: int,
+    casts: Sequence[Cast],
+    contracts: Mapping[ShardId, Contract | None],
+    found: ChainInfo,
+) -> Fees:
+    """Fees that the poorest funder can back."""
+    offers = []
+    for cast in casts:
+        budget = int(found.funders[cast.shard_id].balance * BALANCE_SHARE)
+        gas = cast.gas(gas_limit) + contract_gas(contracts[cast.shard_id])
+        offers.append(choose_fees(base_fee, gas, budget))
+    return min(offers, key=lambda fees: fees.cap)
+
+
+def _sign(
+    plan: LoadPlan,
+    shard_count: int,
+    casts: Sequence[Cast],
+    contracts: Mapping[ShardId, Recipient],
+    common: CommonFields,
+) -> Load:
+    source = random.Random(plan.seed)  # noqa: S311 - whom to pay is no secret
+    population = Population(
+        {cast.shard_id: [wallet.recipient for wallet in cast.load] for cast in casts},
+        _receivers(source, shard_count),
+        contracts,
+    )
+    load: list[tuple[Party, int]] = []
+    idle: list[tuple[Party, int]] = []
+    loaded: list[tuple[Party, int]] = []
+    for cast in casts:
+        played = partial(plan.workload.script, cast.shard_id, population)
+        load += [(Party(wallet, played()), count) for wallet, count in cast.load.items()]
+        for probes, (wallet, count) in ((idle, cast.idle_prober), (loaded, cast.loaded_prober)):
+            probes.append((Party(wallet, played()), count))
+    return Load(
+        [cast.shard_id for cast in casts if cast.load],
+        sign_streams(load, common, source),
+        _in_turn(sign_streams(idle, common, source)),
+        sign_streams(loaded, common, source),
+    )
+
+
+def _receivers(source: random.Random, shard_count: int) -> dict[ShardId, list[Recipient]]:
+    """Addresses to pay, by shard."""
+    shards = map(ShardId, range(shard_count))
+    return {each: placement.receivers(source, each, shard_count) for each in shards}
+
+
+def _in_turn(streams: Sequence[Stream]) -> list[Signed]:
+    """All transactions, one of each stream after the other."""
+    rounds = zip_longest(*(stream.transactions for stream in streams))
+    return [transaction for each in rounds for transaction in each if transaction is not None]

@@ -1,0 +1,152 @@
+"""Workloads, and the signing of their transactions before the measurement.
+
+A *workload* defines how many senders each shard has, which contracts there are, and what each sender sends. The
+senders are new accounts, so their nonces start at 0. All random choices come from one seed.
+"""
+
+from __future__ import annotations
+
+import random
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple, TypeVar
+
+from cluster.commands.loadtest.fees import Fees
+from cluster.commands.loadtest.placement import spread
+from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed, Wallet, sign_all
+from quarkparsec.errors import Rejected
+from quarkparsec.types import Recipient, ShardId
+
+TRANSFER_GAS = 21_000
+VALUE = 1
+"""The amount of each transfer, in wei or units of the token."""
+
+_Item = TypeVar("_Item")
+ByShard = Mapping[ShardId, Sequence[Recipient]]
+
+
+class Action(NamedTuple):
+    """One transaction without its nonce and fees."""
+
+    to: bytes
+    gas_limit: int
+    value: int = 0
+    call: bytes = b""
+
+
+Script = Callable[[int, random.Random], Action]
+"""Returns the transaction of a sender for a nonce."""
+
+
+class Contract(NamedTuple):
+    """A contract that the funder of a shard creates before the load, and the calls that set it up."""
+
+    creation_code: bytes
+    gas_limit: int
+    calls: tuple[tuple[bytes, int], ...] = ()
+    """Call data, and gas limit."""
+
+
+class Population(NamedTuple):
+    """The accounts and contracts that a load starts with, by shard."""
+
+    senders: ByShard
+    receivers: ByShard
+    """Accounts without known keys."""
+    contracts: Mapping[ShardId, Recipient]
+
+
+class Workload(ABC):
+    """One kind of load. By default it has senders on all shards, needs two shards, and has no contracts."""
+
+    gas_limit = TRANSFER_GAS
+    """Of its most expensive transaction."""
+
+    @property
+    @abstractmethod
+    def name(self) -> str:
+        """The name in the report."""
+
+    def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
+        """The number of senders on each of the shards that have a funder. Raises Rejected if those are too few."""
+        return spread_senders(count, shards, 2)
+
+    def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
+        """The contract that a shard needs before the load, if any."""
+        return None
+
+    @abstractmethod
+    def script(self, shard_id: ShardId, population: Population) -> Script:
+        """The transactions of one sender on a shard."""
+
+
+class CommonFields(NamedTuple):
+    """The fields that are the same in all transactions of a load test."""
+
+    chain_id: int
+    fees: Fees
+
+
+class Party(NamedTuple):
+    """One sender."""
+
+    wallet: Wallet
+    script: Script
+
+
+class Stream(NamedTuple):
+    """One sender's signed transactions, in nonce order from 0."""
+
+    sender: Recipient
+    transactions: list[Signed]
+
+
+def sign_streams(
+    counts: Sequence[tuple[Party, int]], common: CommonFields, source: random.Random
+) -> list[Stream]:
+    """Sign the given number of transactions for each party."""
+    jobs = [
+        (party.wallet, [unsigned(party.script(n, source), n, common) for n in range(count)])
+        for party, count in counts
+    ]
+    return [
+        Stream(wallet.recipient, transactions)
+        for (wallet, _), transactions in zip(jobs, sign_all(jobs), strict=True)
+    ]
+
+
+def unsigned(action: Action, nonce: int, common: CommonFields) -> DynamicFeeTransaction:
+    """The transaction for an action, with its nonce and fees."""
+    to, gas_limit, value, call = action
+    tip, cap = common.fees
+    return DynamicFeeTransaction(common.chain_id, nonce, tip, cap, gas_limit, to, value, call)
+
+
+def is_due(index: int, percent: int) -> bool:
+    """Whether the transaction with this index belongs to the share. A tenth means every tenth."""
+    return index * percent % 100 < percent
+
+
+def share(percent: int) -> Callable[[int, random.Random], bool]:
+    """`is_due` with a random offset, so that the senders are not in step."""
+    offset: int | None = None
+
+    def is_in(index: int, source: random.Random) -> bool:
+        nonlocal offset
+        if offset is None:
+            offset = source.randrange(100)
+        return is_due(index + offset, percent)
+
+    return is_in
+
+
+def spread_senders(count: int, shards: Sequence[ShardId], shards_min: int) -> dict[ShardId, int]:
+    """Spread senders over all shards, at least one on each. Raises Rejected if there are too few shards."""
+    if len(shards) < shards_min:
+        raise Rejected(f"this load needs {shards_min} shards that each have a funded account")
+    return spread(max(count, len(shards)), shards)
+
+
+def chunks(items: Sequence[_Item], size: int) -> list[Sequence[_Item]]:
+    """The items in slices of that size. The last one may be shorter."""
+    return [items[start : start + size] for start in range(0, len(items), size)]

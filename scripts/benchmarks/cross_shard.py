@@ -1,0 +1,166 @@
+"""What it costs when transactions concern several shards. Each part is a series of loads on a new cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import click
+
+from benchmarks.charts import GRID, new_chart, save_chart
+from benchmarks.local_cluster import running_cluster
+from benchmarks.options import shards_option, slaves_option
+from benchmarks.results import Results, benchmark, console, percentiles
+from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
+from benchmarks.workloads.payouts import Payouts
+from benchmarks.workloads.swaps import Swaps
+from cluster.commands.loadtest.options import (
+    backlog_option,
+    batch_option,
+    probes_option,
+    senders_option,
+    timeout_option,
+    transactions_option,
+)
+from cluster.commands.loadtest.payments import Transfers
+from cluster.commands.loadtest.report import LoadReport
+from cluster.commands.loadtest.workload import Workload
+
+PERCENTS: Final = (0, 10, 50, 100)
+
+Reports = Mapping[str, LoadReport]
+
+
+class Part(NamedTuple):
+    """A series of loads."""
+
+    title: str
+    changing: str
+    """What differs between the loads."""
+    loads: Mapping[str, Workload]
+    is_sweep: bool = False
+    """Whether the loads are those of PERCENTS, so that the part can be plotted."""
+
+
+PARTS: Final = {
+    "shares": Part(
+        "transfers, by the share that goes to another shard",
+        "to another shard",
+        {f"{percent} %": Transfers(percent) for percent in PERCENTS},
+        is_sweep=True,
+    ),
+    "conflicts": Part(
+        "calls to a contract on another shard, by the share that conflicts with calls of other accounts",
+        "in conflict",
+        {f"{percent} %": Payouts(percent) for percent in PERCENTS},
+        is_sweep=True,
+    ),
+    "hot-spots": Part(
+        "hot spots", "load", {each.name: each for each in (OneAccount(), OneContract(), Duel())}
+    ),
+    "swaps": Part(
+        "swaps over a router, a pair and two coins",
+        "contracts",
+        {
+            "on one shard": Swaps(is_spread=False),
+            "on four shards": Swaps(is_spread=True),
+            "on one shard, one market": Swaps(is_spread=False, is_hot=True),
+            "on four shards, one market": Swaps(is_spread=True, is_hot=True),
+        },
+    ),
+}
+
+
+@benchmark("cross-shard")
+@click.option(
+    "--only",
+    multiple=True,
+    type=click.Choice(list(PARTS)),
+    help="Measure only this part. Can be repeated.",
+)
+@transactions_option(4_000)
+@senders_option
+@batch_option(100)
+@backlog_option(1_000)
+@probes_option
+@timeout_option
+@shards_option(least=2)
+@slaves_option
+@click.option(
+    "--plots",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=Path("bench-results"),
+    help="Folder for the charts.",
+)
+def cross_shard(
+    results: Results, only: tuple[str, ...], plots: Path, shards: int, slaves: int, **plan: Any
+) -> None:
+    """Measure the cost of transactions between shards.
+
+    There are four parts: a growing share of transfers to other shards, calls that conflict, hot spots, and swaps
+    whose contracts live on several shards. Each part runs on a new cluster. p50 and p99 are the latency of single
+    transactions under load. The longest wait is that of any transaction until it is in a block; it shows whether some
+    are starved. After Ctrl-C you see the results so far.
+    """
+    for name in only or PARTS:
+        part, reports = PARTS[name], {}
+        try:
+            with running_cluster(shards, slaves) as local:
+                for label, workload in part.loads.items():
+                    console.print(f"{name}: {label}", style="dim")
+                    reports[label] = results.check(
+                        f"{name}, {label}", local.try_load(workload, **plan)
+                    )
+        finally:
+            results.saved[name] = [
+                {"label": label, **each.as_json()} for label, each in reports.items()
+            ]
+            if reports:
+                show(results, part, reports)
+            if reports and part.is_sweep:
+                plot(part, reports, plots / f"{name}.png")
+                console.print(f"The chart is in {plots / name}.png", style="dim")
+
+
+def show(results: Results, part: Part, reports: Reports) -> None:
+    """One row for each load, with its speed relative to the first one."""
+    first = next(iter(reports.values())).committed_per_s
+    rows = [
+        (
+            label,
+            each.committed_per_s,
+            f"{each.committed_per_s / first:.2f}" if first else "",
+            percentiles(each.loaded),
+            each.waits.max_ms if each.waits else "",
+        )
+        for label, each in reports.items()
+    ]
+    headings = (
+        part.changing,
+        "committed/s",
+        "of the first rate",
+        "p50 / p99, ms",
+        "longest wait, ms",
+    )
+    results.show(part.title, headings, rows)
+
+
+def plot(part: Part, reports: Reports, path: Path) -> None:
+    """Draw the throughput and the latency over the share that changes."""
+    figure = new_chart()
+    figure.suptitle(part.title, fontsize="medium", wrap=True)
+    rates, waits = figure.subplots(1, 2)
+    percents = PERCENTS[: len(reports)]
+    rates.plot(percents, [each.committed_per_s for each in reports.values()], marker="o")
+    rates.set_title("committed per second", fontsize="small")
+    for field, label in (("p50_ms", "median"), ("p99_ms", "99th percentile")):
+        times = [getattr(each.loaded, field, float("nan")) for each in reports.values()]
+        waits.plot(percents, times, marker="o", label=label)
+    waits.set_title("latency under load, ms", fontsize="small")
+    waits.legend(fontsize="small")
+    for axes in (rates, waits):
+        axes.set_xlabel(f"percent {part.changing}")
+        axes.set_ylim(bottom=0)
+        axes.grid(color=GRID)
+    save_chart(figure, path)

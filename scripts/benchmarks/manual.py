@@ -1,0 +1,70 @@
+"""Reads and replaces the generated parts of a Markdown page.
+
+Such a part stands between `<!-- figures: NAME -->` and `<!-- /figures -->`; the README's has no name. A table in it
+follows its title, which is in italics.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from pathlib import Path
+from typing import Final
+
+from benchmarks.results import Figures
+from quarkparsec.errors import InvalidInput
+
+README: Final = Path("README.md")
+PAGE: Final = Path("docs/performance.md")
+PICTURES: Final = Path("docs/pictures")
+
+PART: Final = re.compile(r"(<!-- figures(?:: ([\w-]+))? -->\n)(.*?)(<!-- /figures -->)", re.DOTALL)
+_TABLE: Final = re.compile(r"^\*(.+)\*\n\n((?:\|.*\n)+)", re.MULTILINE)
+
+
+def parts_of(page: str) -> dict[str, str]:
+    """The generated parts, by name."""
+    return {name: text for _, name, text, _ in PART.findall(page)}
+
+
+def with_parts(page: str, parts: Mapping[str, str]) -> str:
+    """The page with new parts. Raises InvalidInput unless it has a place for each, and no other."""
+    if odd := parts_of(page).keys() ^ parts.keys():
+        marks = ", ".join(f"<!-- figures{name and ': '}{name} -->" for name in sorted(odd))
+        raise InvalidInput(f"the page and the benchmarks don't agree on {marks}")
+    return PART.sub(lambda found: found[1] + parts[found[2] or ""] + found[4], page)
+
+
+def markdown(table: Figures, without: Collection[str] = ()) -> str:
+    """A table, without the rows and columns of these names."""
+    kept = [index for index, name in enumerate(table.headings) if name not in without]
+    rows = [table.headings, *(row for row in table.rows if row[0] not in without)]
+    head, *lines = (f"| {' | '.join(row[index] for index in kept)} |\n" for row in rows)
+    title = f"*{table.title}*\n\n" if table.title else ""
+    return f"{title}{head}|---|{'--:|' * (len(kept) - 1)}\n{''.join(lines)}"
+
+
+def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
+    """The tables that have a title, by that. Each row has its cells by their headings."""
+    tables = {}
+    for title, lines in _TABLE.findall(text):
+        headings, _, *rows = (
+            [cell.strip() for cell in line.split("|")[1:-1]] for line in lines.splitlines()
+        )
+        tables[title] = [dict(zip(headings, row, strict=True)) for row in rows]
+    return tables
+
+
+def rows_of(page: str, part: str) -> list[dict[str, str]]:
+    """The rows of all tables in a generated part."""
+    return [row for rows in tables_of(parts_of(page)[part]).values() for row in rows]
+
+
+def batched_writes(page: str) -> dict[str, dict[str, str]]:
+    """The rows for transfers and ERC-20 transfers in batches, by their load."""
+    rows = rows_of(page, "throughput")
+    return {
+        row["load"]: row
+        for row in rows
+        if row["load"].endswith("transfer") and row["in a request"] != "1"
+    }

@@ -1,0 +1,29 @@
+"""Every benchmark can be called as its help says."""
+
+from __future__ import annotations
+
+import inspect
+
+import click
+import pytest
+from benchmarks.command import COMMANDS, main
+from benchmarks.report import COMMANDS as REPORTED
+from click.testing import CliRunner
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_the_options_fit_the_function_and_the_report(name: str) -> None:
+    command = main.get_command(click.Context(main), name)
+    assert command is not None
+    assert command.callback is not None
+    given = command.make_context(name, REPORTED.get(name, "").split()).params
+    if "json_path" in given:
+        given["results"] = given.pop("json_path")
+    inspect.signature(command.callback).bind(**given)
+
+
+def test_the_former_name_of_rpc_works_but_is_not_listed() -> None:
+    assert "--subscribers" in CliRunner().invoke(main, "door --help").output
+    listed = CliRunner().invoke(main, "--help").output.split()
+    assert "rpc" in listed
+    assert "door" not in listed
