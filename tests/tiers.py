@@ -60,7 +60,9 @@ PROMISES = {
     ),
 }
 
-CHOSEN = tuple(test for tests in PROMISES.values() for test in tests)
+THE_MANUAL = ("tests/scripts/benchmarks/test_report.py",)
+
+CHOSEN = (*(test for tests in PROMISES.values() for test in tests), *THE_MANUAL)
 """Beginnings of test ids."""
 
 

@@ -35,6 +35,9 @@ pytestmark = pytest.mark.processes
 MEGABYTE = 2**20
 RESIDENT_GROWTH_MAX = 8 * MEGABYTE
 
+NEW_CLIENTS = ((f"127.0.7.{number}", 0) for number in range(1, 255))
+"""Addresses whose budget no other test has spent."""
+
 
 def code_of(answer: bytes) -> int:
     code: int = orjson.loads(answer)["error"]["code"]
@@ -110,7 +113,9 @@ def test_a_streamed_body_is_refused_at_the_limit_and_its_client_disconnected(
     head = b"POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
     head += b"Transfer-Encoding: chunked\r\n\r\n"
     chunk = b"10000\r\n" + b" " * 65_536 + b"\r\n"
-    with socket.create_connection(("127.0.0.1", target.port), TIMEOUT_S) as connection:
+    with socket.create_connection(
+        ("127.0.0.1", target.port), TIMEOUT_S, next(NEW_CLIENTS)
+    ) as connection:
         connection.sendall(head)
         sent, deadline = 0, time.monotonic() + 10
         try:
@@ -130,6 +135,8 @@ def test_the_sender_of_a_too_large_streamed_body_can_read_the_error(target: Targ
     head += b"Transfer-Encoding: chunked\r\n\r\n"
     size = RPC_BODY_BYTES_MAX + 1
     body = b"%x\r\n" % size + b" " * size + b"\r\n"
-    with socket.create_connection(("127.0.0.1", target.port), TIMEOUT_S) as connection:
+    with socket.create_connection(
+        ("127.0.0.1", target.port), TIMEOUT_S, next(NEW_CLIENTS)
+    ) as connection:
         connection.sendall(head + body)
         assert read_all(connection).startswith(b"HTTP/1.1 413 ")

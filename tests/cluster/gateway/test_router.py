@@ -203,7 +203,7 @@ def test_a_slave_only_answers_valid_queries_about_its_shards(tmp_path: Path) -> 
                 await slaves.request(holder, QueryRequest(1, 4, asked.query), Response)
             with pytest.raises(InvalidInput, match="doesn't answer Nothing"):
                 await slaves.request(holder, Nothing(), Response)
-            with pytest.raises(InvalidInput, match="malformed question"):
+            with pytest.raises(InvalidInput, match="malformed query"):
                 await slaves.request(holder, QueryRequest(2, 4, b"\xc0"), Response)
 
     asyncio.run(scene())
