@@ -21,8 +21,10 @@ from typing import Final, Self
 
 import psutil
 
-from cluster.limits import LAST_BREATH_MS
 from quarkparsec.errors import Rejected
+
+LAST_BREATH_MS: Final = 3_000
+"""A killed process may take this long to release its data directory, because it has a lot of memory."""
 
 LOCK_FILE: Final = "lock"
 SLAVE_LOCK_PREFIX: Final = "lock-"

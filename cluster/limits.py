@@ -1,6 +1,7 @@
 """The limits of the processes, on sockets, files, threads and waiting, each with its reason.
 
-Those on which decisions depend are in quarkparsec/limits.py.
+These are the ones that clients meet or that several modules share. An inner limit of one module stands in that
+module. Those on which decisions depend are in quarkparsec/limits.py.
 """
 
 from __future__ import annotations
@@ -8,9 +9,6 @@ from __future__ import annotations
 from typing import Final
 
 # --- between processes
-
-LANE_ITEMS_MAX: Final = 128
-"""Messages between shards in one frame. This many of the largest transactions fill half of a frame."""
 
 CONNECTION_REQUESTS_MAX: Final = 65_536
 """Requests in flight on one connection. Further requests wait at the sender."""
@@ -38,9 +36,6 @@ HANDSHAKES_MAX: Final = 128
 """Unauthenticated connections per port: a cluster of 64 slaves connects at once. One more closes another one
 (wire/connection_limiter.py), so a real peer gets in as long as it is faster than 128 others."""
 
-STRANGE_SLAVES_MAX: Final = 16
-"""Slaves that are connected to the master and wait to be added. Operators add one at a time."""
-
 REQUEST_TIMEOUT_MS: Final = 10_000
 """A process that doesn't answer a request within this time is considered lost."""
 
@@ -53,20 +48,8 @@ in two or three. Wallets needn't notice it."""
 
 # --- several masters
 
-LEASE_S: Final = 2
-"""etcd forgets a master that hasn't renewed its lease for this long. The least that etcd grants by default."""
-
 LEASE_RENEWAL_MS: Final = 500
 """How often a master renews its lease, and a gateway asks for how long it holds. Three failures in a row end it."""
-
-STANDBY_POLL_MS: Final = 100
-"""How often a master that doesn't lead looks for new entries while there are some."""
-
-STANDBY_WAIT_MS: Final = 1_000
-"""How long a standby waits for changes of the log. Then it looks again, in case they were lost."""
-
-GIVE_WAY_MS: Final = 3_000
-"""How long a master whose disk is nearly full lets others take over, once nobody leads. They need a second."""
 
 ETCD_ATTEMPT_MS: Final = 500
 """A member of etcd that hasn't answered by then may be down, so the next one is asked."""
@@ -74,47 +57,16 @@ ETCD_ATTEMPT_MS: Final = 500
 ETCD_TIMEOUT_MS: Final = 2_000
 """How long a master that doesn't lead waits for any of them. etcd chooses a new leader within a second."""
 
-LOG_READ_MAX: Final = 3
-"""Entries that are read at once. Each may have 1 MB, and before 3.4.17, a reply of etcd has at most 4 MB."""
-
 # --- processes on one machine
 
 START_TIMEOUT_MS: Final = 60_000
 """From the start, or its last progress, until every slave is connected: seconds, or a replay after a power cut."""
 
-PROGRESS_REPORT_MS: Final = 100
-"""How often long work reports how far it is: as often as a bar is drawn."""
-
-PROGRESS_LINE_MS: Final = 5_000
-"""How often a launcher without a terminal prints a line about that."""
-
-STOP_TIMEOUT_MS: Final = 10_000
-"""A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
-
-LAST_BREATH_MS: Final = 3_000
-"""A killed process may take this long to release its data directory, because it has a lot of memory."""
-
 COPY_TRIES_MAX: Final = 100
 """Attempts to copy a database while compactions still change it. A busy database replaces files many times a second,
 and an attempt takes milliseconds."""
 
-CONNECT_TIMEOUT_MS: Final = 2_000
-"""A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""
-
-TROUBLE_POLL_MS: Final = 2_000
-"""How often the launcher checks the cluster. It prints a problem that it sees twice in a row."""
-
-BLOCK_POLL_MS: Final = 250
-"""How often the launcher asks for new blocks."""
-
-BLOCK_LINES_MAX: Final = 10
-"""Lines about blocks that it prints at once. After that, there is one a second."""
-
 # --- disks
-
-DISK_RESERVE_BYTES: Final = 128 * 2**20
-"""A process refuses new work when its disk has less room than this. What it has accepted still fits, and so do
-LevelDB's compactions: the pools of two shards, or the tables that four databases merge at once."""
 
 DISK_LOOK_MS: Final = 500
 """How often a process checks whether its disk has room again, or a damaged database was replaced."""
@@ -295,36 +247,6 @@ UNREAD_REVIEW_MS: Final = 1_000
 CLIENTS_MAX: Final = 4_096
 """Clients whose budgets are tracked. A forgotten client starts with a full budget."""
 
-# --- state
-
-STORE_CACHE_BYTES: Final = 32 * 2**20
-"""Uncompressed blocks that a shard's database caches: the upper levels of a million accounts' tables."""
-
-STORE_BUFFER_BYTES_MAX: Final = 16 * 2**20
-"""Writes that a database collects before it writes a table, and as much again while it writes: a second of full
-load."""
-
-STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
-"""LevelDB's default. Smaller buffers make so many small tables that merging them costs more than they save."""
-
-SEEK_US: Final = 40
-"""What a seek in a database may take on average. It usually takes 10; LevelDB's own lookup, with the compactions that
-it causes, up to 50."""
-
-SEEK_DELAY_US_MAX: Final = 2_000
-"""If seeks have together taken this much longer, they aren't just meeting cold tables."""
-
-SEEK_REST_FACTOR: Final = 20
-"""For this many times as long, lookups then do without seeks. So the delays take at most 5 % of the time."""
-
-# --- the epoch's clockwork
-
-CLOCK_READ_MS: Final = 500
-"""How often the master reads the wall clock. If the clock is set, block timestamps follow within their resolution."""
-
-MAKE_READY_MS: Final = 2_000
-"""The time for the slaves to prepare for a split. Writing a few megabytes takes 0.1 seconds."""
-
 # --- operators
 
 REPORT_MS: Final = 1_000
@@ -335,53 +257,6 @@ SCRAPE_WAIT_MS: Final = 1_000
 
 SCRAPE_RELAY_MS: Final = SCRAPE_WAIT_MS // 2
 """How long the master waits for the metrics of others. Its own answer must still be in time."""
-
-SCRAPE_KEPT_MS: Final = 1_000
-"""Scrapes get the same answer for this long, so no number of them is a load for the cluster."""
-
-LOG_FILE_BYTES_MAX: Final = 8 * 2**20
-"""A log file, and as much again for the one before it: 100,000 lines in all."""
-
-CONSOLE_WAIT_MS: Final = 1_000
-"""A console that takes nothing for this long isn't being read. The log files still have everything."""
-
-LOG_POLL_MS: Final = 250
-"""How often the launcher looks for new lines in the logs of its processes."""
-
-LOG_READ_BYTES_MAX: Final = 2**18
-"""What it reads of one log each time. Nobody could follow more on a console."""
-
-# --- replicas
-
-FAILOVER_POLL_MS: Final = 100
-"""How often the master looks for shards without a leader."""
-
-REPLICA_RESPONSE_MS: Final = 1_000
-"""Replicas that take longer aren't considered as leaders. One answers within milliseconds, unless it is opening."""
-
-POOL_PART_TRANSACTIONS: Final = 200
-"""Transactions in one message from a former leader to the new one: at most 25 MB, usually 30 kB."""
-
-HANDOVER_MS: Final = 5_000
-"""A shard is held for at most this long while its leader hands over. That usually takes 0.1 seconds."""
-
-HANDOVER_POLL_MS: Final = 10
-"""How often the master looks whether the shard is held, and then whether the new leader has its last block."""
-
-FILL_UP_PAUSE_MS: Final = 500
-"""The time between two changes to the number of replicas, so that the shards have joined again by then."""
-
-SCRUB_PAUSE_MS: Final = 24 * 3_600_000
-"""Each replica reads its whole database after it was opened, and once a day."""
-
-SCRUB_ROWS: Final = 500
-"""Rows that are read at once, in about a millisecond."""
-
-SCRUB_REST_FACTOR: Final = 100
-"""The scrubber rests for this many times as long, so it takes a hundredth of a core: a minute for a million rows."""
-
-REPLICA_RETRY_MS: Final = 1_000
-"""A replica that can't catch up, because its leader or the master is away, tries again after this time."""
 
 # --- moving shards
 
@@ -394,29 +269,8 @@ COPIED_BLOCKS_BYTES_MAX: Final = 4 * 2**20
 SNAPSHOTS_MAX: Final = 8
 """The copies of shards that a slave serves at the same time. Each keeps its database from deleting old data."""
 
-SNAPSHOT_IDLE_MS: Final = 30_000
-"""An unused snapshot is released after this time. While it exists, LevelDB can't delete what was overwritten."""
-
 BACKUP_SNAPSHOTS_MAX: Final = SNAPSHOTS_MAX // 2
 """The snapshots that a backup uses at each slave. The others are left to moves and replicas."""
-
-BACKUP_RETRY_MS: Final = 2_000
-"""The rest before a backup starts again: about as long as it takes to replace a leader."""
-
-BACKUP_RESERVE_BYTES: Final = 256 * 2**20
-"""A backup or a restore leaves this much of a disk free: twice what a cluster on that disk needs to accept work."""
-
-BACKUP_LINE_BYTES_MAX: Final = 1_024
-"""A line at the beginning of a backup. The description takes 200 bytes."""
-
-BACKUP_GENESIS_BYTES_MAX: Final = 512 * 2**20
-"""The genesis file in a backup, which is read as a whole. This is enough for five million accounts."""
-
-CLOSE_BEHIND_MS: Final = 250
-"""A copy that can catch up within this time is close enough for the handover. The shard pauses for about as long."""
-
-CATCHING_UP_MS_MAX: Final = 300_000
-"""A copy that isn't close by then never will be: the shard works faster than the copy can follow."""
 
 FOLLOW_INTERVAL_MS: Final = 50
 """How often a copy that is close looks for new blocks: about once an epoch."""

@@ -24,8 +24,10 @@ from rich.progress import (
     TimeElapsedColumn,
 )
 
-from cluster.limits import PROGRESS_REPORT_MS
 from quarkparsec.progress import Step, Track, untracked
+
+PROGRESS_REPORT_MS: Final = 100
+"""How often long work reports how far it is: as often as a bar is drawn."""
 
 REPORT_VARIABLE: Final = "QUARKPARSEC_REPORT_PROGRESS"
 """Set for a process whose launcher reads its reports."""

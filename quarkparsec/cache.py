@@ -11,9 +11,12 @@ cache.
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
-from quarkparsec.limits import SHARDS_AT_EASE
+SHARDS_AT_EASE: Final = 4
+"""A process gives this many shards caches and buffers of full size, about 400 MB each. More shards share the same
+memory."""
+
 
 K = TypeVar("K")
 V = TypeVar("V")

@@ -1,4 +1,6 @@
-"""Every limit on which a decision depends, with its reason. A queue, an input or a wait without a limit is a bug.
+"""The limits that clients meet or that several modules share, each with its reason.
+
+A queue, an input or a wait without a limit is a bug. An inner limit of one module stands in that module.
 
 Those that only JSON-RPC needs are in jsonrpc/limits.py, and those of the processes in cluster/limits.py.
 """
@@ -29,9 +31,6 @@ NONCE_MAX: Final = 2**64 - 2
 
 # --- between processes
 
-HANDSHAKE_FRAME_BYTES_MAX: Final = 256
-"""A hello is 107 bytes and a name. A peer can't make us hold more before it proves who it is."""
-
 FRAME_BYTES_MAX: Final = 32 * 2**20
 """A block of 30 M gas holds at most 7.5 MB of call data. This is four times as much, to leave room for receipts."""
 
@@ -46,54 +45,12 @@ than 8 gas for each of its bytes, even after refunds (EIP-7623), so the gas of a
 OSAKA_TRANSACTION_GAS_MAX: Final = 2**24
 """The highest gas limit of a transaction that a genesis file can set under Osaka (EIP-7825)."""
 
-PEER_NAME_BYTES_MAX: Final = 64
-"""Names look like "slave-0"."""
-
 SUCCESSOR_POLL_MS: Final = 200
 """A search starts over after this delay if a slave was lost whose shards other slaves will lead. That takes about a
 second, and many clients may wait at once."""
 
 CATCH_UP_TIMEOUT_MS: Final = 5_000
 """How long a query waits for a shard to catch up: half of a request's time."""
-
-REARRANGED_POLL_MS: Final = 20
-"""A search starts over after this delay if the slaves disagreed about which slave holds which shard. They all hear of
-a change at nearly the same time."""
-
-# --- several masters
-
-LOG_ENTRIES_MAX: Final = 4_096
-"""Entries that etcd keeps: minutes of full load, and 5 MB for four shards. A master that was away for longer copies
-the chain from the leading one."""
-
-LOG_PART_BYTES: Final = 2**20
-"""The largest piece of an entry. A transaction of etcd may have 1.5 MB."""
-
-LOG_LINES_MAX: Final = 96
-"""Lines about shard groups in one transaction, which may have 128 operations."""
-
-# --- processes on one machine
-
-RESTART_DELAY_MS_MIN: Final = 100
-"""Delay before the first restart of a process that crashed."""
-
-RESTART_DELAY_MS_MAX: Final = 4_000
-"""Longest delay between restarts. A start costs a second of one core, so a process that keeps crashing takes a fifth
-of it."""
-
-RESTART_STEADY_MS: Final = 10_000
-"""A process that runs this long counts as healthy."""
-
-# --- disks
-
-SHARD_RESTART_DELAY_MS: Final = 1_000
-"""Delay before a shard that failed because of a bug is reopened. It doubles with each further failure."""
-
-SHARD_RESTARTS_MAX: Final = 6
-"""After this many failures in a row, about a minute, the shard stays down until its slave restarts."""
-
-SHARD_STEADY_MS: Final = 300_000
-"""A shard that runs this long after it was reopened counts as healthy."""
 
 # --- the gateway
 
@@ -124,53 +81,11 @@ RESUBMISSION_MS: Final = 600_000
 
 # --- state
 
-SHARDS_AT_EASE: Final = 4
-"""A process gives this many shards caches and buffers of full size, about 400 MB each. More shards share the same
-memory."""
-
 TRIE_CACHE_NODES_MAX: Final = 400_000
 """Encoded trie nodes that a shard caches: about 200 MB, the upper levels of some million accounts."""
 
-LIST_SHAPES_MAX: Final = 512
-"""Cached subtrees for the roots of transactions and receipts. The full ones in a block of 5,000 are 330."""
-
-ACCOUNT_CACHE_MAX: Final = 200_000
-"""Accounts that a shard caches: about 60 MB."""
-
-WORD_CACHE_MAX: Final = 100_000
-"""Storage words that a shard caches: about 20 MB. The same holders of a token pay in block after block."""
-
 CODE_CACHE_MAX: Final = 1_000
 """Contract codes that a shard caches: 24 MB if all had the largest size (EIP-170)."""
-
-PROOF_CACHE_NODES_MAX: Final = 10_000
-"""Trie nodes that one proof request caches: enough for all slots that it may ask for."""
-
-PROOF_CHANGES_BYTES_MAX: Final = 2**17
-"""The keys that later blocks have changed, for a proof of an earlier state: 6,000 accounts, or 2,400 slots. Undoing
-them takes up to half a second."""
-
-PROOF_LIGHT_SLOTS_MAX: Final = 32
-"""So many slots are proved in about a millisecond. More are proved in a thread."""
-
-PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
-"""So few of them take some milliseconds, and need no thread."""
-
-BLOOM_ITEMS_MAX: Final = 8_192
-"""Contracts and topics whose bits in a bloom filter are cached: 4 MB. The same ones occur in log after log."""
-
-PRUNED_EPOCHS_MAX: Final = 16
-"""Old epochs whose history is deleted with each new one. So a shortened history shrinks without a pause."""
-
-SWEEP_ENTRIES_MAX: Final = 256
-"""Foreign entries that all shards together rewrite in one epoch after a split. With a million accounts, this takes
-about 40 ms of one core, so epochs stay close to their normal length."""
-
-SWEEP_SCANNED_MAX: Final = 1_024
-"""Entries that they read to find these. Half of them are foreign, unless somebody has chosen the keys."""
-
-GARBAGE_ROWS_MAX: Final = 1_024
-"""Rows that all shards together delete or check with each commit: a few milliseconds of each slave."""
 
 # --- the EVM
 
@@ -183,35 +98,11 @@ STACK_WORDS_MAX: Final = 1024
 CODE_BYTES_MAX: Final = 24_576
 """EIP-170."""
 
-PYTHON_FRAMES_MAX: Final = 100_000
-"""Python's recursion limit where contracts run. Each of 1,024 nested calls takes several frames, and more if it is
-traced. py-evm's dependencies set the same number, so it doesn't matter whether they are loaded."""
-
-PROGRAMS_MAX: Final = 512
-"""Contract codes whose analysis is cached. One takes at most 48 KiB and 160 KB more, so all take 110 MB."""
-
-ENTRIES_MAX: Final = 1_024
-"""Places in one code where frames start or jumps lead. The largest contracts use a few hundred."""
-
 BLOCK_INSTRUCTIONS_MAX: Final = 128
 """Instructions of one compiled block. Compiling it takes about 2 ms, so nothing waits long."""
 
-BLOCK_SOURCE_MAX: Final = 12_000
-"""A block also ends once its source has this many characters, because few instructions can have a very long one."""
-
-CACHED_SOURCE_MAX: Final = 20_000_000
-"""Characters in the sources of all cached blocks. One takes up to 3 bytes when compiled, so 60 MB; a hundred busy
-contracts use less."""
-
-COMPILING_CREDIT_MAX: Final = 1_000_000
-"""Interpreted instructions that can be saved up for compiling. They pay for about 40 ms of it, so no transaction is
-held up for long by what earlier ones have saved."""
-
 UNWATCHED_GAS_MAX: Final = 50_000
 """Gas that a frame may use before it checks the time again: a few milliseconds, whatever it does."""
-
-MODEXP_NUMBER_BYTES_MAX: Final = 1024
-"""EIP-7823: the size of base, exponent and modulus. The longest RSA keys in use have half of it."""
 
 ACCOUNT_NONCE_MAX: Final = 2**64 - 1
 """An account with this nonce can't sign or create anything any more (EIP-2681)."""
@@ -288,185 +179,20 @@ BLOCK_TIME_MS: Final = 250
 """Time in one shard's block for all payments together; light and heavy transactions each have the same. All other
 shards wait for it. A block full of transfers or token transfers takes less than half."""
 
-PAYMENT_GAS_MAX: Final = 25_000
-"""A transaction with at most this gas limit is a payment. It can hardly run any code, and takes a millisecond at
-most."""
-
-SHORT_JOB_PAYMENTS_MAX: Final = 16
-"""So many payments are executed in half a millisecond, and their block is built in two."""
-
-HEAVY_GAS_MIN: Final = 500_000
-"""A transaction with at least this gas limit is heavy. Code that was never compiled may run for a tenth of a
-second."""
-
-CAUTION_MS: Final = 60_000
-"""For this long after a slow epoch, only one shard of each slave executes heavy transactions at a time."""
-
-TRANSACTION_TIME_MS_MAX: Final = 1_000
-"""A transaction that computes longer fails, because all shards wait for it. Useful transactions take less than a
-third of this at the development chain's transaction gas limit."""
-
-ABANDONED_RUNS_MAX: Final = 8
-"""Abandoned runs of a transaction, if each uses all its gas. There may be more of shorter ones. Six can happen to an
-innocent one: it misses its label twice, needs another shard, and lacks something twice before its dry run and once
-afterwards."""
-
 RESPONSE_TIMEOUT_MS: Final = 5_000
 """A shard that is silent for longer is excluded. A busy shard reports every second that it is working."""
-
-WORKING_TIMEOUT_MS: Final = 60_000
-"""A shard that reports that it is working is trusted for this long: ten times what a block may take, for a busy
-machine."""
 
 RESEND_MS: Final = 1_000
 """A message without an answer is repeated after this time. Messages are lost only when a connection breaks, so there
 is no hurry."""
 
-LONG_EPOCH_MS: Final = 500
-"""An epoch that takes this long is followed by epochs without heavy transactions."""
-
-CALM_TRANSACTIONS_MAX: Final = 12
-"""A block with more transactions is busy."""
-
-BUSY_MS_PER_TRANSACTION: Final = 2
-"""For each further one, the next block collects this much longer. So from about a thousand a second, blocks grow."""
-
-BUSY_EPOCH_MS: Final = 150
-"""The longest time for that. Then the fixed costs of four shards take less than a tenth of a core."""
-
-SLOW_EPOCH_MS: Final = 1_000
-"""The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
-shard is back."""
-
-CONFIRMATIONS: Final = 12
-"""Blocks that follow the last transaction quickly: as many as careful clients wait for."""
-
-CONFIRMATION_MS: Final = 250
-"""The pace of these blocks. All of them come before most libraries ask for the second time, after four seconds."""
-
 BLOCK_CANDIDATES_MAX: Final = 8_192
 """Transactions that one block may try. More would not fit in BLOCK_TIME_MS."""
 
-HEAVY_CANDIDATES_MAX: Final = 64
-"""The heavy ones among them. A few use up their time, unless they do little."""
-
-STRAND_LENGTH: Final = 1_024
-"""Transactions in lane 1 that share an executor and its messages. This many cost hardly more than one. All of them
-work on one journal in order anyway, and within a strand nothing waits for an account."""
-
-# --- replicas
-
-FOLLOW_REPORT_MS: Final = 500
-"""How often a follower reports to its leader, besides after each write. So the leader notices what was lost."""
-
-FOLLOWER_ABSENT_MS: Final = 1_500
-"""A follower that has missed three reports may be cut off."""
-
-FOLLOWER_SILENCE_MS: Final = 5_000
-"""A follower that is silent for this long gets no more writes until it reports again."""
-
-UNABLE_REPORTS: Final = 2
-"""A leader that was unable to lead in so many reports in a row, for two seconds, is replaced."""
-
-KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
-"""A leader keeps its last writes for followers that were away for a moment: some seconds at full speed."""
-
-KEPT_WRITES_MAX: Final = 4_096
-"""Writes that a leader keeps for its followers. An epoch has two."""
-
-UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
-"""A follower that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
-
-WRITE_PART_BYTES: Final = 2**20
-"""Larger writes are sent in parts, so that other messages on the connection don't wait for long."""
-
-MAJORITY_TIMEOUT_MS: Final = 2_000
-"""A leader that can't make its block durable on a majority for this long stops, and another replica can lead."""
-
-LEADER_GRACE_MS: Final = 300
-"""A leader may be away for this long: a connection that broke is back by then."""
-
-LEADER_STUCK_MS: Final = 5_000
-"""A leader that is connected, and hasn't joined after this time, is replaced if another replica is as good."""
-
-FIRST_LEADER_GRACE_MS: Final = 1_500
-"""How long a leader may be away after the start of the master, when all slaves connect."""
-
-CALM_MS: Final = 3_000
-"""Once all shards have taken part in the epochs for this long, leaders hand over to the first replicas."""
-
 # --- moving shards
-
-SHARDS_PER_SLAVE_MAX: Final = 128
-"""An active shard takes a thread, a database with about 60 MB of caches, and a few dozen open files."""
-
-MOVE_SILENCE_MS: Final = 15_000
-"""A slave that copies a shard reports every second. After this long without a report, it is considered lost."""
-
-MOVE_HANDOVER_MS: Final = 10_000
-"""A shard doesn't work during the handover. If that takes longer, the shard stays where it was."""
 
 LOAD_BLOCKS: Final = 256
 """Recent root blocks from which a shard's load is computed: at least ten seconds, and a gateway has them cached."""
-
-MOVES_REMEMBERED: Final = 16
-"""Finished moves that operators can still see."""
-
-# --- audits
-
-AUDIT_FINDINGS_MAX: Final = 1_000
-"""Findings that an audit lists. One flipped byte early in a chain can contradict every later block."""
-
-# --- tickets
-
-TICKET_BOUND_MAX: Final = 2**64 - 1
-"""Every ticket is below this, so that tickets fit in 64 bits on disk and in messages."""
-
-TICKETS_RESERVED: Final = 2**20
-"""Tickets that are made durable at once: full pools of 64 shards. A restart skips at most this many, which 64 bits
-allow 10^13 times."""
-
-TICKETS_PER_ROUND: Final = 4_096
-"""Tickets that a broker gets for one epoch: more than the transactions that a full block's gas can pay for."""
-
-TICKETS_LIVE_MAX: Final = 512
-"""Tickets of one shard that run at once: enough to hide the latency to another shard, few enough to finish
-quickly."""
-
-TICKET_ATTEMPTS_MAX: Final = 64
-"""Attempts of one ticket in an epoch. After that, the transaction waits for the next epoch."""
-
-MISSED_RUNS_MAX: Final = 1
-"""Runs under one ticket that may end because something is missing. After the next one, the transaction is dry-run
-instead."""
-
-PREDICTIONS_MAX: Final = 10_000
-"""Functions for which a shard remembers what their calls need of other shards."""
-
-PREDICTION_NEEDS_MAX: Final = 64
-"""Calls that need more are not prediction: they hardly follow a pattern."""
-
-MISSING_MAX: Final = 256
-"""Entries of other shards that one run of a transaction finds missing. Then it stops."""
-
-GROUP_MAX: Final = 64
-"""Transactions that join a leader, who borrows for all of them: enough to make a loan cheap, few enough to run in a
-fraction of an epoch."""
-
-TICKET_REST_MS: Final = 1
-"""The delay before the next attempt, multiplied by the number of attempts. An older ticket needs a few messages to
-finish."""
-
-TICKET_LANE_BUDGET_MS: Final = 200
-"""After this time, no new ticket starts and no undecided one continues, because the whole cluster waits for the
-lane."""
-
-OVERDUE_TICKET_MS: Final = 2_000
-"""One ticket of each shard may continue this much longer, if the lane's time was too short for its transaction
-before. That is enough for a few round trips on a busy machine, and ends before a waiting shard counts as silent."""
-
-EARLY_MESSAGES_MAX: Final = 4_096
-"""Messages about a lane that isn't open here yet. Each shard sends a few before it needs an answer."""
 
 # --- searches
 

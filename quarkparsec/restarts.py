@@ -8,7 +8,17 @@ delay starts again from the beginning.
 
 from __future__ import annotations
 
-from quarkparsec.limits import RESTART_DELAY_MS_MAX, RESTART_DELAY_MS_MIN, RESTART_STEADY_MS
+from typing import Final
+
+RESTART_DELAY_MS_MIN: Final = 100
+"""Delay before the first restart of a process that crashed."""
+
+RESTART_DELAY_MS_MAX: Final = 4_000
+"""Longest delay between restarts. A start costs a second of one core, so a process that keeps crashing takes a fifth
+of it."""
+
+RESTART_STEADY_MS: Final = 10_000
+"""A process that runs this long counts as healthy."""
 
 
 class Restarts:

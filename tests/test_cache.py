@@ -5,8 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.cache import Cache, share_of_room
-from quarkparsec.limits import SHARDS_AT_EASE
+from quarkparsec.cache import SHARDS_AT_EASE, Cache, share_of_room
 
 KEYS = st.integers(0, 9)
 OPERATIONS = st.lists(st.tuples(st.sampled_from(["put", "get", "pop"]), KEYS), max_size=60)

@@ -7,8 +7,12 @@ import itertools
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.limits import RESTART_DELAY_MS_MAX, RESTART_DELAY_MS_MIN, RESTART_STEADY_MS
-from quarkparsec.restarts import Restarts
+from quarkparsec.restarts import (
+    RESTART_DELAY_MS_MAX,
+    RESTART_DELAY_MS_MIN,
+    RESTART_STEADY_MS,
+    Restarts,
+)
 
 SOON = 500.0
 """The lifetime of a process that ended at once."""

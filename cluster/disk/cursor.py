@@ -21,7 +21,16 @@ from time import monotonic, thread_time
 from typing import Any, Final
 
 from cluster.disk.binding import plyvel
-from cluster.limits import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US
+
+SEEK_US: Final = 40
+"""What a seek in a database may take on average. It usually takes 10; LevelDB's own lookup, with the compactions that
+it causes, up to 50."""
+
+SEEK_DELAY_US_MAX: Final = 2_000
+"""If seeks have together taken this much longer, they aren't just meeting cold tables."""
+
+SEEK_REST_FACTOR: Final = 20
+"""For this many times as long, lookups then do without seeks. So the delays take at most 5 % of the time."""
 
 
 class Cursor:

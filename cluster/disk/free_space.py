@@ -12,8 +12,12 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from cluster.limits import DISK_LOOK_MS, DISK_RESERVE_BYTES
+from cluster.limits import DISK_LOOK_MS
 from quarkparsec.errors import DiskFull
+
+DISK_RESERVE_BYTES: Final = 128 * 2**20
+"""A process refuses new work when its disk has less room than this. What it has accepted still fits, and so do
+LevelDB's compactions: the pools of two shards, or the tables that four databases merge at once."""
 
 _MEGABYTE: Final = 2**20
 

@@ -42,10 +42,19 @@ from cluster.disk.cursor import Cursor
 from cluster.disk.durable import make_folder, sync_folder
 from cluster.disk.recovery import recover
 from cluster.disk.write_log import WriteLog
-from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_BUFFER_BYTES_MIN, STORE_CACHE_BYTES
 from quarkparsec.cache import share_of_room
 from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
 from quarkparsec.versions import FORMAT_ROW, check_format
+
+STORE_CACHE_BYTES: Final = 32 * 2**20
+"""Uncompressed blocks that a shard's database caches: the upper levels of a million accounts' tables."""
+
+STORE_BUFFER_BYTES_MAX: Final = 16 * 2**20
+"""Writes that a database collects before it writes a table, and as much again while it writes: a second of full
+load."""
+
+STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
+"""LevelDB's default. Smaller buffers make so many small tables that merging them costs more than they save."""
 
 BLOOM_FILTER_BITS: Final = 10
 

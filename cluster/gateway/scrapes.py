@@ -18,7 +18,7 @@ from typing import Final
 
 from cluster.driver import now_ms
 from cluster.gateway.router import Router
-from cluster.limits import SCRAPE_KEPT_MS, SCRAPE_WAIT_MS
+from cluster.limits import SCRAPE_WAIT_MS
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.metrics.measuring import measure_peer
@@ -26,6 +26,9 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.service import check_budget
 from quarkparsec.wire.member_status import Measurement, Measurements, MemberStatus
+
+SCRAPE_KEPT_MS: Final = 1_000
+"""Scrapes get the same answer for this long, so no number of them is a load for the cluster."""
 
 
 class Scrapes:

@@ -9,10 +9,16 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Final
 
 from rich.console import Console
 
-from cluster.limits import BLOCK_LINES_MAX, BLOCK_POLL_MS
+BLOCK_POLL_MS: Final = 250
+"""How often the launcher asks for new blocks."""
+
+BLOCK_LINES_MAX: Final = 10
+"""Lines about blocks that it prints at once. After that, there is one a second."""
+
 
 Block = Mapping[str, str]
 """A member of the answer of `admin_getBlocks`."""

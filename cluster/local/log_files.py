@@ -25,8 +25,16 @@ from typing import Any, Final, TextIO
 
 from rich.console import Console
 
-from cluster.limits import CONSOLE_WAIT_MS, LOG_FILE_BYTES_MAX, LOG_READ_BYTES_MAX
 from cluster.logs import INDENT, LEVELS, LogLine, LogOptions, level_of
+
+LOG_FILE_BYTES_MAX: Final = 8 * 2**20
+"""A log file, and as much again for the one before it: 100,000 lines in all."""
+
+CONSOLE_WAIT_MS: Final = 1_000
+"""A console that takes nothing for this long isn't being read. The log files still have everything."""
+
+LOG_READ_BYTES_MAX: Final = 2**18
+"""What the launcher reads of one log each time. Nobody could follow more on a console."""
 
 
 class LogFile:

@@ -12,10 +12,12 @@ from urllib.parse import urljoin
 import aiohttp
 import orjson
 
-from cluster.limits import CONNECT_TIMEOUT_MS
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE
+
+CONNECT_TIMEOUT_MS: Final = 2_000
+"""A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""
 
 CALLS_PER_BATCH: Final = 100
 """Every node accepts a batch of this size."""

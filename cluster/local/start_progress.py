@@ -8,8 +8,10 @@ from typing import Final
 
 from rich.console import Console
 
-from cluster.limits import PROGRESS_LINE_MS
 from cluster.progress import Bars, StageProgress
+
+PROGRESS_LINE_MS: Final = 5_000
+"""How often a launcher without a terminal prints a line about the progress of a start."""
 
 
 class StartProgress:

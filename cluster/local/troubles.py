@@ -17,8 +17,10 @@ from rich.console import Console
 
 from cluster import ROOT
 from cluster.advice import IS_INSTALLED, as_typed
-from cluster.limits import TROUBLE_POLL_MS
 from quarkparsec.shard.failure import REPAIR_SCRIPT
+
+TROUBLE_POLL_MS: Final = 2_000
+"""How often the launcher checks the cluster. It prints a problem that it sees twice in a row."""
 
 View = dict[str, Any]
 

@@ -22,7 +22,6 @@ from rich.console import Console
 from cluster import ROOT, exit_status
 from cluster.exit_status import ProcessExit
 from cluster.lifeline import tied_environment
-from cluster.limits import LOG_POLL_MS, STOP_TIMEOUT_MS
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import LogFile, print_record
 from cluster.local.start_progress import StartProgress
@@ -30,6 +29,12 @@ from cluster.logs import LogOptions
 from cluster.progress import REPORT_VARIABLE, parse_progress
 from cluster.system_errors import explain
 from quarkparsec.restarts import Restarts
+
+STOP_TIMEOUT_MS: Final = 10_000
+"""A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
+
+LOG_POLL_MS: Final = 250
+"""How often the launcher looks for new lines in the logs of its processes."""
 
 
 class Child(NamedTuple):

@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS, LOG_READ_MAX, STANDBY_WAIT_MS
+from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from cluster.master.etcd import (
     Etcd,
     Pair,
@@ -42,6 +42,12 @@ from quarkparsec.root.root_log import (
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Hash32
 from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, check_format
+
+STANDBY_WAIT_MS: Final = 1_000
+"""How long a standby waits for changes of the log. Then it looks again, in case they were lost."""
+
+LOG_READ_MAX: Final = 3
+"""Entries that are read at once. Each may have 1 MB, and before 3.4.17, a reply of etcd has at most 4 MB."""
 
 
 class Deposed(Unavailable):

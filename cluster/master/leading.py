@@ -23,12 +23,7 @@ from cluster.bus.connection import Connection
 from cluster.disk.free_space import shortage
 from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.identity import Identity
-from cluster.limits import (
-    CLOCK_READ_MS,
-    DISK_LOOK_MS,
-    MAKE_READY_MS,
-    STRANGE_SLAVES_MAX,
-)
+from cluster.limits import DISK_LOOK_MS
 from cluster.master.dev_orders import DevOrders
 from cluster.master.etcd_log import Deposed
 from cluster.master.health import HealthMonitor
@@ -87,6 +82,15 @@ from quarkparsec.wire.root_queries import (
     WentBack,
 )
 from quarkparsec.wire.session import Peer, Role
+
+STRANGE_SLAVES_MAX: Final = 16
+"""Slaves that are connected to the master and wait to be added. Operators add one at a time."""
+
+CLOCK_READ_MS: Final = 500
+"""How often the master reads the wall clock. If the clock is set, block timestamps follow within their resolution."""
+
+MAKE_READY_MS: Final = 2_000
+"""The time for the slaves to prepare for a split. Writing a few megabytes takes 0.1 seconds."""
 
 log = logging.getLogger("master")
 

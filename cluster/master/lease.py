@@ -11,10 +11,13 @@ import contextlib
 from collections.abc import Callable
 from typing import Final
 
-from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS, LEASE_S
+from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from cluster.master.etcd import Etcd, get, put, was_created
 from cluster.master.etcd_log import Claim, Deposed
 from quarkparsec.errors import Rejected, Unavailable
+
+LEASE_S: Final = 2
+"""etcd forgets a master that hasn't renewed its lease for this long. The least that etcd grants by default."""
 
 _MARGIN_MS: Final = 100
 """A master stops this much before its lease ends, in case its clock is slower than etcd's."""

@@ -14,13 +14,6 @@ from typing import Final
 
 from cluster.bus.connection import Connection
 from cluster.driver import Driver, now_ms
-from cluster.limits import (
-    FAILOVER_POLL_MS,
-    FILL_UP_PAUSE_MS,
-    HANDOVER_MS,
-    HANDOVER_POLL_MS,
-    REPLICA_RESPONSE_MS,
-)
 from cluster.master.moves import MasterMoves
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.root.failover.eligibility import Eligibility
@@ -30,6 +23,21 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import ReadReplica, ReplicaState
+
+FAILOVER_POLL_MS: Final = 100
+"""How often the master looks for shards without a leader."""
+
+REPLICA_RESPONSE_MS: Final = 1_000
+"""Replicas that take longer aren't considered as leaders. One answers within milliseconds, unless it is opening."""
+
+HANDOVER_MS: Final = 5_000
+"""A shard is held for at most this long while its leader hands over. That usually takes 0.1 seconds."""
+
+HANDOVER_POLL_MS: Final = 10
+"""How often the master looks whether the shard is held, and then whether the new leader has its last block."""
+
+FILL_UP_PAUSE_MS: Final = 500
+"""The time between two changes to the number of replicas, so that the shards have joined again by then."""
 
 log = logging.getLogger("master")
 

@@ -22,7 +22,6 @@ from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore
 from cluster.driver import now_ms
 from cluster.identity import Identity
-from cluster.limits import GIVE_WAY_MS, STANDBY_POLL_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
@@ -32,6 +31,12 @@ from quarkparsec.errors import DiskFull, Unavailable
 from quarkparsec.root.failover.master_failover import CopyChain, Wait
 from quarkparsec.root.log_follower import LogFollower
 from quarkparsec.root.root_log import Position
+
+STANDBY_POLL_MS: Final = 100
+"""How often a master that doesn't lead looks for new entries while there are some."""
+
+GIVE_WAY_MS: Final = 3_000
+"""How long a master whose disk is nearly full lets others take over, once nobody leads. They need a second."""
 
 log = logging.getLogger("standby")
 

@@ -18,7 +18,7 @@ import msgspec
 
 from cluster.bus.connection import Credentials
 from cluster.bus.links import SlaveLinks
-from cluster.limits import LANE_ITEMS_MAX, RECONNECT_DELAY_MS
+from cluster.limits import RECONNECT_DELAY_MS
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.root.topology import Topology
@@ -26,6 +26,9 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.session import Peer, Role
+
+LANE_ITEMS_MAX: Final = 128
+"""Messages between shards in one frame. This many of the largest transactions fill half of a frame."""
 
 
 class LaneLinks:

@@ -23,7 +23,7 @@ from typing import Final
 
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
-from cluster.limits import DISK_LOOK_MS, REPLICA_RETRY_MS
+from cluster.limits import DISK_LOOK_MS
 from cluster.slave.follower_host import FollowerHost
 from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
@@ -32,6 +32,9 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.replication import FollowerReport
+
+REPLICA_RETRY_MS: Final = 1_000
+"""A replica that can't catch up, because its leader or the master is away, tries again after this time."""
 
 log = logging.getLogger("replica")
 

@@ -61,6 +61,7 @@ from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall, TraceTransactions
 
 RECEIVED_BYTES_MAX: Final = 65_536
+"""Bytes that are read from a socket at once."""
 
 NICENESS: Final = 5
 """While all cores are busy, a sandbox gets a third as much time as each normal process."""

@@ -17,10 +17,19 @@ from itertools import islice
 from typing import Final
 
 from cluster.driver import now_ms
-from cluster.limits import DISK_LOOK_MS, SCRUB_PAUSE_MS, SCRUB_REST_FACTOR, SCRUB_ROWS
+from cluster.limits import DISK_LOOK_MS
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.errors import Unavailable
 from quarkparsec.store import Reader
+
+SCRUB_PAUSE_MS: Final = 24 * 3_600_000
+"""Each replica reads its whole database after it was opened, and once a day."""
+
+SCRUB_ROWS: Final = 500
+"""Rows that are read at once, in about a millisecond."""
+
+SCRUB_REST_FACTOR: Final = 100
+"""The scrubber rests for this many times as long, so it takes a hundredth of a core: a minute for a million rows."""
 
 LAST: Final = b"\xff"
 

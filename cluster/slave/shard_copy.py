@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.limits import CATCHING_UP_MS_MAX, CLOSE_BEHIND_MS, FOLLOW_INTERVAL_MS
+from cluster.limits import FOLLOW_INTERVAL_MS
 from cluster.slave.pooled import to_candidates
 from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
@@ -41,6 +41,12 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.moves import CopyProgress, MoveId, MoveStage
 from quarkparsec.wire.queries import Encoded
 from quarkparsec.wire.root_queries import ReadRootBlock
+
+CLOSE_BEHIND_MS: Final = 250
+"""A copy that can catch up within this time is close enough for the handover. The shard pauses for about as long."""
+
+CATCHING_UP_MS_MAX: Final = 300_000
+"""A copy that isn't close by then never will be: the shard works faster than the copy can follow."""
 
 Response = TypeVar("Response")
 SendRequest = Callable[[Message], Awaitable[Message]]

@@ -26,7 +26,6 @@ from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
 from cluster.identity import Identity
-from cluster.limits import POOL_PART_TRANSACTIONS
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.down_shards import DownShards
 from cluster.slave.open_shard import OpenShard
@@ -50,6 +49,9 @@ from quarkparsec.wire.member_status import (
     ReplicaStage,
 )
 from quarkparsec.wire.replication import FollowerReport, PoolPassedOn
+
+POOL_PART_TRANSACTIONS: Final = 200
+"""Transactions in one message from a former leader to the new one: at most 25 MB, usually 30 kB."""
 
 log = logging.getLogger("slave")
 

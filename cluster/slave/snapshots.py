@@ -13,12 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Final, NamedTuple, TypeVar
 
 from cluster.disk.leveldb import LevelDBReader
-from cluster.limits import (
-    COPIED_BLOCKS_BYTES_MAX,
-    COPIED_ROWS_BYTES,
-    SNAPSHOT_IDLE_MS,
-    SNAPSHOTS_MAX,
-)
+from cluster.limits import COPIED_BLOCKS_BYTES_MAX, COPIED_ROWS_BYTES, SNAPSHOTS_MAX
 from cluster.slave.pooled import to_pooled
 from cluster.slave.shard_host import ShardHost
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -37,6 +32,9 @@ from quarkparsec.wire.copies import (
     pack_rows,
 )
 from quarkparsec.wire.moves import MoveId
+
+SNAPSHOT_IDLE_MS: Final = 30_000
+"""An unused snapshot is released after this time. While it exists, LevelDB can't delete what was overwritten."""
 
 Response = TypeVar("Response")
 _END: Final = b"\xff"

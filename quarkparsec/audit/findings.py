@@ -11,8 +11,10 @@ from types import TracebackType
 from typing import Final, Literal, NamedTuple
 
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.limits import AUDIT_FINDINGS_MAX
 from quarkparsec.types import Epoch, ShardId
+
+AUDIT_FINDINGS_MAX: Final = 1_000
+"""Findings that an audit lists. One flipped byte early in a chain can contradict every later block."""
 
 Check = Literal["root chain", "block", "legs", "state", "supply", "replay"]
 

@@ -32,11 +32,21 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from quarkparsec.limits import MISSED_RUNS_MAX, TICKET_ATTEMPTS_MAX, TICKET_REST_MS
 from quarkparsec.types import Recipient, ShardId, ShardKey
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.lanes import Outgoing
+
+TICKET_ATTEMPTS_MAX: Final = 64
+"""Attempts of one ticket in an epoch. After that, the transaction waits for the next epoch."""
+
+MISSED_RUNS_MAX: Final = 1
+"""Runs under one ticket that may end because something is missing. After the next one, the transaction is dry-run
+instead."""
+
+TICKET_REST_MS: Final = 1
+"""The delay before the next attempt, multiplied by the number of attempts. An older ticket needs a few messages to
+finish."""
 
 
 class AgentStage(Enum):

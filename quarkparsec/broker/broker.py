@@ -22,11 +22,19 @@ from typing import Any, Final
 
 from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
 from quarkparsec.broker.ticket_machine import numbers
-from quarkparsec.limits import OVERDUE_TICKET_MS, RESEND_MS, TICKETS_LIVE_MAX
+from quarkparsec.limits import RESEND_MS
 from quarkparsec.types import ShardId, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import Tickets
 from quarkparsec.wire.lanes import Outgoing
+
+TICKETS_LIVE_MAX: Final = 512
+"""Tickets of one shard that run at once: enough to hide the latency to another shard, few enough to finish
+quickly."""
+
+OVERDUE_TICKET_MS: Final = 2_000
+"""One ticket of each shard may continue this much longer, if the lane's time was too short for its transaction
+before. That is enough for a few round trips on a busy machine, and ends before a waiting shard counts as silent."""
 
 
 @dataclass(slots=True)

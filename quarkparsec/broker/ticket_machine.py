@@ -17,11 +17,18 @@ Source: PArSEC's ticket machine, whose brokers get blocks of 1,000 numbers each.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from quarkparsec.errors import Rejected, Unavailable, invariant
-from quarkparsec.limits import TICKET_BOUND_MAX, TICKETS_RESERVED
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Tickets
+
+TICKET_BOUND_MAX: Final = 2**64 - 1
+"""Every ticket is below this, so that tickets fit in 64 bits on disk and in messages."""
+
+TICKETS_RESERVED: Final = 2**20
+"""Tickets that are made durable at once: full pools of 64 shards. A restart skips at most this many, which 64 bits
+allow 10^13 times."""
 
 
 def numbers(tickets: Tickets) -> range:

@@ -20,8 +20,10 @@ from typing import Final, NamedTuple
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import BLOOM_ITEMS_MAX
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient
+
+BLOOM_ITEMS_MAX: Final = 8_192
+"""Contracts and topics whose bits in a bloom filter are cached: 4 MB. The same ones occur in log after log."""
 
 TOPICS_MAX: Final = 4
 """LOG4 is the log instruction with the most topics."""

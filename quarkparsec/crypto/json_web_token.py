@@ -15,6 +15,7 @@ import msgspec
 from quarkparsec.errors import MALFORMED, InvalidInput
 
 AGE_S_MAX: Final = 60
+"""How far the time in a token may be from ours, as in the engine API."""
 
 _HEADER: Final = b'{"alg":"HS256","typ":"JWT"}'
 

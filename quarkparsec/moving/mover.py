@@ -23,7 +23,6 @@ from typing import Any, Final, get_args
 
 from quarkparsec.effects import Tick, WakeAt
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import MOVE_HANDOVER_MS, MOVE_SILENCE_MS, MOVES_REMEMBERED
 from quarkparsec.moving.plan import Fleet, check_drain, check_move, next_of_drain
 from quarkparsec.moving.states import (
     AwaitingArrival,
@@ -67,6 +66,15 @@ from quarkparsec.wire.moves import (
     PoolClosed,
 )
 from quarkparsec.wire.operations import DrainView, Moves
+
+MOVE_SILENCE_MS: Final = 15_000
+"""A slave that copies a shard reports every second. After this long without a report, it is considered lost."""
+
+MOVE_HANDOVER_MS: Final = 10_000
+"""A shard doesn't work during the handover. If that takes longer, the shard stays where it was."""
+
+MOVES_REMEMBERED: Final = 16
+"""Finished moves that operators can still see."""
 
 
 class Mover:

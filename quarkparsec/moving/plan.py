@@ -12,9 +12,11 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import SHARDS_PER_SLAVE_MAX
 from quarkparsec.root.topology import Move, Topology
 from quarkparsec.types import ShardId
+
+SHARDS_PER_SLAVE_MAX: Final = 128
+"""An active shard takes a thread, a database with about 60 MB of caches, and a few dozen open files."""
 
 # --- possible moves
 

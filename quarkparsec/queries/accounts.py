@@ -10,7 +10,6 @@ from msgspec import Struct
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import PROOF_LIGHT_CHANGES_BYTES_MAX, PROOF_LIGHT_SLOTS_MAX
 from quarkparsec.queries.query import (
     AccountQuery,
     KeyQuery,
@@ -27,6 +26,12 @@ from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
 from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
+
+PROOF_LIGHT_SLOTS_MAX: Final = 32
+"""So many slots are proved in about a millisecond. More are proved in a thread."""
+
+PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
+"""So few bytes of later changes take some milliseconds, and need no thread."""
 
 READ_ACCOUNTS_MAX: Final = 200
 """Accounts in one `ReadAccounts`. Each takes two seeks, while the slave's shards wait."""

@@ -14,7 +14,6 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import invariant
-from quarkparsec.limits import FOLLOW_REPORT_MS
 from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
 from quarkparsec.shard.blocks.rows import FOLLOWED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
@@ -33,6 +32,9 @@ from quarkparsec.wire.replication import (
     encode_reached,
     unpack_batch,
 )
+
+FOLLOW_REPORT_MS: Final = 500
+"""How often a follower reports to its leader, besides after each write. So the leader notices what was lost."""
 
 
 class FellBehind(NamedTuple):

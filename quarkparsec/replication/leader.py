@@ -18,7 +18,6 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.effects import Machine, Persist, Persisted
 from quarkparsec.errors import Unavailable, invariant
-from quarkparsec.limits import FOLLOWER_ABSENT_MS, MAJORITY_TIMEOUT_MS
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.stream import Progress, WriteStream
 from quarkparsec.root.topology import ShardGroup
@@ -29,6 +28,12 @@ from quarkparsec.store import Batch, Reader
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Seal
 from quarkparsec.wire.replication import AppliedPosition, FollowerReport, StreamId
+
+FOLLOWER_ABSENT_MS: Final = 1_500
+"""A follower that has missed three reports may be cut off."""
+
+MAJORITY_TIMEOUT_MS: Final = 2_000
+"""A leader that can't make its block durable on a majority for this long stops, and another replica can lead."""
 
 _ALONE: Final = "it can't reach a majority of its replicas"
 

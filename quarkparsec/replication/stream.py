@@ -16,14 +16,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import invariant
-from quarkparsec.limits import (
-    FOLLOWER_SILENCE_MS,
-    KEPT_WRITES_BYTES_MAX,
-    KEPT_WRITES_MAX,
-    RESEND_MS,
-    UNCONFIRMED_BYTES_MAX,
-    WRITE_PART_BYTES,
-)
+from quarkparsec.limits import RESEND_MS
 from quarkparsec.replication.applied_position import applied_position_after
 from quarkparsec.store import Batch
 from quarkparsec.types import Epoch, ShardId
@@ -38,6 +31,21 @@ from quarkparsec.wire.replication import (
     Write,
     pack_batch,
 )
+
+FOLLOWER_SILENCE_MS: Final = 5_000
+"""A follower that is silent for this long gets no more writes until it reports again."""
+
+KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
+"""A leader keeps its last writes for followers that were away for a moment: some seconds at full speed."""
+
+KEPT_WRITES_MAX: Final = 4_096
+"""Writes that a leader keeps for its followers. An epoch has two."""
+
+UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
+"""A follower that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
+
+WRITE_PART_BYTES: Final = 2**20
+"""Larger writes are sent in parts, so that other messages on the connection don't wait for long."""
 
 
 class ToFollower(NamedTuple):

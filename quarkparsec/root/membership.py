@@ -19,10 +19,14 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from quarkparsec.effects import Effects
-from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS, WORKING_TIMEOUT_MS
+from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root.states import Excluded, Joined
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
+
+WORKING_TIMEOUT_MS: Final = 60_000
+"""A shard that reports that it is working is trusted for this long: ten times what a block may take, for a busy
+machine."""
 
 NO_JOIN_ATTEMPT: Final = wire.JoinAttempt(0, 0)
 """Earlier than any shard's first join attempt."""

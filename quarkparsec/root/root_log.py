@@ -32,11 +32,6 @@ import msgspec
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, Corrupt
-from quarkparsec.limits import (
-    LOG_ENTRIES_MAX,
-    LOG_LINES_MAX,
-    LOG_PART_BYTES,
-)
 from quarkparsec.root.store import (
     HEAD_ROW,
     POSITION_ROW,
@@ -49,6 +44,16 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, MemoryStore, Reader
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FORMAT_MARK
+
+LOG_ENTRIES_MAX: Final = 4_096
+"""Entries that etcd keeps: minutes of full load, and 5 MB for four shards. A master that was away for longer copies
+the chain from the leading one."""
+
+LOG_PART_BYTES: Final = 2**20
+"""The largest piece of an entry. A transaction of etcd may have 1.5 MB."""
+
+LOG_LINES_MAX: Final = 96
+"""Lines about shard groups in one transaction, which may have 128 operations."""
 
 LEADER: Final = "leader"
 FORMAT: Final = "format"

@@ -30,17 +30,6 @@ from quarkparsec.broker.ticket_machine import TicketMachine
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects
-from quarkparsec.limits import (
-    BUSY_EPOCH_MS,
-    BUSY_MS_PER_TRANSACTION,
-    CALM_TRANSACTIONS_MAX,
-    CAUTION_MS,
-    CONFIRMATION_MS,
-    CONFIRMATIONS,
-    LONG_EPOCH_MS,
-    SLOW_EPOCH_MS,
-    TICKETS_PER_ROUND,
-)
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.development.miner import DevMiner
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -50,6 +39,34 @@ from quarkparsec.root.store import tickets_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import Round, Tickets, Work
+
+CAUTION_MS: Final = 60_000
+"""For this long after a slow epoch, only one shard of each slave executes heavy transactions at a time."""
+
+LONG_EPOCH_MS: Final = 500
+"""An epoch that takes this long is followed by epochs without heavy transactions."""
+
+CALM_TRANSACTIONS_MAX: Final = 12
+"""A block with more transactions is busy."""
+
+BUSY_MS_PER_TRANSACTION: Final = 2
+"""For each further one, the next block collects this much longer. So from about a thousand a second, blocks grow."""
+
+BUSY_EPOCH_MS: Final = 150
+"""The longest time for that. Then the fixed costs of four shards take less than a tenth of a core."""
+
+SLOW_EPOCH_MS: Final = 1_000
+"""The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
+shard is back."""
+
+CONFIRMATIONS: Final = 12
+"""Blocks that follow the last transaction quickly: as many as careful clients wait for."""
+
+CONFIRMATION_MS: Final = 250
+"""The pace of these blocks. All of them come before most libraries ask for the second time, after four seconds."""
+
+TICKETS_PER_ROUND: Final = 4_096
+"""Tickets that a broker gets for one epoch: more than the transactions that a full block's gas can pay for."""
 
 
 class Pace:

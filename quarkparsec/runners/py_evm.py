@@ -21,7 +21,10 @@ from contextlib import contextmanager
 from importlib.util import find_spec, module_from_spec
 from typing import Final
 
-from quarkparsec.limits import PYTHON_FRAMES_MAX
+PYTHON_FRAMES_MAX: Final = 100_000
+"""Python's recursion limit where contracts run. Each of 1,024 nested calls takes several frames, and more if it is
+traced. py-evm's dependencies set the same number, so it doesn't matter whether they are loaded."""
+
 
 __all__ = [
     "CANCUN_OPCODES",

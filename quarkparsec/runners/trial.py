@@ -17,8 +17,12 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.limits import ABANDONED_RUNS_MAX
 from quarkparsec.types import Gas
+
+ABANDONED_RUNS_MAX: Final = 8
+"""Abandoned runs of a transaction, if each uses all its gas. There may be more of shorter ones. Six can happen to an
+innocent one: it misses its label twice, needs another shard, and lacks something twice before its dry run and once
+afterwards."""
 
 OutOfTime = Callable[[], bool]
 """Whether a run has used up its time."""

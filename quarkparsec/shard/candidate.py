@@ -8,15 +8,22 @@ for each (`lanes/block_time.py`).
 from __future__ import annotations
 
 from enum import Enum, IntEnum, auto
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.limits import HEAVY_GAS_MIN, PAYMENT_GAS_MAX
 from quarkparsec.types import Gas, Hash32, ShardKey
 from quarkparsec.wire.borrowing import Need
+
+PAYMENT_GAS_MAX: Final = 25_000
+"""A transaction with at most this gas limit is a payment. It can hardly run any code, and takes a millisecond at
+most."""
+
+HEAVY_GAS_MIN: Final = 500_000
+"""A transaction with at least this gas limit is heavy. Code that was never compiled may run for a tenth of a
+second."""
 
 
 class DryRun(Enum):

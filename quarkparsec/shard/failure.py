@@ -19,8 +19,16 @@ from errno import ENOSPC
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import Corrupt, DiskFull, Incompatible, Unavailable
-from quarkparsec.limits import SHARD_RESTART_DELAY_MS, SHARD_RESTARTS_MAX, SHARD_STEADY_MS
 from quarkparsec.types import ShardId
+
+SHARD_RESTART_DELAY_MS: Final = 1_000
+"""Delay before a shard that failed because of a bug is reopened. It doubles with each further failure."""
+
+SHARD_RESTARTS_MAX: Final = 6
+"""After this many failures in a row, about a minute, the shard stays down until its slave restarts."""
+
+SHARD_STEADY_MS: Final = 300_000
+"""A shard that runs this long after it was reopened counts as healthy."""
 
 REPAIR_SCRIPT: Final = "scripts/repair.py"
 

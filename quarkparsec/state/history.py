@@ -14,9 +14,9 @@ from bisect import bisect_left
 from collections.abc import Iterator, Mapping
 from heapq import merge
 from itertools import accumulate, islice
+from typing import Final
 
 from quarkparsec.codec import rlp
-from quarkparsec.limits import PRUNED_EPOCHS_MAX
 from quarkparsec.state.stored import decode_flat_keys, read_oldest
 from quarkparsec.state.tables import (
     CHANGED,
@@ -31,6 +31,9 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.store import Batch, Reader, prefix_stop
 from quarkparsec.types import Epoch
+
+PRUNED_EPOCHS_MAX: Final = 16
+"""Old epochs whose history is deleted with each new one. So a shortened history shrinks without a pause."""
 
 
 def value_as_of(reader: Reader, key: bytes, epoch: Epoch) -> bytes | None:

@@ -14,9 +14,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.limits import MISSING_MAX
 from quarkparsec.types import LockType
 from quarkparsec.wire.borrowing import Need
+
+MISSING_MAX: Final = 256
+"""Entries of other shards that one run of a transaction finds missing. Then it stops."""
 
 
 class KeysNeeded(QuarkparsecError):

@@ -8,12 +8,11 @@ Only the latest tries are stored. For an earlier state, the nodes that differ ar
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import PrunedHistory
-from quarkparsec.limits import PROOF_CACHE_NODES_MAX, PROOF_CHANGES_BYTES_MAX
 from quarkparsec.state.account import Account
 from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
@@ -23,6 +22,13 @@ from quarkparsec.store import Batch, Reader
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import Hash32, Recipient, Slot
+
+PROOF_CACHE_NODES_MAX: Final = 10_000
+"""Trie nodes that one proof request caches: enough for all slots that it may ask for."""
+
+PROOF_CHANGES_BYTES_MAX: Final = 2**17
+"""The keys that later blocks have changed, for a proof of an earlier state: 6,000 accounts, or 2,400 slots. Undoing
+them takes up to half a second."""
 
 
 class Proof(NamedTuple):

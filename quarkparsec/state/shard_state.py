@@ -23,12 +23,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache, share_of_room
 from quarkparsec.errors import Corrupt, invariant
-from quarkparsec.limits import (
-    ACCOUNT_CACHE_MAX,
-    CODE_CACHE_MAX,
-    TRIE_CACHE_NODES_MAX,
-    WORD_CACHE_MAX,
-)
+from quarkparsec.limits import CODE_CACHE_MAX, TRIE_CACHE_NODES_MAX
 from quarkparsec.progress import Track, untracked
 from quarkparsec.state import history
 from quarkparsec.state.account import Account, delegate_of
@@ -77,6 +72,12 @@ from quarkparsec.types import (
     home_key,
 )
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+
+ACCOUNT_CACHE_MAX: Final = 200_000
+"""Accounts that a shard caches: about 60 MB."""
+
+WORD_CACHE_MAX: Final = 100_000
+"""Storage words that a shard caches: about 20 MB. The same holders of a token pay in block after block."""
 
 
 class SealedState(NamedTuple):

@@ -13,7 +13,6 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final, NamedTuple
 
-from quarkparsec.limits import SWEEP_ENTRIES_MAX, SWEEP_SCANNED_MAX
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import decode_account, read_code
@@ -21,6 +20,13 @@ from quarkparsec.state.tables import ACCOUNT, account_key
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
+
+SWEEP_ENTRIES_MAX: Final = 256
+"""Foreign entries that all shards together rewrite in one epoch after a split. With a million accounts, this takes
+about 40 ms of one core, so epochs stay close to their normal length."""
+
+SWEEP_SCANNED_MAX: Final = 1_024
+"""Entries that they read to find these. Half of them are foreign, unless somebody has chosen the keys."""
 
 FIRST: Final = Recipient(bytes(RECIPIENT_BYTES))
 """Where a sweep starts."""

@@ -15,11 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
-from typing import NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.limits import BLOCK_CANDIDATES_MAX, LIST_SHAPES_MAX
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.trie.nodes import (
     BRANCH_WIDTH,
     EMPTY,
@@ -36,6 +36,9 @@ from quarkparsec.trie.nodes import (
     shared_length,
 )
 from quarkparsec.types import Hash32
+
+LIST_SHAPES_MAX: Final = 512
+"""Cached subtrees for the roots of transactions and receipts. The full ones in a block of 5,000 are 330."""
 
 Item = tuple[bytes, bytes]
 """The nibbles of a whole key, and its value."""

@@ -23,10 +23,16 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput, InvariantBroken, Rejected, invariant
-from quarkparsec.limits import FRAME_BYTES_MAX, HANDSHAKE_FRAME_BYTES_MAX, PEER_NAME_BYTES_MAX
+from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.types import Hash32
 from quarkparsec.versions import OUR_VERSIONS, Versions
 from quarkparsec.wire.frames import FrameAuthenticator, FrameBuffer, frame
+
+HANDSHAKE_FRAME_BYTES_MAX: Final = 256
+"""A hello is 107 bytes and a name. A peer can't make us hold more before it proves who it is."""
+
+PEER_NAME_BYTES_MAX: Final = 64
+"""Names look like "slave-0"."""
 
 MAGIC: Final = b"QPRS"
 NONCE_BYTES: Final = 32

@@ -27,9 +27,9 @@ from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.commands.loadtest.workload import Workload
-from cluster.limits import STOP_TIMEOUT_MS
 from cluster.local.layout import DEVNET
 from cluster.local.rpc_client import CALLS_PER_BATCH, RpcClient
+from cluster.local.watchdog import STOP_TIMEOUT_MS
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import SHARDS_MAX

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.limits import HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX, STRANGE_SLAVES_MAX
+from cluster.limits import HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX
+from cluster.master.leading import STRANGE_SLAVES_MAX
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.envelope import NOTICE, Envelope, Message, encode_envelope

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.audit.findings import Finding, Findings
+from quarkparsec.audit.findings import AUDIT_FINDINGS_MAX, Finding, Findings
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
-from quarkparsec.limits import AUDIT_FINDINGS_MAX
 from quarkparsec.types import Epoch, ShardId
 
 

@@ -11,13 +11,15 @@ from typing import Any
 import pytest
 
 from quarkparsec.broker.agent import (
+    MISSED_RUNS_MAX,
+    TICKET_ATTEMPTS_MAX,
+    TICKET_REST_MS,
     TRANSITIONS,
     Agent,
     AgentStage,
     TicketedTransaction,
     TicketEnding,
 )
-from quarkparsec.limits import MISSED_RUNS_MAX, TICKET_ATTEMPTS_MAX, TICKET_REST_MS
 from quarkparsec.types import Recipient, ShardId, ShardKey, shard_of
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need

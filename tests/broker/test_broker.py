@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
-from quarkparsec.broker.broker import Broker
-from quarkparsec.limits import OVERDUE_TICKET_MS, RESEND_MS, TICKETS_LIVE_MAX
+from quarkparsec.broker.broker import OVERDUE_TICKET_MS, TICKETS_LIVE_MAX, Broker
+from quarkparsec.limits import RESEND_MS
 from quarkparsec.types import Recipient, ShardId, ShardKey, shard_of
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets

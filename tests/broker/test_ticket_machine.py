@@ -6,9 +6,13 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from quarkparsec.broker.ticket_machine import TicketMachine, numbers
+from quarkparsec.broker.ticket_machine import (
+    TICKET_BOUND_MAX,
+    TICKETS_RESERVED,
+    TicketMachine,
+    numbers,
+)
 from quarkparsec.errors import InvariantBroken, Rejected, Unavailable
-from quarkparsec.limits import TICKET_BOUND_MAX, TICKETS_RESERVED
 from quarkparsec.root.store import RootStore, term_batch, tickets_batch
 from quarkparsec.store import Batch, MemoryStore
 from quarkparsec.types import ShardId

@@ -12,8 +12,8 @@ import yaml
 
 from cluster import ROOT
 from cluster.commands.entry import main
-from cluster.limits import STOP_TIMEOUT_MS
 from cluster.local import launcher
+from cluster.local.watchdog import STOP_TIMEOUT_MS
 
 DEPLOY: Final = ROOT / "cluster" / "deploy"
 

@@ -12,7 +12,7 @@ from typing import Final
 
 from eth_account.signers.local import LocalAccount
 
-from quarkparsec.limits import CONFIRMATION_MS
+from quarkparsec.root.schedule import CONFIRMATION_MS
 from tests.faults.test_kill import check_books, pending_fees, wait_for_progress
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS, Crowd, Node

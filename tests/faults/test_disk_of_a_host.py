@@ -14,7 +14,7 @@ from typing import Final
 
 import pytest
 
-from cluster.limits import DISK_RESERVE_BYTES
+from cluster.disk.free_space import DISK_RESERVE_BYTES
 from tests.faults.disk_image import DiskImage, mounted_image, run, try_unmount
 from tests.faults.rounds import Rounds
 from tests.faults.test_full_disk import fill

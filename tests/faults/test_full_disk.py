@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from eth_account.signers.local import LocalAccount
 
-from cluster.limits import DISK_RESERVE_BYTES
+from cluster.disk.free_space import DISK_RESERVE_BYTES
 from cluster.local.troubles import troubles_of
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.payers import ETHER, pay, sign

@@ -7,6 +7,7 @@ from typing import Any, Final
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
 from quarkparsec.gateway.search import (
     HOW_FAR,
+    REARRANGED_POLL_MS,
     WHERE,
     Answered,
     AskSlaves,
@@ -18,7 +19,7 @@ from quarkparsec.gateway.search import (
     SearchFailed,
     likely_slaves,
 )
-from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, REARRANGED_POLL_MS, SUCCESSOR_POLL_MS
+from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, SUCCESSOR_POLL_MS
 from quarkparsec.root.topology import Move, SlavePlace, first_topology
 from quarkparsec.types import Epoch, ShardId, ShardKey, Stage
 from quarkparsec.wire.queries import (

@@ -9,8 +9,8 @@ import pytest
 
 from quarkparsec.effects import Tick, WakeAt
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import MOVE_HANDOVER_MS, MOVE_SILENCE_MS, SHARDS_PER_SLAVE_MAX
-from quarkparsec.moving.mover import Mover
+from quarkparsec.moving.mover import MOVE_HANDOVER_MS, MOVE_SILENCE_MS, Mover
+from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.moving.states import (
     AwaitingArrival,
     AwaitingClosedPool,

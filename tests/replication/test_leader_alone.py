@@ -6,9 +6,8 @@ import pytest
 
 from quarkparsec.effects import Tick
 from quarkparsec.errors import Unavailable
-from quarkparsec.limits import MAJORITY_TIMEOUT_MS
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.leader import FollowerSaid, Leader
+from quarkparsec.replication.leader import MAJORITY_TIMEOUT_MS, FollowerSaid, Leader
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY

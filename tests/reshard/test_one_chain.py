@@ -8,8 +8,8 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from quarkparsec.limits import ABANDONED_RUNS_MAX
 from quarkparsec.runners import trial
+from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.types import Recipient
 from tests.plants import Symptom, expect
 from tests.reshard import programs

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from quarkparsec.limits import GARBAGE_ROWS_MAX
 from quarkparsec.shard.blocks import pruning
+from quarkparsec.shard.blocks.pruning import GARBAGE_ROWS_MAX
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.shard_chain import commit_batch

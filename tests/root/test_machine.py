@@ -9,9 +9,10 @@ import pytest
 from quarkparsec.chain.block import SWEEP_BEGINS
 from quarkparsec.effects import Tick
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS, WORKING_TIMEOUT_MS
+from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root import states
 from quarkparsec.root.machine import TRANSITIONS
+from quarkparsec.root.membership import WORKING_TIMEOUT_MS
 from quarkparsec.root.states import ClockRead, Event, Excluded, LinkDown, LinkUp
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, ShardId

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.broker.ticket_machine import numbers
+from quarkparsec.broker.ticket_machine import TICKETS_RESERVED, numbers
 from quarkparsec.effects import Tick
-from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS, TICKETS_PER_ROUND, TICKETS_RESERVED
+from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
+from quarkparsec.root.schedule import TICKETS_PER_ROUND
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId
 from quarkparsec.wire import epoch as wire

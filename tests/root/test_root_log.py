@@ -9,14 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import (
-    LOG_ENTRIES_MAX,
-    LOG_LINES_MAX,
-    LOG_PART_BYTES,
-)
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.root_log import (
     LAST,
+    LOG_ENTRIES_MAX,
+    LOG_LINES_MAX,
+    LOG_PART_BYTES,
     TRIM_INTERVAL,
     Position,
     append,

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from quarkparsec.limits import (
+from quarkparsec.root.membership import Member
+from quarkparsec.root.schedule import (
     CAUTION_MS,
     CONFIRMATION_MS,
     CONFIRMATIONS,
     LONG_EPOCH_MS,
     SLOW_EPOCH_MS,
+    Pace,
+    participants,
 )
-from quarkparsec.root.membership import Member
-from quarkparsec.root.schedule import Pace, participants
 from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import JoinAttempt, Work

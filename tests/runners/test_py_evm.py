@@ -9,7 +9,7 @@ from cluster import ROOT
 
 PROGRAM = """
 import sys
-from quarkparsec.limits import PYTHON_FRAMES_MAX
+from quarkparsec.runners.py_evm import PYTHON_FRAMES_MAX
 from quarkparsec.runners import py_evm
 assert not {"py_ecc", "eth.chains", "eth.precompiles"} & sys.modules.keys()
 assert sys.getrecursionlimit() == PYTHON_FRAMES_MAX

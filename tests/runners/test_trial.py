@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.limits import ABANDONED_RUNS_MAX
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import (
+    ABANDONED_RUNS_MAX,
     Trial,
     gas_to_give_up,
     is_given_up,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quarkparsec.limits import ABANDONED_RUNS_MAX
+from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.types import ShardId
 from tests.serializability.plain_chain import PlainChain
 from tests.serializability.small_history import history

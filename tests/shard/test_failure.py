@@ -7,8 +7,14 @@ import errno
 import pytest
 
 from quarkparsec.errors import Corrupt, DiskFull, InvariantBroken, Unavailable
-from quarkparsec.limits import SHARD_RESTART_DELAY_MS, SHARD_RESTARTS_MAX, SHARD_STEADY_MS
-from quarkparsec.shard.failure import RestartPolicy, ShardFailure, judge
+from quarkparsec.shard.failure import (
+    SHARD_RESTART_DELAY_MS,
+    SHARD_RESTARTS_MAX,
+    SHARD_STEADY_MS,
+    RestartPolicy,
+    ShardFailure,
+    judge,
+)
 from quarkparsec.types import ShardId
 
 SHARD = ShardId(3)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.broker.agent import MISSED_RUNS_MAX
 from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.effects import Run, Tick
-from quarkparsec.limits import MISSED_RUNS_MAX, RESEND_MS
+from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Nonce, Recipient, ShardId, ShardKey, Wei, home_key

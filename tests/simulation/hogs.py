@@ -12,7 +12,9 @@ from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import STOPPED, Stopwatch
-from quarkparsec.limits import BLOCK_TIME_MS, HEAVY_GAS_MIN, TRANSACTION_TIME_MS_MAX
+from quarkparsec.limits import BLOCK_TIME_MS
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN
+from quarkparsec.shard.lanes.block_time import TRANSACTION_TIME_MS_MAX
 from quarkparsec.types import ShardId, home_key, shard_of
 from tests.simulation.restless import restless_of
 from tests.simulation.traffic import Traffic

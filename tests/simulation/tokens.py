@@ -15,8 +15,8 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.rows import row_of
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.limits import PAYMENT_GAS_MAX
 from quarkparsec.runners.lua import deployable
+from quarkparsec.shard.candidate import PAYMENT_GAS_MAX
 from quarkparsec.types import Recipient, ShardId
 from tests.simulation.contracts import words
 from tests.simulation.scenery import WALLETS_PER_SHARD, ledger_of, relay_of

@@ -10,12 +10,18 @@ from threading import Event, Thread
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
+from quarkparsec.cache import SHARDS_AT_EASE
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, PrunedHistory
-from quarkparsec.limits import SHARDS_AT_EASE, WORD_CACHE_MAX
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
-from quarkparsec.state.shard_state import SealedState, ShardState, create_state, is_created
+from quarkparsec.state.shard_state import (
+    WORD_CACHE_MAX,
+    SealedState,
+    ShardState,
+    create_state,
+    is_created,
+)
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import CHANGED, DIFF, STORAGE, code_key, storage_key
 from quarkparsec.store import MemoryStore, Store

@@ -94,12 +94,13 @@ def test_a_chain_of_elifs_is_one_level() -> None:
     assert list(complaints(Source(PurePath("cluster/x.py"), text))) == []
 
 
-@pytest.mark.parametrize("path", [each for each in PRODUCT if each.name == "limits.py"], ids=str)
-def test_every_limit_is_explained(path: Path) -> None:
-    text = (ROOT / path).read_text()
-    names = re.findall(r"^([A-Z_]+): Final", text, re.MULTILINE)
-    explained = re.findall(r'^([A-Z_]+): Final[^\n]*\n"""', text, re.MULTILINE)
-    assert names == explained
+def test_every_limit_is_explained() -> None:
+    unexplained = []
+    for path in (each for each in PRODUCT if each.parts[0] != "scripts"):
+        name = r"[A-Z_]+" if path.name == "limits.py" else r"[A-Z][A-Z_]*_(?:MAX|MIN|MS)"
+        text = (ROOT / path).read_text()
+        unexplained += re.findall(rf'^({name}): Final[^\n]*\n(?!""")', text, re.MULTILINE)
+    assert unexplained == []
 
 
 def test_every_test_file_of_the_pure_core_mirrors_a_module() -> None:

@@ -27,7 +27,6 @@ from cluster.commands.backups.workspace import interruptible
 from cluster.disk.durable import rename
 from cluster.genesis_file import read_genesis
 from cluster.identity import Identity, load_identity
-from cluster.limits import BACKUP_RETRY_MS
 from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
@@ -35,6 +34,9 @@ from cluster.system_errors import explain
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore, portable_rows
+
+BACKUP_RETRY_MS: Final = 2_000
+"""The rest before a backup starts again: about as long as it takes to replace a leader."""
 
 UNFINISHED_PREFIX: Final = "unfinished-backup-"
 SUFFIX: Final = ".qpbackup"

@@ -29,11 +29,17 @@ import msgspec
 
 from cluster.commands.backups.workspace import leave_room
 from cluster.disk.durable import write_file
-from cluster.limits import BACKUP_GENESIS_BYTES_MAX, BACKUP_LINE_BYTES_MAX, COPIED_ROWS_BYTES
+from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput
 from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
 from quarkparsec.versions import check_format
 from quarkparsec.wire.copies import Row, pack_rows, unpack_rows
+
+BACKUP_LINE_BYTES_MAX: Final = 1_024
+"""A line at the beginning of a backup. The description takes 200 bytes."""
+
+BACKUP_GENESIS_BYTES_MAX: Final = 512 * 2**20
+"""The genesis file in a backup, which is read as a whole. This is enough for five million accounts."""
 
 FORMAT_VERSION: Final = 1
 

@@ -14,11 +14,13 @@ from typing import Final
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
-from cluster.limits import BACKUP_RESERVE_BYTES
 from cluster.open_files import allow_open_files
 from quarkparsec.errors import DiskFull
 from quarkparsec.store import Batch
 from quarkparsec.types import ShardId
+
+BACKUP_RESERVE_BYTES: Final = 256 * 2**20
+"""A backup or a restore leaves this much of a disk free: twice what a cluster on that disk needs to accept work."""
 
 ROOT_FOLDER: Final = "root"
 

@@ -13,6 +13,7 @@ from quarkparsec.errors import Rejected
 
 CAP_OVER_BASE_FEE: Final = 1_000
 CAP_OVER_BASE_FEE_MIN: Final = 2
+"""A fee cap is at least this many times the base fee, which may rise while the load waits."""
 TIP: Final = 10**9
 """One gwei, the usual default of wallets."""
 

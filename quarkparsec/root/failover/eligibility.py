@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quarkparsec.limits import UNABLE_REPORTS
 from quarkparsec.wire.member_status import Condition
+
+UNABLE_REPORTS: Final = 2
+"""A leader that was unable to lead in so many reports in a row, for two seconds, is replaced."""
 
 
 class Eligibility:

@@ -8,10 +8,22 @@ first, which takes longer.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
-from quarkparsec.limits import CALM_MS, FIRST_LEADER_GRACE_MS, LEADER_GRACE_MS, LEADER_STUCK_MS
 from quarkparsec.root.membership import Member
 from quarkparsec.types import ShardId
+
+LEADER_GRACE_MS: Final = 300
+"""A leader may be away for this long: a connection that broke is back by then."""
+
+LEADER_STUCK_MS: Final = 5_000
+"""A leader that is connected, and hasn't joined after this time, is replaced if another replica is as good."""
+
+FIRST_LEADER_GRACE_MS: Final = 1_500
+"""How long a leader may be away after the start of the master, when all slaves connect."""
+
+CALM_MS: Final = 3_000
+"""Once all shards have taken part in the epochs for this long, leaders hand over to the first replicas."""
 
 
 class FailureDetector:

@@ -14,7 +14,9 @@ from lupa.lua54 import lua_type
 from quarkparsec.runners.lua.failures import OVERFLOW, Mistake, panic
 
 NUMBER_MIN: Final = -(2**255)
+"""The least int256."""
 NUMBER_MAX: Final = 2**256 - 1
+"""The greatest uint256."""
 
 MARK: Final = b"\x00number"
 POSITIVE: Final = MARK + b"\x01"

@@ -17,7 +17,6 @@ from itertools import islice
 from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.limits import GARBAGE_ROWS_MAX
 from quarkparsec.shard.blocks.rows import BLOOM, ENTRY, HEADER, INDEX, decode_entry_row, epoch_key
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_place, read_sweep
@@ -30,6 +29,9 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.store import Batch, Reader, prefix_stop
 from quarkparsec.types import Epoch, Recipient
+
+GARBAGE_ROWS_MAX: Final = 1_024
+"""Rows that all shards together delete or check with each commit: a few milliseconds of each slave."""
 
 _TABLES: Final = (ENTRY, BLOOM, HEADER)
 """The tables of blocks, in the order of deletion."""

@@ -29,9 +29,14 @@ from quarkparsec.cache import Cache
 from quarkparsec.chain.rows import row_account
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.limits import PREDICTION_NEEDS_MAX, PREDICTIONS_MAX
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, home_key
 from quarkparsec.wire.borrowing import Need, is_slot
+
+PREDICTIONS_MAX: Final = 10_000
+"""Functions for which a shard remembers what their calls need of other shards."""
+
+PREDICTION_NEEDS_MAX: Final = 64
+"""Calls that need more are not predicted: they hardly follow a pattern."""
 
 _SELECTOR_BYTES: Final = 4
 _ARGUMENTS_MAX: Final = 16

@@ -17,13 +17,14 @@ from typing import Final, TypeVar
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import STOPPED, Stopwatch
-from quarkparsec.limits import (
-    BLOCK_TIME_MS,
-    TRANSACTION_TIME_MS_MAX,
-)
+from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.candidate import Kind, kind_of
 from quarkparsec.types import Demand
+
+TRANSACTION_TIME_MS_MAX: Final = 1_000
+"""A transaction that computes longer fails, because all shards wait for it. Useful transactions take less than a
+third of this at the development chain's transaction gas limit."""
 
 Result = TypeVar("Result")
 

@@ -21,7 +21,6 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.limits import GROUP_MAX
 from quarkparsec.shard.lanes.participant import copies
 from quarkparsec.state.account import Account
 from quarkparsec.state.journal import Journal
@@ -29,6 +28,10 @@ from quarkparsec.state.place import Place
 from quarkparsec.types import Hash32, LockType, Recipient, ShardId, Slot, shard_of
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.lanes import Execute, MemberWrites, Needs
+
+GROUP_MAX: Final = 64
+"""Transactions that join a leader, who borrows for all of them: enough to make a loan cheap, few enough to run in a
+fraction of an epoch."""
 
 
 class Borrower(NamedTuple):

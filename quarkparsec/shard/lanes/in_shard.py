@@ -29,7 +29,7 @@ from typing import Final
 
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.limits import BLOCK_CANDIDATES_MAX, STRAND_LENGTH
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.machine import OrderingMachine
 from quarkparsec.ordering.messages import SealBatch, TransactionRequest
 from quarkparsec.ordering.program import (
@@ -55,6 +55,10 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, Hash32, Recipient, shard_of
+
+STRAND_LENGTH: Final = 1_024
+"""Transactions in lane 1 that share an executor and its messages. This many cost hardly more than one. All of them
+work on one journal in order anyway, and within a strand nothing waits for an account."""
 
 IN_JOURNAL: Final = None
 """The timeline's value for every key: the real one is in the journal."""

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fees import TRANSACTION_GAS
-from quarkparsec.limits import BLOCK_CANDIDATES_MAX, EARLY_MESSAGES_MAX, SHORT_JOB_PAYMENTS_MAX
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.worker import order_of
 from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -25,6 +25,12 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.development import AccountChange
 from quarkparsec.wire.epoch import Open, Round, Tickets
 from quarkparsec.wire.lanes import LaneMessages
+
+SHORT_JOB_PAYMENTS_MAX: Final = 16
+"""So many payments are executed in half a millisecond, and their block is built in two."""
+
+EARLY_MESSAGES_MAX: Final = 4_096
+"""Messages about a lane that isn't open here yet. Each shard sends a few before it needs an answer."""
 
 
 class CandidateOrder:

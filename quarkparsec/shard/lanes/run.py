@@ -17,7 +17,6 @@ from typing import Any, Final
 from quarkparsec.chain.legs import Intervention
 from quarkparsec.effects import Effects, JobDone, Stopwatch
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import TICKET_LANE_BUDGET_MS
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.in_shard import run_in_shard
@@ -32,6 +31,10 @@ from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import LaneEnded, OpenLane
 from quarkparsec.wire.lanes import LaneItem, LaneMessages, Outgoing
+
+TICKET_LANE_BUDGET_MS: Final = 200
+"""After this time, no new ticket starts and no undecided one continues, because the whole cluster waits for the
+lane."""
 
 
 def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> None:

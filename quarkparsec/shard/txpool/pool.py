@@ -26,7 +26,6 @@ from msgspec.structs import replace
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
-    HEAVY_CANDIDATES_MAX,
     POOL_ACCOUNT_GUARANTEED,
     POOL_ACCOUNT_PENDING_MAX,
     POOL_ACCOUNT_QUEUED_MAX,
@@ -52,6 +51,9 @@ from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Wei, shard_of
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import Work
+
+HEAVY_CANDIDATES_MAX: Final = 64
+"""Heavy transactions that a block is offered. A few use up their time, unless they do little."""
 
 MayHaveRun = Callable[[Transaction], bool]
 """Whether a stale transaction may be in the block that was committed, here or in another shard."""

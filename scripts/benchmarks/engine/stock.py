@@ -36,8 +36,7 @@ from benchmarks.engine.scenario import (
     Scenario,
 )
 from cluster.disk.binding import plyvel
-from cluster.disk.leveldb import BLOOM_FILTER_BITS
-from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_CACHE_BYTES
+from cluster.disk.leveldb import BLOOM_FILTER_BITS, STORE_BUFFER_BYTES_MAX, STORE_CACHE_BYTES
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie

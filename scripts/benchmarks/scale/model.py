@@ -9,14 +9,9 @@ from statistics import fmean
 from typing import Final, NamedTuple
 
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts
-from quarkparsec.limits import (
-    BLOCK_CANDIDATES_MAX,
-    BLOCK_GAS_MAX,
-    BLOCK_TIME_MS,
-    SHARDS_MAX,
-    TICKET_LANE_BUDGET_MS,
-    TICKETS_LIVE_MAX,
-)
+from quarkparsec.broker.broker import TICKETS_LIVE_MAX
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX, BLOCK_GAS_MAX, BLOCK_TIME_MS, SHARDS_MAX
+from quarkparsec.shard.lanes.run import TICKET_LANE_BUDGET_MS
 
 HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
 CORES: Final = 8

@@ -9,8 +9,7 @@ from typing import Any, Final
 
 import rocksdict
 
-from cluster.disk.leveldb import BLOOM_FILTER_BITS
-from cluster.limits import STORE_BUFFER_BYTES_MAX, STORE_CACHE_BYTES
+from cluster.disk.leveldb import BLOOM_FILTER_BITS, STORE_BUFFER_BYTES_MAX, STORE_CACHE_BYTES
 
 
 class RocksStore:

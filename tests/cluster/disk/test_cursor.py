@@ -16,9 +16,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.disk.binding import plyvel
-from cluster.disk.cursor import Cursor
+from cluster.disk.cursor import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US, Cursor
 from cluster.disk.leveldb import LevelDBStore
-from cluster.limits import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US
 from quarkparsec.errors import Damaged
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]

@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from cluster.limits import BLOCK_LINES_MAX
-from cluster.local.block_lines import Block, BlockLines
+from cluster.local.block_lines import BLOCK_LINES_MAX, Block, BlockLines
 
 
 def blocks(numbers: Iterable[int], transactions: int = 2) -> list[Block]:

@@ -10,10 +10,9 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from cluster.limits import PROGRESS_LINE_MS
 from cluster.local import readiness, start_progress
 from cluster.local.readiness import Readiness
-from cluster.local.start_progress import StartProgress
+from cluster.local.start_progress import PROGRESS_LINE_MS, StartProgress
 from cluster.progress import StageProgress
 from quarkparsec.errors import Unavailable
 

@@ -15,9 +15,10 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.master.etcd import Etcd, delete, get, get_range, put
 from cluster.master.etcd_log import Claim, Deposed, EtcdLog, LogStore
 from quarkparsec.errors import Incompatible
-from quarkparsec.limits import LOG_ENTRIES_MAX, LOG_PART_BYTES
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.root_log import (
+    LOG_ENTRIES_MAX,
+    LOG_PART_BYTES,
     TRIM_INTERVAL,
     append,
     beginning,

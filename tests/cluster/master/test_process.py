@@ -15,7 +15,7 @@ from cluster.bus.connection import Connection, connect
 from cluster.disk import free_space as disk_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.identity import Identity
-from cluster.limits import STRANGE_SLAVES_MAX
+from cluster.master.leading import STRANGE_SLAVES_MAX
 from quarkparsec.errors import Corrupt, DiskFull, Rejected
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes

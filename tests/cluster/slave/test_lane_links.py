@@ -12,7 +12,7 @@ import pytest
 
 from cluster.bus.connection import Connection, connect, listen
 from cluster.identity import Identity
-from cluster.limits import LANE_ITEMS_MAX
+from cluster.slave.lane_links import LANE_ITEMS_MAX
 from cluster.slave.process import Slave
 from quarkparsec.limits import FRAME_BYTES_MAX, TRANSACTION_BYTES_MAX
 from quarkparsec.root.topology import first_topology

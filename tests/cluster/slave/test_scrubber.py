@@ -9,9 +9,8 @@ from pathlib import Path
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.limits import SCRUB_ROWS
 from cluster.slave.follower_host import FollowerHost
-from cluster.slave.scrubber import Scrubber, read_on
+from cluster.slave.scrubber import SCRUB_ROWS, Scrubber, read_on
 from quarkparsec.errors import Corrupt
 from tests.cluster.slave.test_shard_host import GENESIS, SHARD
 from tests.faults.test_damage import flip

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from quarkparsec.limits import UNABLE_REPORTS
-from quarkparsec.root.failover.eligibility import Eligibility, able_slaves
+from quarkparsec.root.failover.eligibility import UNABLE_REPORTS, Eligibility, able_slaves
 from quarkparsec.wire.member_status import Condition
 
 NAMES = ("ann", "bob", "cat")

@@ -6,14 +6,9 @@ import pytest
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import Stopwatch
-from quarkparsec.limits import (
-    BLOCK_TIME_MS,
-    HEAVY_GAS_MIN,
-    PAYMENT_GAS_MAX,
-    TRANSACTION_TIME_MS_MAX,
-)
-from quarkparsec.shard.candidate import Kind, kind_of
-from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.limits import BLOCK_TIME_MS
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, PAYMENT_GAS_MAX, Kind, kind_of
+from quarkparsec.shard.lanes.block_time import TRANSACTION_TIME_MS_MAX, BlockTime
 from quarkparsec.types import Demand
 from tests.simulation.wallet import Wallet
 

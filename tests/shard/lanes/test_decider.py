@@ -12,11 +12,12 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.effects import Stopwatch
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import ABANDONED_RUNS_MAX, BLOCK_TIME_MS
+from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
+from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.shard.lanes import decider as deciders
 from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime

@@ -9,8 +9,7 @@ import pytest
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
-from quarkparsec.limits import GROUP_MAX
-from quarkparsec.shard.lanes.groups import Borrower, Groups, Loan
+from quarkparsec.shard.lanes.groups import GROUP_MAX, Borrower, Groups, Loan
 from quarkparsec.state.account import Account
 from quarkparsec.types import LockType, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes

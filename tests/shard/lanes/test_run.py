@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import TICKET_LANE_BUDGET_MS
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.access_prediction import AccessPredictor
@@ -16,7 +15,13 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.lanes.run import lane_ended, new_lane, take_early, to_messages
+from quarkparsec.shard.lanes.run import (
+    TICKET_LANE_BUDGET_MS,
+    lane_ended,
+    new_lane,
+    take_early,
+    to_messages,
+)
 from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId, ShardKey, Wei

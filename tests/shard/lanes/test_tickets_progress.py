@@ -11,7 +11,7 @@ from typing import Any, Final
 import pytest
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.limits import TICKET_LANE_BUDGET_MS
+from quarkparsec.shard.lanes.run import TICKET_LANE_BUDGET_MS
 from quarkparsec.types import Recipient, home_key
 from tests.runners.assembler import assemble
 from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, Neighbours, contract_at, sign

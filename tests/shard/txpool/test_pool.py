@@ -9,15 +9,9 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import (
-    HEAVY_CANDIDATES_MAX,
-    HEAVY_GAS_MIN,
-    POOL_ACCOUNT_PENDING_MAX,
-    POOL_ACCOUNT_QUEUED_MAX,
-    POOL_LIFETIME_MS,
-)
-from quarkparsec.shard.candidate import Candidate, DryRun
-from quarkparsec.shard.txpool.pool import Capacity, Pool
+from quarkparsec.limits import POOL_ACCOUNT_PENDING_MAX, POOL_ACCOUNT_QUEUED_MAX, POOL_LIFETIME_MS
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, DryRun
+from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Capacity, Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.account import Account

@@ -10,18 +10,16 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster.limits import (
-    COPIED_BLOCKS_BYTES_MAX,
+from cluster.limits import COPIED_BLOCKS_BYTES_MAX, LEASE_RENEWAL_MS
+from cluster.master.etcd_log import STANDBY_WAIT_MS, Deposed, EtcdLog, LogStore
+from cluster.master.lease import LeaderLease
+from cluster.master.shard_failover import (
     FAILOVER_POLL_MS,
     HANDOVER_MS,
     HANDOVER_POLL_MS,
-    LEASE_RENEWAL_MS,
     REPLICA_RESPONSE_MS,
-    STANDBY_POLL_MS,
-    STANDBY_WAIT_MS,
 )
-from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
-from cluster.master.lease import LeaderLease
+from cluster.master.standby import STANDBY_POLL_MS
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.failure_detector import FailureDetector

@@ -5,17 +5,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster.limits import REPLICA_RETRY_MS
+from cluster.slave.replica import REPLICA_RETRY_MS
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.limits import SHARD_RESTART_DELAY_MS
 from quarkparsec.replication.follower import Follower
 from quarkparsec.replication.leader import Leader, Regrouped, lead
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import FOLLOWED
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.failure import RestartPolicy, ShardFailure, judge
+from quarkparsec.shard.failure import SHARD_RESTART_DELAY_MS, RestartPolicy, ShardFailure, judge
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore, Store
 from quarkparsec.sync.block_follower import BlockFollower

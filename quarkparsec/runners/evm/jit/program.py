@@ -26,16 +26,24 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from quarkparsec.cache import Cache
-from quarkparsec.limits import (
-    BLOCK_INSTRUCTIONS_MAX,
-    CACHED_SOURCE_MAX,
-    COMPILING_CREDIT_MAX,
-    ENTRIES_MAX,
-    PROGRAMS_MAX,
-)
+from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX
 from quarkparsec.runners.evm.jit.operations import SCOPE, Instruction
 from quarkparsec.runners.evm.jit.source import JUMPDEST, BlockWriter, usual_run
 from quarkparsec.runners.py_evm import InvalidJumpDestination
+
+PROGRAMS_MAX: Final = 512
+"""Contract codes whose analysis is cached. One takes at most 48 KiB and 160 KB more, so all take 110 MB."""
+
+ENTRIES_MAX: Final = 1_024
+"""Places in one code where frames start or jumps lead. The largest contracts use a few hundred."""
+
+CACHED_SOURCE_MAX: Final = 20_000_000
+"""Characters in the sources of all cached blocks. One takes up to 3 bytes when compiled, so 60 MB; a hundred busy
+contracts use less."""
+
+COMPILING_CREDIT_MAX: Final = 1_000_000
+"""Interpreted instructions that can be saved up for compiling. They pay for about 40 ms of it, so no transaction is
+held up for long by what earlier ones have saved."""
 
 HOT_TURNS: Final = 64
 """An entry is used at least this often before its block is compiled."""

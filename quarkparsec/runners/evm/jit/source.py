@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Final, NamedTuple, Protocol
 
-from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, BLOCK_SOURCE_MAX, STACK_WORDS_MAX
+from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm.jit.operations import (
     COMPARISONS,
     ENVIRONMENT,
@@ -22,6 +22,9 @@ from quarkparsec.runners.evm.jit.operations import (
     Instruction,
     fold,
 )
+
+BLOCK_SOURCE_MAX: Final = 12_000
+"""A block also ends once its source has this many characters, because few instructions can have a very long one."""
 
 STOP: Final = 0x00
 IS_ZERO: Final = 0x15

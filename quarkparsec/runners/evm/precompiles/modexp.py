@@ -11,8 +11,10 @@ from typing import Final
 from gmpy2 import context, powmod
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import MODEXP_NUMBER_BYTES_MAX
 from quarkparsec.runners.evm.call_data import CallData
+
+MODEXP_NUMBER_BYTES_MAX: Final = 1024
+"""EIP-7823: the size of base, exponent and modulus. The longest RSA keys in use have half of it."""
 
 _HEADER_BYTES: Final = 96
 _GAS_MIN: Final = 200

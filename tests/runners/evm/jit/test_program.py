@@ -8,17 +8,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.limits import (
-    BLOCK_INSTRUCTIONS_MAX,
-    BLOCK_SOURCE_MAX,
+from quarkparsec.limits import BLOCK_INSTRUCTIONS_MAX
+from quarkparsec.runners.evm.forks import RULES
+from quarkparsec.runners.evm.instructions.table import PRAGUE
+from quarkparsec.runners.evm.jit.program import (
     CACHED_SOURCE_MAX,
     COMPILING_CREDIT_MAX,
     ENTRIES_MAX,
+    HOT_TURNS,
+    Programs,
 )
-from quarkparsec.runners.evm.forks import RULES
-from quarkparsec.runners.evm.instructions.table import PRAGUE
-from quarkparsec.runners.evm.jit.program import HOT_TURNS, Programs
-from quarkparsec.runners.evm.jit.source import BlockWriter, usual_run
+from quarkparsec.runners.evm.jit.source import BLOCK_SOURCE_MAX, BlockWriter, usual_run
 from quarkparsec.runners.py_evm import InvalidJumpDestination
 from tests.runners.assembler import assemble
 from tests.runners.evm.jit.heating import heat
