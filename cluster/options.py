@@ -9,10 +9,14 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
+from click.core import ParameterSource
 
 from cluster import GENESIS_FILES
+from cluster.config import load_config
 from cluster.limits import START_TIMEOUT_MS
 from cluster.logs import LEVELS, LogOptions
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import SHARDS_MAX
 
 
 class UserPath(click.Path):
@@ -73,6 +77,43 @@ start_timeout_option: Final = click.option(
     default=START_TIMEOUT_MS / 1000,
     help="Seconds to wait for a start that makes no progress.",
 )
+
+
+def check_shards_max(shards: int) -> None:
+    """Raise InvalidInput if a new chain may not have so many shards."""
+    if shards > SHARDS_MAX:
+        raise InvalidInput(f"{shards} shards are more than the maximum of {SHARDS_MAX}")
+
+
+class Url(click.ParamType[str]):
+    """The URL of a node. As with curl, `http://` may be left out."""
+
+    name = "url"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        return str(value) if "://" in value else f"http://{value}"
+
+
+def url_options(help_text: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Add `--url`, and `--data-dir` as another way to name the node. The command gets `url`."""
+    url_option = click.option("--url", type=Url(), default="http://127.0.0.1:8545", help=help_text)
+    folder_option = click.option(
+        "--data-dir", type=UserPath(), help="Data directory of a cluster, instead of its URL."
+    )
+
+    def decorate(command: Callable[..., None]) -> Callable[..., None]:
+        @wraps(command)
+        def with_url(url: str, data_dir: Path | None, **others: Any) -> None:
+            if data_dir is not None:
+                source = click.get_current_context().get_parameter_source("url")
+                if source is not ParameterSource.DEFAULT:
+                    raise click.UsageError("use either --url or --data-dir")
+                url = load_config(data_dir / "cluster.json").gateways[0].url
+            command(url=url, **others)
+
+        return url_option(folder_option(with_url))
+
+    return decorate
 
 
 def log_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -27,6 +27,7 @@ import venv
 from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
+from types import TracebackType
 from typing import NoReturn
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -53,6 +54,23 @@ def ensure(extras: tuple[str, ...] = ()) -> None:
         _complete_running(Path(sys.prefix), requirements)
     if str(ROOT) not in sys.path:
         sys.path.insert(0, str(ROOT))
+    if Path(sys.prefix) == VENV:
+        sys.excepthook = _explain_missing_package
+
+
+def _explain_missing_package(
+    kind: type[BaseException], error: BaseException, trace: TracebackType | None
+) -> None:
+    """A package can vanish from a complete environment, for example when somebody uninstalls it."""
+    if (
+        isinstance(error, ModuleNotFoundError)
+        and not (ROOT / str(error.name).split(".")[0]).exists()
+    ):
+        _say(
+            f"Error: {VENV} has lost {error.name}; remove it with `rm -r {_quoted(VENV)}`, and try again\n"
+        )
+    else:
+        sys.__excepthook__(kind, error, trace)
 
 
 def ensure_beside(name: str) -> None:

@@ -8,7 +8,7 @@ import orjson
 from cluster.command import Command
 from cluster.disk.durable import write_file
 from cluster.genesis_file import read_genesis
-from cluster.options import GenesisPath, UserPath
+from cluster.options import GenesisPath, UserPath, check_shards_max
 from quarkparsec.chain.genesis import for_new_chain, parse_genesis
 from quarkparsec.migration.files import current_genesis
 
@@ -45,6 +45,7 @@ def main(
     output: Path,
 ) -> None:
     """Create a genesis file for a chain of your own."""
+    check_shards_max(shards)
     changes = {"chain_id": chain_id, "shard_count": shards, "alloc": dict(map(_account, fund))}
     changes |= {"coinbase": coinbase} if coinbase else {}
     held = for_new_chain(current_genesis(read_genesis(base)))

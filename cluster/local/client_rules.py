@@ -5,6 +5,7 @@ They are kept in cluster.json, so a later start needs them only to change someth
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
@@ -14,7 +15,7 @@ import msgspec
 from cluster.config import ClusterConfig
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.methods.table import methods_of
-from quarkparsec.jsonrpc.policy import LOCALHOST
+from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
 from quarkparsec.jsonrpc.proxies import parse_proxies
 
 
@@ -53,7 +54,23 @@ class _Names(click.ParamType[tuple[str, ...]]):
 
 def _with_localhost(_: object, __: object, hosts: tuple[str, ...] | None) -> object:
     """Programs on this machine can always name it."""
+    for host in hosts or ():
+        if "://" in host or re.fullmatch(r"[^:]+:\d+", host):
+            _warn(f"--http.vhosts takes names without scheme and port, so {host} matches nothing")
     return hosts and tuple(dict.fromkeys((LOCALHOST, *hosts)))
+
+
+def _check_origins(_: object, __: object, origins: tuple[str, ...] | None) -> object:
+    for origin in origins or ():
+        if "://" not in origin and origin not in (ANY, LOCALHOST, "null"):
+            _warn(
+                f"browsers send origins with a scheme, such as https://{origin}, so {origin} matches nothing"
+            )
+    return origins
+
+
+def _warn(words: str) -> None:
+    click.echo(f"Warning: {words}", err=True)
 
 
 def _check_apis(_: object, __: object, apis: tuple[str, ...] | None) -> object:
@@ -90,6 +107,7 @@ _OPTIONS: Final = (
         "--ws.origins",
         "origins",
         type=_Names(),
+        callback=_check_origins,
         help="Web pages that may use the node, such as https://app.example. localhost: those of this machine; "
         "*: all.",
         show_default="as before, or localhost",

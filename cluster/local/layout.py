@@ -59,6 +59,7 @@ from cluster.local.shape import (
 )
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
+from cluster.options import check_shards_max
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since, for_new_chain, parse_genesis
 from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
@@ -359,5 +360,6 @@ def _read_genesis(path: Path, shards: int | None) -> bytes:
     text = for_new_chain(read_genesis(path))
     if shards is None:
         return text
+    check_shards_max(shards)
     fields = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
     return msgspec.json.encode({**fields, "shard_count": shards})

@@ -42,7 +42,7 @@ def page(node: Node, path: str, host: str) -> Page:
         return Page(
             200, _WELCOME.format(version=node.client_version, chain_id=node.chain_id, url=url)
         )
-    return Page(404, "not found: there are only / and /health\n")
+    return Page(404, "not found: try / or /health; JSON-RPC is a POST to / or /key/<shard key>\n")
 
 
 def _trouble(node: Node) -> str:

@@ -47,6 +47,8 @@ class RateLimiter:
         """`per_second`: what the client may spend each second. 0: everything is free."""
         self._per_second: Final = per_second
         self._max: Final = per_second * RPC_BUDGET_SECONDS
+        self._per_byte: Final = min(1, per_second / RPC_BUDGET_PER_SECOND) / RPC_BYTES_PER_UNIT
+        """A small budget pays less for bytes. Otherwise it could never afford a large request or answer."""
         self._units = float(self._max)
         self._since_ms = now_ms
 
@@ -56,7 +58,7 @@ class RateLimiter:
 
     def spend_bytes(self, size_bytes: int, now_ms: int) -> bool:
         """Pay for bytes of a large answer if the bucket stays at least half full. Returns whether it did."""
-        return self._take(size_bytes / RPC_BYTES_PER_UNIT, self._max / 2, now_ms)
+        return self._take(size_bytes * self._per_byte, self._max / 2, now_ms)
 
     def debt_ms(self, now_ms: int) -> float:
         """How long it takes until the debt is paid."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from quarkparsec.jsonrpc.limits import (
+    RPC_BODY_BYTES_MAX,
     RPC_BUDGET_PER_SECOND,
     RPC_BUDGET_SECONDS,
     RPC_BYTES_PER_UNIT,
+    RPC_RESPONSE_BYTES_MAX,
 )
 from quarkparsec.jsonrpc.quotas import RateLimiter
 
@@ -55,3 +57,7 @@ def test_a_client_without_a_budget_pays_nothing() -> None:
     assert rate_limiter.spend(10**12, 0)
     assert rate_limiter.spend_bytes(10**12, 0)
     assert rate_limiter.debt_ms(0) == 0
+
+
+def test_a_small_budget_can_afford_the_largest_request_and_answer() -> None:
+    assert RateLimiter(0, 200).spend_bytes(RPC_BODY_BYTES_MAX + RPC_RESPONSE_BYTES_MAX, 0)

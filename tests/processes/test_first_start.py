@@ -47,6 +47,16 @@ def test_the_launcher_shows_its_progress_and_the_port_that_it_chose(tmp_path: Pa
             (url,) = re.findall(r"JSON-RPC +(\S+)", shown.decode())
             rich = Web3.to_checksum_address(f"0x{2**100:040x}")
             assert Web3(HTTPProvider(url)).eth.get_balance(rich) == 7
+            send = [
+                sys.executable,
+                "scripts/send.py",
+                *data,
+                "--devnet-account",
+                "0",
+                "--to",
+                rich,
+            ]
+            assert b"succeeded" in subprocess.run(send, cwd=ROOT, capture_output=True).stdout
             status = [sys.executable, "scripts/status.py", *data]
             assert b"1 shards" in subprocess.run(status, cwd=ROOT, capture_output=True).stdout
         finally:

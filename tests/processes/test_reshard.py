@@ -210,6 +210,9 @@ def test_invalid_input_gets_a_clear_error_and_changes_nothing(
 def test_the_script_doubles_the_shards_until_there_are_enough(tmp_path: Path) -> None:
     with RunningCluster(tmp_path / "data", "--shards", "2") as cluster:
         operator = Operator(cluster)
+        code, said = operator.run_script("reshard", "--shards", "512")
+        assert (code, "more than the maximum of 256" in said) == (1, True)
+        assert len(operator.holders()) == 2
         code, said = operator.run_script("reshard", "--shards", "16")
         assert (code, said.splitlines()[-1]) == (0, "The cluster has 16 shards")
         status = operator.wait_until_swept()

@@ -118,6 +118,11 @@ def test_a_finished_environment_is_used_without_a_word(installed: Project) -> No
     assert installed.run() == "ran\n"
 
 
+def test_an_environment_that_has_lost_a_package_says_how_to_mend_it(installed) -> None:
+    next(installed.venv.glob("lib/*/site-packages/tiny.py")).unlink()
+    assert f"has lost tiny; remove it with `rm -r {installed.venv}`" in installed.error()
+
+
 def test_ctrl_c_leaves_nothing(project: Project) -> None:
     with project.started() as script:
         wait_for((project.venv / "bin" / "activate").exists, "nothing is created", 0.005)

@@ -31,6 +31,7 @@ from cluster.commands.loadtest.report import LoadReport, render
 from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
+from cluster.options import url_options
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 
@@ -38,7 +39,7 @@ MNEMONIC_ACCOUNTS: Final = 10
 
 
 @click.command(cls=Command)
-@click.option("--url", default="http://127.0.0.1:8545", help="JSON-RPC URL of the node.")
+@url_options("JSON-RPC URL of the node.")
 @transactions_option(10_000)
 @senders_option
 @number_option("--in-flight", 32, "Number of concurrent requests.", 1, 1_000)

@@ -110,7 +110,11 @@ def _idle_replicas(view: View) -> Iterator[str]:
             state, reason = replica["state"], replica["reason"] or ""
             if state in WORKING and int(replica["lag"], 16) >= LAG_MIN:
                 state, reason = "catching up", ""
-            if state not in (*WORKING, "away"):
+            # Slaves report once a second. A leader that has joined the epochs has opened its shard since.
+            has_opened = (
+                state == "opening" and replica["name"] == shard["slave"] and not shard["trouble"]
+            )
+            if state not in (*WORKING, "away") and not has_opened:
                 key = replica["name"], state, reason
                 found.setdefault(key, []).append(int(shard["shardId"], 16))
     for (slave, state, reason), numbers in found.items():

@@ -18,6 +18,7 @@ from cluster.local.admin_port import admin_client
 from cluster.local.rpc_client import RpcClient
 from cluster.options import data_dir_option
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.moving.plan import level
 from quarkparsec.types import is_shard_count
 
@@ -48,6 +49,8 @@ async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
         count = _count(await admin.call("admin_status"))
         if not is_shard_count(wanted):
             raise Rejected(f"{wanted} is not a power of two")
+        if wanted > max(count, SHARDS_MAX):  # before the first doubling, which can't be undone
+            raise Rejected(f"{wanted} shards are more than the maximum of {SHARDS_MAX}")
         if wanted < count:
             raise Rejected(f"the cluster has {count} shards; their number can only grow")
         columns = TextColumn("{task.description}"), BarColumn(), TaskProgressColumn()

@@ -25,7 +25,7 @@ from cluster.config import load_config
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.layout import DataDirectory
 from cluster.local.rpc_client import RpcClient
-from cluster.options import data_dir_option
+from cluster.options import Url, data_dir_option
 from quarkparsec.errors import QuarkparsecError, Unavailable
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
@@ -38,6 +38,7 @@ REFRESH_S: Final = 1.0
 @data_dir_option
 @click.option(
     "--url",
+    type=Url(),
     help="JSON-RPC URL of a gateway.",
     show_default="those in the data directory",
 )

@@ -20,6 +20,7 @@ from cluster.commands.sending.asking import wait_for_receipt
 from cluster.commands.sending.order import Order, SignedOrder, sign_order
 from cluster.commands.sending.private_key import VARIABLE, read_private_key
 from cluster.local.rpc_client import RpcClient
+from cluster.options import url_options
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected, Unavailable
@@ -34,11 +35,7 @@ WEI_PER_ETHER: Final = 10**18
 
 
 @click.command(cls=Command)
-@click.option(
-    "--url",
-    default="http://127.0.0.1:8545",
-    help="JSON-RPC URL of the cluster, or of one shard key (…/key/<hex8>).",
-)
+@url_options("JSON-RPC URL of the cluster, or of one shard key (…/key/<hex8>).")
 @click.option(
     "--to",
     type=AddressOrRecipient(),

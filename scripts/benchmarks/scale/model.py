@@ -139,7 +139,7 @@ def _limit(use: TokenUse, shards: int, busy: dict[str, float]) -> str:
         return "master"
     if use is TokenUse.SOLIDITY:
         return "token's slave"
-    return "SHARDS_MAX" if shards == SHARDS_MAX else "slaves"
+    return f"{SHARDS_MAX} shards" if shards == SHARDS_MAX else "slaves"
 
 
 def _full_epoch(

@@ -162,3 +162,11 @@ def test_an_unfinished_upgrade_is_shown_and_is_no_problem() -> None:
         console.print(overview(view, diagnose(view, NOW_S), NOW_S))
     assert "release 0.3.0  slave-1 " in shown.get()
     assert "Everything works" in shown.get()
+
+
+def test_a_leader_that_has_joined_is_not_opening_any_more() -> None:
+    view = cluster(replicas=1)
+    view["shards"][0]["replicas"][0]["state"] = "opening"
+    assert diagnose(view, NOW_S) == []
+    view["shards"][0]["trouble"] = "it hasn't joined"
+    assert "slave-0 is opening shard 0. There is nothing to do." in diagnose(view, NOW_S)

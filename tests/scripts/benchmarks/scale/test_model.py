@@ -33,7 +33,7 @@ def predicted(
 def test_free_epochs_scale_until_the_shards_run_out() -> None:
     results = predicted(TokenUse.PER_SHARD)
     assert (round(results[1].per_s), results[1].limit) == (4_000, "slaves")
-    assert (round(results[128].per_s), results[128].limit) == (SHARDS_MAX * 1_000, "SHARDS_MAX")
+    assert (round(results[128].per_s), results[128].limit) == (SHARDS_MAX * 1_000, "256 shards")
     assert results[128].epoch_s == pytest.approx(BLOCK_TIME_MS * MS)
 
 
