@@ -56,7 +56,8 @@ def test_the_launcher_shows_its_progress_and_the_port_that_it_chose(tmp_path: Pa
                 "--to",
                 rich,
             ]
-            assert b"succeeded" in subprocess.run(send, cwd=ROOT, capture_output=True).stdout
+            refusal = subprocess.run(send, cwd=ROOT, capture_output=True).stderr
+            assert b"insufficient funds" in refusal, "this chain gives that account nothing"
             status = [sys.executable, "scripts/status.py", *data]
             assert b"1 shards" in subprocess.run(status, cwd=ROOT, capture_output=True).stdout
         finally:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.replication import leader
 from tests.plants import expect
 from tests.settings import amount
 from tests.simulation.replicas.planted import PLANTED
@@ -34,6 +35,9 @@ def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> No
     first, patches, faults, splits = PLANTED[bug]
     for patch in patches:
         patch.plant(monkeypatch)
+    monkeypatch.setattr(
+        leader, "invariant", lambda *_: None
+    )  # the checkers must find it themselves
     expect(
         REPLICA_SYMPTOMS[bug],
         lambda seed: ReplicatedWorld(seed, None, faults, splits).run(),

@@ -147,6 +147,7 @@ test("with the launcher's link, a split shows without a reload while payments go
   await page.goto(process.env.PAGE_LINK);
   await page.waitForURL(`${url}/`);
   await page.emulateMedia({ reducedMotion: "reduce" });
+  await page.waitForFunction(() => document.getAnimations().length === 0); // those of earlier payments
   await page.click("#traffic");
   await page.click("#actions >> text=Split");
   await page.click("#sheet >> text=Split into 8 shards");

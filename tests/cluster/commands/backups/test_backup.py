@@ -22,6 +22,7 @@ from cluster.commands.backups.backup_file import write_backup
 from cluster.commands.backups.restore import main as restore
 from cluster.commands.operating.new_cluster import main as new_cluster
 from cluster.commands.operating.repair import main as repair
+from cluster.data_lock import is_in_use
 from cluster.local.layout import DataDirectory
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.rows import ENTRY
@@ -29,6 +30,7 @@ from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.wire.copies import Row
 from tests.cluster.commands.backups.test_backup_file import read
 from tests.cluster.local.test_layout import ORDINARY
+from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS, Crowd
 from tests.processes.failover import leader
 from tests.processes.json_rpc import JsonRpc
@@ -105,6 +107,7 @@ def taken(tmp_path_factory: pytest.TempPathFactory) -> Taken:
         finally:
             crowd.stop()
         cluster.kill_everything()
+    wait_for(lambda: not is_in_use(cluster.data_dir), "a killed process keeps its lock")
     assert said.shards == 8
     return Taken(path, said.block, crowd.receipts, cluster.data_dir)
 
