@@ -150,7 +150,7 @@ def test_every_script_of_the_node_is_a_subcommand() -> None:
         ([], "is not empty and not the data directory"),
         (["--dev", "--replicas", "3"], "a development chain has one replica"),
         (["staus"], "No such command"),
-        (["--data-dir", "other", "status"], "unexpected extra argument"),
+        (["--data-dir", "other", "status"], "the command comes first"),
         (["-h"], "new-genesis"),
     ],
 )

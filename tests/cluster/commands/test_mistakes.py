@@ -23,7 +23,6 @@ SEND = "send --devnet-account 0 --to"
             "maximum of 256",
         ),
         ("--port 0 --shards 512", "maximum of 256"),
-        ("--data-dir data status", "the command comes first"),
         ("--port 0 --shards 512 --http.vhosts http://node:8545", "without scheme and port"),
         ("--port 0 --shards 512 --http.corsdomain app.example", "such as https://app.example"),
     ],
