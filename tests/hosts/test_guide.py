@@ -18,6 +18,13 @@ from tests.processes.test_wallets import ALICE, CAROL, FEES, send
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(1_800)]
 
+LET_HOST_3_LEAD_ETCD = """
+etcdctl="etcdctl --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 --user=root:$(cat data/etcd/password)"
+etcdctl="$etcdctl --cacert=data/etcd/cert.pem --cert=data/etcd/cert.pem --key=data/etcd/key.pem"
+$etcdctl move-leader $($etcdctl member list | grep -F //10.0.0.3: | cut -d, -f1)
+"""
+"""Losing etcd's leader is the harder case: the others answer nobody until they have elected another."""
+
 
 def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
     with Network(4) as network:
@@ -28,6 +35,7 @@ def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
         receipt = pay(host=2)
         guide.follow("A fourth host")
         wait_until_whole(slaves=4)
+        guide.enter(1, LET_HOST_3_LEAD_ETCD)
         guide.replace(3, "A host that is lost for good")
         wait_until_whole(slaves=4)
         pay(host=3)
