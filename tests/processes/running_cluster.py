@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-import random
+import secrets
 import signal
 import socket
 import subprocess
@@ -153,10 +153,16 @@ def _free_port() -> int:
     """A free RPC port. The next port, for the admin API, and the bus ports are free, too.
 
     All of them are below the range from which outgoing connections get their ports, and below the ports that
-    the stored chains in tests/releases have.
+    the stored chains in tests/releases have. Each of pytest's workers has its own part of the range, so that two
+    can't choose the same port before either listens. `random` won't do: the shuffling gives all workers the same
+    seed.
     """
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    ports = range(10_000, 19_300, 2)
+    share = len(ports) // workers
     while True:
-        port = random.randrange(10_000, 19_300, 2)
+        port = ports[worker % workers * share + secrets.randbelow(share)]
         bus_port = port + BUS_PORT_OFFSET
         if all(map(_is_free, (port, port + 1, bus_port, bus_port + 1, bus_port + 2))):
             return port
