@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import secrets
 import socket
 import subprocess
 import sys
@@ -236,7 +237,7 @@ def scratch_folder() -> Iterator[Path]:
 def free_port() -> int:
     """A port whose neighbour is free, too."""
     for _ in range(PORT_TRIES_MAX):
-        port = random.choice(PORTS)  # noqa: S311 - any will do
+        port = secrets.choice(PORTS)
         if _is_free(port) and _is_free(port + 1):
             return port
     raise Unavailable("no free ports are left on this machine")
