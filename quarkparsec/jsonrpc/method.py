@@ -88,3 +88,8 @@ class Method(NamedTuple):
     """Whether `run` takes the Client before its arguments."""
     many: range = range(2, RPC_BATCH_MAX + 1)
     """How many requests `run_many` takes at once."""
+
+    @property
+    def has_fast_path(self) -> bool:
+        """Whether `run_many` is tried before `run` even for one request, and so may leave requests unanswered."""
+        return 1 in self.many

@@ -4,9 +4,11 @@ All exceptions end here. Expected ones become errors with geth's messages. Any o
 details go to the operator, never to the client.
 
 A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a method can run many requests at once,
-consecutive ones count as one member. So a sender's transactions reach the pool in order and in a single message, and
-reads reach the read cache together. What such a run leaves unanswered runs alone next. Once the answers exceed
-`RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are refused without running.
+consecutive ones count as one member. So a sender's transactions reach the pool in order and in a single message.
+Once the answers exceed `RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are refused without running.
+
+Reads reach the read cache together only if the whole batch has one method. What the cache leaves unanswered runs
+alone afterwards, and would fall behind a later request that changes the state.
 
 The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
@@ -56,7 +58,7 @@ from quarkparsec.jsonrpc.rpc_error import (
 )
 
 Answers = list[bytes | None]
-"""The encoded answer to each of some requests; None for one that still has to run."""
+"""The encoded answer to each of some requests; None for one of several that still has to run."""
 
 Together = Callable[[Sequence[Coroutine[Any, Any, Answers]]], Awaitable[Sequence[Answers]]]
 """Runs coroutines concurrently and returns their results in order, like asyncio.gather."""
@@ -130,11 +132,9 @@ class Service:
             return await self._handle_batch(message, client)
         request = self._prepare(0, message, client)
         (answer,) = await self._run(request if isinstance(request, _Refusal) else [request])
-        while answer is None:
-            (answer,) = await self._run(_alone(request))
-        client.add_bytes(len(answer))
+        client.add_bytes(len(answer or _SILENCE))
         check_budget(client)
-        return answer
+        return answer or _SILENCE
 
     async def _handle_batch(self, messages: list[object], client: Client) -> bytes:
         if not messages:
@@ -198,10 +198,12 @@ class Service:
             return [self._encode(unit, unit.error)]
         first = unit[0]
         try:
-            if first.run_many is None or len(unit) not in first.method.many:
+            outcomes: Sequence[object] = [None]
+            if first.run_many is not None and len(unit) in first.method.many:
+                outcomes = await first.run_many(self._node, [call.arguments for call in unit])
+            if len(unit) == 1 and outcomes[0] is None:
                 outcome = await first.method.run(self._node, *first.arguments)
                 return [self._encode(first, self._expected(unit, outcome))]
-            outcomes = await first.run_many(self._node, [call.arguments for call in unit])
             return [
                 None if outcome is None else self._encode(call, self._expected(unit, outcome))
                 for call, outcome in zip(unit, outcomes, strict=True)
@@ -243,19 +245,22 @@ def _drop_frames(error: Exception) -> None:
 def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
     """Group consecutive requests whose method can run many at once. All others are units of their own."""
     units: list[_Unit] = []
+    is_alike = len({isinstance(each, _Call) and each.method.name for each in prepared}) == 1
     for request in prepared:
         last = units[-1] if units else None
         if isinstance(request, _Refusal):
             units.append(request)
-        elif isinstance(last, list) and _may_join(last, request):
+        elif isinstance(last, list) and _may_join(last, request, is_alike=is_alike):
             last.append(request)
         else:
             units.append([request])
     return units
 
 
-def _may_join(calls: list[_Call], call: _Call) -> bool:
+def _may_join(calls: list[_Call], call: _Call, *, is_alike: bool) -> bool:
     method = call.method
+    if method.has_fast_path and not is_alike:
+        return False
     return (
         method is calls[0].method and method.run_many is not None and len(calls) + 1 in method.many
     )

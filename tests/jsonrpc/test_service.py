@@ -185,6 +185,23 @@ def test_what_a_fast_path_leaves_runs_alone_and_keeps_its_place(cluster: MemoryC
     assert (sizes, len(cluster.calls)) == ([128, 128, 44], 150)
 
 
+@pytest.mark.parametrize("reads", [1, 2])
+def test_a_read_that_its_fast_path_leaves_begins_before_later_members(cluster, reads) -> None:
+    begun = []
+
+    def recording(name):
+        async def run(*_):
+            begun.append(name)
+            return "0x"
+
+        return METHODS[name]._replace(run=run)
+
+    door = Door(cluster, methods={name: recording(name) for name in ("eth_call", "eth_chainId")})
+    calls = [message("eth_call", CALL, id=i) for i in range(reads)]
+    door.exchange([*calls, message("eth_chainId", id=9)])
+    assert begun == ["eth_call"] * reads + ["eth_chainId"]
+
+
 def test_a_batch_without_budget_is_given_up_whole(door: Door, cluster: MemoryCluster) -> None:
     cluster.outcome = bytes(1_000)
     door.room_bytes = 20 * 2_000
