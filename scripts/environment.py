@@ -112,7 +112,17 @@ def _complete_running(folder: Path, requirements: list[str]) -> None:
 
 
 def _has(folder: Path, requirements: list[str]) -> bool:
-    return _stamp(folder, requirements).exists() and not (folder / INCOMPLETE).exists()
+    """Whether a finished installation has listed these requirements, and perhaps more."""
+    try:
+        installed = [
+            stamp.read_text().splitlines() for stamp in folder.glob("quarkparsec-*.installed")
+        ]
+    except FileNotFoundError:  # another run is emptying the folder
+        return False
+    return (
+        any(set(requirements) <= set(each) for each in installed)
+        and not (folder / INCOMPLETE).exists()
+    )
 
 
 def _stamp(folder: Path, requirements: list[str]) -> Path:
@@ -251,7 +261,7 @@ def _install(
             raise
     if pip.returncode:
         _fail(_why_not_installed("".join(output)))
-    _stamp(folder, requirements).touch()
+    _stamp(folder, requirements).write_text("\n".join(requirements))
     (folder / INCOMPLETE).unlink(missing_ok=True)
     _say(f"{_line_start()}Installed {len(seen)} packages\n")
 

@@ -118,6 +118,11 @@ def test_a_finished_environment_is_used_without_a_word(installed: Project) -> No
     assert installed.run() == "ran\n"
 
 
+def test_a_script_that_needs_fewer_packages_installs_nothing(installed) -> None:
+    installed.require("tiny==1")
+    assert installed.run() == "ran\n"
+
+
 def test_an_environment_that_has_lost_a_package_says_how_to_mend_it(installed) -> None:
     next(installed.venv.glob("lib/*/site-packages/tiny.py")).unlink()
     assert f"has lost tiny; remove it with `rm -r {installed.venv}`" in installed.error()
