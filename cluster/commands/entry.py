@@ -44,18 +44,13 @@ class _Subcommands(Group):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         own = {name for option in self.get_params(ctx) for name in option.opts}
         is_bare = not args or (args[0].startswith("-") and args[0] not in own)
-        if (
-            is_bare
-            and not ctx.resilient_parsing
-            and len(args) > 2
-            and args[-1] in SUBCOMMANDS
-            and not args[-2].startswith("-")
-        ):
-            raise click.UsageError(
-                f"the command comes first: quarkparsec {args[-1]} {args[0]} …", ctx
-            )
         is_completing = ctx.resilient_parsing  # a shell asks for the subcommands
-        return super().parse_args(ctx, ["run", *args] if is_bare and not is_completing else args)
+        if is_completing or not is_bare:
+            return super().parse_args(ctx, args)
+        if len(args) > 2 and args[-1] in SUBCOMMANDS and not args[-2].startswith("-"):
+            words = f"the command comes first: quarkparsec {args[-1]} {args[0]} …"
+            raise click.UsageError(words, ctx)
+        return super().parse_args(ctx, ["run", *args])
 
 
 @click.group(cls=_Subcommands, subcommand_metavar="[COMMAND] [ARGS]...")

@@ -24,7 +24,7 @@ from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
 from cluster.gateway.page.playground import split_token
 from cluster.gateway.port.admin import SPLIT_PATH, TokenGuard
-from cluster.gateway.port.http_server import HttpServer, Response
+from cluster.gateway.port.http_server import Handler, HttpServer
 from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.router import Router
 from cluster.gateway.scrapes import Scrapes
@@ -136,7 +136,7 @@ def _public_server(
         shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
         methods = {**methods, **page_methods(node, shelf)}
 
-    def at_key(key: ShardKey) -> Response:
+    def at_key(key: ShardKey) -> Handler:
         return _answer(KeyNode(node, key), methods, node, meter)
 
     return HttpServer(
@@ -195,7 +195,7 @@ def _answer(
     methods: Mapping[str, Method],
     cluster: ClusterNode,
     meter: GatewayMeter | None = None,
-) -> Response:
+) -> Handler:
     service = Service(
         node,
         methods,

@@ -1,6 +1,6 @@
 """Rate limiter and memory budget: what a client may ask for, and the memory that answers may take.
 
-*Cost.* Every client has an `RateLimiter`, a token bucket that refills steadily. A request is paid for before it is
+*Cost.* Every client has a `RateLimiter`, a token bucket that refills steadily. A request is paid for before it is
 answered. If the bucket is empty, the client goes into debt, and its next requests wait until that is paid. Only a
 client that sends much more than that is refused. The size of an answer is only known afterwards, so a large answer is
 paid for by its bytes, and only from the upper half of the bucket. So a client that shares a network with a greedy one

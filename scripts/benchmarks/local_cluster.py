@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import random
 import secrets
-import socket
 import subprocess
 import sys
 import time
@@ -29,6 +28,7 @@ from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.commands.loadtest.workload import Workload
 from cluster.local.layout import DEVNET
+from cluster.local.ports import PortReservations
 from cluster.local.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.local.watchdog import STOP_TIMEOUT_MS
 from quarkparsec.codec.quantities import data
@@ -40,7 +40,6 @@ LAUNCHER: Final = ROOT / "scripts" / "run_cluster.py"
 HOST: Final = "127.0.0.1"
 PORTS: Final = range(12_000, 30_000, 2)
 """Below the ports that the system gives out by itself."""
-PORT_TRIES_MAX: Final = 100
 START_TIMEOUT_S: Final = 1_200
 """Enough for a million accounts in the genesis file."""
 READY_POLL_S: Final = 0.1
@@ -236,13 +235,5 @@ def scratch_folder() -> Iterator[Path]:
 
 def free_port() -> int:
     """A port whose neighbour is free, too."""
-    for _ in range(PORT_TRIES_MAX):
-        port = secrets.choice(PORTS)
-        if _is_free(port) and _is_free(port + 1):
-            return port
-    raise Unavailable("no free ports are left on this machine")
-
-
-def _is_free(port: int) -> bool:
-    with socket.socket() as attempt:
-        return attempt.connect_ex((HOST, port)) != 0
+    with PortReservations() as ports:
+        return ports.next_row(HOST, secrets.choice(PORTS), 2, ()).start

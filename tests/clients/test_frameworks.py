@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import socket
 import subprocess
 import urllib.error
 import urllib.request
@@ -18,6 +17,7 @@ import pytest
 
 from tests.clients.scene import SOMEBODY, Scene
 from tests.clients.toolbox import KEYS, NODE, TOKEN, Toolbox, node_needed
+from tests.cluster.free_port import free_port
 from tests.patience import wait_for
 from tests.processes.running_cluster import RunningCluster
 
@@ -50,7 +50,7 @@ def test_an_indexer_that_starts_late_finds_old_events_and_follows_new_ones(
     cluster: RunningCluster, toolbox: Toolbox
 ) -> None:
     scene = Scene(cluster, KEYS[7])
-    port = _free_port()
+    port = free_port()
     command = [NODE, "node_modules/ponder/dist/esm/bin/ponder.js", "start", "--root", "ponder"]
     command += ["--schema", "public", "--port", str(port), "--hostname", "127.0.0.1"]
     settings = {"RPC_URL": cluster.url, "TOKEN": str(TOKEN), "ADDRESS": scene.token}
@@ -80,15 +80,8 @@ def test_a_bundler_brings_the_operation_of_a_smart_account_into_a_block(
 ) -> None:
     keys = {"EXECUTOR_KEY": "0x" + KEYS[8].hex(), "UTILITY_KEY": "0x" + KEYS[9].hex()}
     settings = {"RPC_URL": cluster.url, "PRIVATE_KEY": "0x" + KEYS[0].hex(), "TOKEN": str(TOKEN)}
-    port = str(_free_port())
+    port = str(free_port())
     toolbox.command(NODE, "bundler.mjs", BUNDLER_PORT=port, **settings, **keys)
-
-
-def _free_port() -> int:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port: int = free.getsockname()[1]
-        return port
 
 
 def _balance(port: int, holder: str) -> int:

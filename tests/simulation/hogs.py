@@ -33,14 +33,14 @@ def with_hogs(traffic: Traffic, random: Random, for_each: int) -> Traffic:
     """In some runs, add a greedy client to each shard."""
     if random.random() < 0.7:
         return traffic
-    block_options = dict(traffic.block_options)
+    to_send = dict(traffic.to_send)
     for shard, group in wallets(traffic.groups, for_each).items():
         hog = random.choice(group)
-        row = block_options[hog.recipient]
-        block_options[hog.recipient] = row + [
+        row = to_send[hog.recipient]
+        to_send[hog.recipient] = row + [
             _greedy(random, hog, len(row) + number, shard) for number in range(ROW)
         ]
-    return traffic._replace(block_options=block_options, has_hogs=True)
+    return traffic._replace(to_send=to_send, has_hogs=True)
 
 
 def _greedy(random: Random, hog: Wallet, nonce: int, shard: int) -> Transaction:
@@ -52,13 +52,13 @@ def _greedy(random: Random, hog: Wallet, nonce: int, shard: int) -> Transaction:
 
 def with_beggars(traffic: Traffic, random: Random) -> Traffic:
     """Add transfers of nothing, at no fee, from accounts that don't exist."""
-    block_options, beggars = dict(traffic.block_options), _beggars(traffic.groups)
-    everybody = [*block_options, *(beggar.recipient for beggar in beggars)]
+    to_send, beggars = dict(traffic.to_send), _beggars(traffic.groups)
+    everybody = [*to_send, *(beggar.recipient for beggar in beggars)]
     for beggar in beggars:
-        block_options[beggar.recipient] = [
+        to_send[beggar.recipient] = [
             beggar.sign(nonce, random.choice(everybody), fee_cap=0, tip=0) for nonce in range(ROW)
         ]
-    return traffic._replace(block_options=block_options)
+    return traffic._replace(to_send=to_send)
 
 
 @cache

@@ -25,7 +25,7 @@ def work() -> Traffic:
     creator = next(each for each in group[ShardId(2)] if _home_of_first_contract(each) != 2)
     contract = create_address(creator.recipient, 0)
     call = words(group[ShardId(0)][1].recipient, 60, 0, b"")
-    block_options = {
+    to_send = {
         sender.recipient: [
             sender.sign(0, group[ShardId(1)][1].recipient, value=5),
             sender.sign(1, contract, value=7, gas_limit=CALL_GAS),
@@ -33,7 +33,7 @@ def work() -> Traffic:
         caller.recipient: [caller.sign(0, ledger_of(2), 100, call, CALL_GAS)],
         creator.recipient: [creator.sign(0, None, 3, NEWBORN, CREATION_GAS)],
     }
-    return Traffic(SHARD_COUNT, block_options)
+    return Traffic(SHARD_COUNT, to_send)
 
 
 def _home_of_first_contract(wallet: Wallet) -> ShardId:

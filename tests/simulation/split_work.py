@@ -25,7 +25,7 @@ leg."""
 def work() -> Traffic:
     """One wallet per group pays, calls and creates, in each group in turn."""
     groups = wallets(GROUPS, WALLETS_PER_SHARD)
-    block_options = {
+    to_send = {
         wallet.recipient: [
             transaction
             for turn in range(ROUNDS)
@@ -33,7 +33,7 @@ def work() -> Traffic:
         ]
         for group, (wallet, *_) in groups.items()
     }
-    return Traffic(SHARD_COUNT, block_options, is_plain=True, splits=SPLITS)
+    return Traffic(SHARD_COUNT, to_send, is_plain=True, splits=SPLITS)
 
 
 def _turn(wallet: Wallet, nonce: int, group: int) -> list[Transaction]:

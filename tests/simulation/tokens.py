@@ -33,7 +33,7 @@ def token_traffic(random: Random, splits: Splits) -> Traffic:
     """The transactions of all wallets."""
     shard_count = splits.shard_count or random.choice((1, 2, 2, 4))
     drawing = _Drawing(random, shard_count << splits.times)
-    return Traffic(shard_count, drawing.block_options(), is_plain=False, splits=splits.times)
+    return Traffic(shard_count, drawing.to_send(), is_plain=False, splits=splits.times)
 
 
 def order(function: str, *arguments: int | bytes) -> bytes:
@@ -50,7 +50,7 @@ class _Drawing:
         self._creator: Final = random.choice(self._people)
         self._token: Final = create_address(self._creator.recipient, 0)
 
-    def block_options(self) -> dict[Recipient, list[Transaction]]:
+    def to_send(self) -> dict[Recipient, list[Transaction]]:
         return {each.recipient: self._row(each) for each in self._people}
 
     def _row(self, wallet: Wallet) -> list[Transaction]:

@@ -24,7 +24,7 @@ from tests.simulation.contracts import (
 from tests.simulation.scenery import WALLETS_PER_SHARD, factory_of, ledger_of, relay_of
 from tests.simulation.wallet import Wallet, wallets
 
-BlockOptions = dict[Recipient, list[Transaction]]
+ToSend = dict[Recipient, list[Transaction]]
 """Transactions by sender, in nonce order."""
 
 
@@ -46,7 +46,7 @@ class Traffic(NamedTuple):
 
     shard_count: int
     """The initial number of shards."""
-    block_options: BlockOptions
+    to_send: ToSend
     is_plain: bool = True
     """Whether a single plain chain would give the same results."""
     splits: int = 0
@@ -99,7 +99,7 @@ def draw_traffic(random: Random, only: Sequence[str] = (), splits: Splits = NO_S
     if splits.times:
         shard_count, times = splits
     drawing = _Drawing(random, shard_count << times, only)
-    return Traffic(shard_count, drawing.block_options(), splits=times)
+    return Traffic(shard_count, drawing.to_send(), splits=times)
 
 
 class _Drawing:
@@ -129,7 +129,7 @@ class _Drawing:
         """If set, every call goes to this shard's contracts."""
         self._to_be_born: Final = self._future_contracts()
 
-    def block_options(self) -> BlockOptions:
+    def to_send(self) -> ToSend:
         return {
             wallet.recipient: [
                 self._draw(kind, shard, wallet, nonce)

@@ -143,7 +143,7 @@ class World:
         self._greed: Final = greed if traffic.has_hogs else None
         self._machines: Final = machines
         self._build(traffic)
-        self.clients: Final = Clients(self, traffic.block_options, Random(f"gateways {seed}"))
+        self.clients: Final = Clients(self, traffic.to_send, Random(f"gateways {seed}"))
         apart = Random(f"operator {seed}")
         piece = apart.choice((2, 5, 1_000))
         self.piece: Final = max(piece, 10) if traffic.has_hogs else piece

@@ -67,11 +67,11 @@ from quarkparsec.wire.connection_limiter import ConnectionLimiter
 
 log = logging.getLogger("http")
 
-Response = Callable[[bytes, Client], Awaitable[bytes]]
+Handler = Callable[[bytes, Client], Awaitable[bytes]]
 """Answers the body of a client's request."""
 
-AtKey = Callable[[ShardKey], Response]
-"""Returns the `Response` for the URL of a shard key."""
+AtKey = Callable[[ShardKey], Handler]
+"""Returns the `Handler` for the URL of a shard key."""
 
 Guard = Callable[[web.BaseRequest], str | None]
 """Returns why a request is refused in addition to the policy, or None if it is accepted."""
@@ -94,7 +94,7 @@ class HttpServer:
 
     def __init__(
         self,
-        answer: Response,
+        answer: Handler,
         policy: AccessPolicy,
         guard: Guard | None = None,
         at_key: AtKey | None = None,
@@ -103,8 +103,8 @@ class HttpServer:
         budget: int = RPC_BUDGET_PER_SECOND,
         publisher: Publisher | None = None,
         find_file: FindFile = lambda _: None,
-        at_path: Mapping[str, Response] | None = None,
-        scrape: Response | None = None,
+        at_path: Mapping[str, Handler] | None = None,
+        scrape: Handler | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
@@ -156,9 +156,7 @@ class HttpServer:
             self._listener.close()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(HTTP_DRAIN_MS / 1000):
-                await asyncio.sleep(
-                    0
-                )  # those that were just accepted reach the connection limiter
+                await asyncio.sleep(0)  # those that were just accepted reach the limiter
                 for connection in list(self._limiter):
                     connection.end()
                 while self._limiter:
@@ -259,7 +257,7 @@ class HttpServer:
     async def _respond(
         self,
         request: web.BaseRequest,
-        answer_at: Response,
+        answer_at: Handler,
         held: ResponseBytes,
         content_type: str = "application/json",
     ) -> web.StreamResponse:
@@ -321,7 +319,7 @@ class HttpServer:
     async def _work_in_time(
         self,
         connection: HttpConnection,
-        answer_at: Response,
+        answer_at: Handler,
         body: bytes,
         held: ResponseBytes,
         subscriber: Subscriber | None = None,
@@ -333,7 +331,7 @@ class HttpServer:
     async def _work(
         self,
         connection: HttpConnection,
-        answer_at: Response,
+        answer_at: Handler,
         body: bytes,
         held: ResponseBytes,
         subscriber: Subscriber | None = None,
@@ -360,8 +358,8 @@ class HttpServer:
         network = self._network(connection.network)
         return _TrimmingBytes(self._budget, network.name, network.pay_bytes)
 
-    def _find(self, path: str) -> Response:
-        """The `Response` for a path. Raises InvalidInput if there is none."""
+    def _find(self, path: str) -> Handler:
+        """The `Handler` for a path. Raises InvalidInput if there is none."""
         if path in self._at_path:
             return self._at_path[path]
         key = parse_path(path)

@@ -275,10 +275,8 @@ def _softened(faults: Faults) -> Faults:
 def _short(seed: int, splits: Splits) -> Traffic:
     """The first transactions of each wallet. Whether they give the results of a plain chain is checked elsewhere."""
     traffic = draw_traffic(Random(seed), splits=splits)
-    block_options = {
-        sender: row[:TRANSACTIONS_PER_WALLET] for sender, row in traffic.block_options.items()
-    }
-    return traffic._replace(block_options=block_options, is_plain=False)
+    to_send = {sender: row[:TRANSACTIONS_PER_WALLET] for sender, row in traffic.to_send.items()}
+    return traffic._replace(to_send=to_send, is_plain=False)
 
 
 class GroupChecker(Checker):

@@ -11,7 +11,7 @@ from typing import Any
 import aiohttp
 import orjson
 
-from cluster.gateway.port.http_server import HttpServer, Response
+from cluster.gateway.port.http_server import Handler, HttpServer
 from cluster.gateway.port.publisher import Publisher
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.jsonrpc.key_node import KeyNode
@@ -57,10 +57,10 @@ class LiveCluster(MemoryCluster):
 async def serving(cluster: LiveCluster, policy: AccessPolicy | None = None) -> AsyncIterator[str]:
     """The URL of the cluster's port."""
 
-    def answer(node: Node) -> Response:
+    def answer(node: Node) -> Handler:
         return Service(node, METHODS, together=_together, report_fault=_report).handle
 
-    def at_key(key: ShardKey) -> Response:
+    def at_key(key: ShardKey) -> Handler:
         return answer(KeyNode(cluster, key))
 
     publisher, port = Publisher(cluster), free_port()

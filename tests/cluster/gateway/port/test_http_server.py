@@ -31,7 +31,7 @@ from tests.cluster.free_port import free_port
 JSON = {"Content-Type": "application/json"}
 PAGE = "https://wallet.example"
 
-Response = Callable[[bytes, Client], Awaitable[bytes]]
+Handler = Callable[[bytes, Client], Awaitable[bytes]]
 
 
 @pytest.fixture(autouse=True, params=["with plain requests", "with aiohttp alone"])
@@ -68,10 +68,10 @@ async def echo(body: bytes, client: Client) -> bytes:
 
 @asynccontextmanager
 async def serving(
-    answer: Response = echo,
+    answer: Handler = echo,
     policy: AccessPolicy | None = None,
     guard: Guard | None = None,
-    at_key: Callable[[ShardKey], Response] | None = None,
+    at_key: Callable[[ShardKey], Handler] | None = None,
     connections_max: int = 100,
     show_page: ShowPage | None = None,
 ) -> AsyncIterator[str]:
@@ -123,7 +123,7 @@ def test_a_body_without_a_length_is_read_up_to_the_limit() -> None:
 
 
 def test_a_path_is_that_of_the_cluster_or_of_a_key_or_not_found() -> None:
-    def at_key(key: ShardKey) -> Response:
+    def at_key(key: ShardKey) -> Handler:
         async def name(body: bytes, client: Client) -> bytes:
             return b"key %d" % key
 
