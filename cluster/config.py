@@ -62,7 +62,7 @@ from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
 from quarkparsec.root.topology import SlavePlace
-from quarkparsec.versions import DATA_FORMAT, check_format
+from quarkparsec.versions import FIRST_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
 
 CONFIG_FILE: Final = "cluster.json"
@@ -164,7 +164,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     etcd: EtcdConfig | None = None
     replicas: Literal[1, 3, 5] = 1
     min_epoch_ms: int | None = None
-    format: int = DATA_FORMAT
+    format: int = FIRST_FORMAT
 
     def master(self, name: str) -> MasterConfig:
         """The master of that name. Raises InvalidInput."""
@@ -208,7 +208,7 @@ def _find(kind: str, processes: list[Process], name: str) -> Process:
 class _AnyConfig(msgspec.Struct):
     """What the files of all releases have in common."""
 
-    format: int = DATA_FORMAT
+    format: int = FIRST_FORMAT
 
 
 def load_config(path: Path) -> ClusterConfig:

@@ -1,8 +1,10 @@
 """The versions of this release, and which others it works with.
 
-Two processes work together if neither is too old for the other, and both keep their data in the same format: replicas
-copy each other's rows as they are. The data of an earlier release is migrated (`quarkparsec.migration`). Any other
-format is refused and left alone. It isn't damaged.
+Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
+other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`). A database keeps the mark of
+format 5 until it gets such a block, and a chain makes none while a process is too old for them. From then on, its
+master refuses such processes. Data of format 2 is migrated (`quarkparsec.migration`). Any other format is refused and
+left alone. It isn't damaged.
 
 What a change means for these numbers:
 
@@ -21,20 +23,26 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.2.0"
+RELEASE: Final = "0.3.0"
 
-PROTOCOL: Final = 6
+PROTOCOL: Final = 7
 PROTOCOL_MIN: Final = 6
 """The oldest protocol that a peer may speak."""
 
-DATA_FORMAT: Final = 5
-"""Of the databases, the root log, and the other files in a data directory."""
+TRUE_BLOCKS_PROTOCOL: Final = 7
+"""The oldest protocol of a process that knows true blocks."""
+
+DATA_FORMAT: Final = 6
+"""Of databases, root logs and backups with true blocks."""
+
+FIRST_FORMAT: Final = 5
+"""Of those without any, and of the other files in a data directory."""
 
 FORMAT_ROW: Final = b"m:schema"
 """Where every database has its mark. No release may move it."""
 FORMAT_MARK: Final = b"%d" % DATA_FORMAT
-FIRST_MARK: Final = b"5"
-"""The format of root chains and root logs that have no mark: release 0.1.0 wrote none."""
+FIRST_MARK: Final = b"%d" % FIRST_FORMAT
+"""The mark of a new database. Root chains and root logs of release 0.1.0 have that format, but no mark."""
 MIGRATED_MARK: Final = b"2"
 """The format of an earlier release, which is migrated."""
 
@@ -62,12 +70,15 @@ class Versions(NamedTuple):
         )
 
 
-OUR_VERSIONS: Final = Versions(RELEASE, PROTOCOL, PROTOCOL_MIN, DATA_FORMAT)
+OUR_VERSIONS: Final = Versions(RELEASE, PROTOCOL, PROTOCOL_MIN, FIRST_FORMAT)
+
+ONLY_TRUE_BLOCKS: Final = OUR_VERSIONS._replace(protocol_min=TRUE_BLOCKS_PROTOCOL)
+"""The versions of a master whose chain may have true blocks."""
 
 
 def check_format(what: str, mark: bytes) -> None:
     """Raise Incompatible unless this release reads data with this mark. `what` names the data."""
-    if mark == FORMAT_MARK:
+    if mark in (FIRST_MARK, FORMAT_MARK):
         return
     if mark == MIGRATED_MARK:
         raise Incompatible(
@@ -77,6 +88,6 @@ def check_format(what: str, mark: bytes) -> None:
     writer = "an older" if mark.isdigit() and int(mark) < DATA_FORMAT else "a newer"
     raise Incompatible(
         f"{what} has data format {mark.decode(errors='replace')}, from {writer} release; "
-        f"release {RELEASE} reads only format {DATA_FORMAT}. "
+        f"release {RELEASE} reads only formats {FIRST_FORMAT} and {DATA_FORMAT}. "
         f"It isn't damaged, and was left as it is: run the release that wrote it"
     )

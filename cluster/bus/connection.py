@@ -49,7 +49,7 @@ from cluster.limits import (
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.types import Hash32
-from quarkparsec.versions import RELEASE
+from quarkparsec.versions import OUR_VERSIONS, RELEASE, Versions
 from quarkparsec.wire.connection_limiter import ConnectionLimiter, network_of
 from quarkparsec.wire.envelope import (
     NOTICE,
@@ -94,6 +94,8 @@ class Credentials:
 
     def __init__(self, me: Peer, secret: bytes, genesis_hash: Hash32) -> None:
         self.me: Final = me
+        self.versions = OUR_VERSIONS
+        """What new sessions tell their peers, and demand of them."""
         self._secret: Final = secret
         self._genesis_hash: Final = genesis_hash
 
@@ -105,6 +107,7 @@ class Credentials:
             genesis_hash=self._genesis_hash,
             nonce=secrets.token_bytes(NONCE_BYTES),
             initiator=initiator,
+            versions=self.versions,
         )
 
     def tunnel(self, host: str, *, initiator: bool) -> Tunnel | None:
@@ -146,7 +149,12 @@ class Connection(asyncio.Protocol):
     @property
     def release(self) -> str:
         """The release that the peer runs. The connection must be open."""
-        return self._session.peer_release
+        return self.versions.release
+
+    @property
+    def versions(self) -> Versions:
+        """The versions of the peer. The connection must be open."""
+        return self._session.peer_versions
 
     @property
     def is_open(self) -> bool:

@@ -25,6 +25,7 @@ SUBCOMMANDS: Final = {
     "run-host": "cluster.commands.operating.run_host:main",
     "run-slave": "cluster.commands.operating.run_slave:main",
     "reshard": "cluster.commands.operating.reshard:main",
+    "change-rules": "cluster.commands.operating.change_rules:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",
     "backup": "cluster.commands.backups.backup:main",

@@ -28,8 +28,8 @@ from cluster.gateway.workbench import Workbench
 from cluster.identity import Identity
 from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS, MINED_TIMEOUT_MS
 from quarkparsec.chain.block import BodyEntry, RootBlock
-from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import Log, LogFilter
+from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.errors import (
     InvalidInput,
@@ -63,7 +63,15 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire import queries
 from quarkparsec.wire.development import CarriedOut, Drop, Order, ReadSettings, Settings
-from quarkparsec.wire.operations import Moves, Operation, Reshard, Resharded
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.operations import (
+    ChangeRules,
+    Moves,
+    Operation,
+    Reshard,
+    Resharded,
+    RulesChanged,
+)
 
 
 class ClusterNode:
@@ -104,8 +112,8 @@ class ClusterNode:
         return f"QuarkParsec/v{self._version}/{system}/python{platform.python_version()}"
 
     @property
-    def fork(self) -> Fork:
-        return self._genesis.fork
+    def first_rules(self) -> ChainRules:
+        return self._genesis.rules
 
     @property
     def filter_positions(self) -> FilterPositions:
@@ -252,24 +260,18 @@ class ClusterNode:
         parts = await asyncio.gather(
             *(self._shard_logs(ShardId(shard), wanted, first, last, results) for shard in shards)
         )
-        return sorted(
-            (log for part in parts for log in part),
-            key=lambda log: (log.block.epoch, log.block.shard_id, log.log_index),
-        )
+        return [log for part in parts for log in part]
 
     # --- operators
 
     async def reshard(self, shard_count: int) -> Epoch:
-        answer = await self._router.root.order(Reshard(shard_count))
-        if not isinstance(answer, Resharded):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
-        return Epoch(answer.epoch)
+        return Epoch((await self._order(Reshard(shard_count), Resharded)).epoch)
+
+    async def change_rules(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
+        return await self._order(ChangeRules(change.encode(), is_dry_run), RulesChanged)
 
     async def operate(self, operation: Operation) -> Moves:
-        answer = await self._router.root.order(operation)
-        if not isinstance(answer, Moves):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
-        return answer
+        return await self._order(operation, Moves)
 
     async def loads(self) -> Sequence[ShardLoad]:
         head = self.head()
@@ -292,16 +294,10 @@ class ClusterNode:
         return self._genesis.development
 
     async def order(self, order: Order) -> int:
-        answer = await self._router.root.order(order)
-        if not isinstance(answer, CarriedOut):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
-        return answer.value
+        return (await self._order(order, CarriedOut)).value
 
     async def settings(self) -> Settings:
-        answer = await self._router.root.order(ReadSettings())
-        if not isinstance(answer, Settings):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
-        return answer
+        return await self._order(ReadSettings(), Settings)
 
     async def next_timestamp(self) -> int:
         settings, clock_ms = await self.settings(), int(1_000 * time.time())
@@ -334,6 +330,12 @@ class ClusterNode:
         return True
 
     # --- within
+
+    async def _order(self, order: Message, kind: type[Result]) -> Result:
+        answer = await self._router.root.order(order)
+        if not isinstance(answer, kind):
+            raise InvalidInput(f"the master answered with {type(answer).__name__}")
+        return answer
 
     async def _size(self, shard_id: ShardId) -> int:
         try:

@@ -15,6 +15,7 @@ import msgspec
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
+from quarkparsec.chain.rules import encode_rules
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import (
     Accesses,
@@ -154,7 +155,14 @@ def environment_of(block: RootBlock) -> BlockEnvironment:
     header = block.header
     base_fee = to_amount(header.base_fee)
     return BlockEnvironment(
-        block.number, header.timestamp, base_fee, header.prevrandao, block.hash, block.shard_count
+        block.number,
+        header.timestamp,
+        base_fee,
+        header.prevrandao,
+        block.hash,
+        block.shard_count,
+        encode_rules(block.rules),
+        header.gas_limit,
     )
 
 

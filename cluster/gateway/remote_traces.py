@@ -15,7 +15,7 @@ from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.views.offsets import offsets, transaction_count
+from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, ShardId
@@ -43,16 +43,16 @@ class RemoteTraces:
         if parent is None:
             raise Unavailable(f"root block {block.number - 1} isn't available")
         position = None if wanted is None else wanted.transaction_index
+        shards = block.order.shards if wanted is None else [wanted.block.shard_id]
         parts = []
-        for shard_id, start in offsets(block):
-            if wanted is None or wanted.block.shard_id == shard_id:
-                environment = PastBlock(
-                    block.number, block.hash, parent.shard_count, start.transactions
-                )
-                asking = self._ask(shard_id, environment, position, options, results)
-                parts.append(asyncio.create_task(asking))
+        for shard_id in shards:
+            environment = _past_block(block, parent.shard_count, shard_id, position)
+            asking = self._ask(shard_id, environment, position, options, results)
+            parts.append(asyncio.create_task(asking))
         try:
-            return [trace for traces in await asyncio.gather(*parts) for trace in traces]
+            if wanted is not None:
+                return await parts[0]
+            return block.order.merge(dict(zip(shards, await asyncio.gather(*parts), strict=True)))
         finally:
             while (
                 parts
@@ -83,3 +83,15 @@ class RemoteTraces:
         traces = await self._router.settled(attempt)
         results.add(sum(len(trace.json) for trace in traces))
         return traces
+
+
+def _past_block(
+    block: RootBlock, shard_count: int, shard_id: ShardId, position: int | None
+) -> PastBlock:
+    """What a shard must know to trace the transaction at a position, or all of its own."""
+    runs = block.order.runs_of(shard_id)
+    indexes = []
+    if position is None and len(runs) > 1:
+        indexes = [each + run.shift.transactions for run in runs for each in run.positions]
+    shift = block.order.shift(shard_id, position or 0)
+    return PastBlock(block.number, block.hash, shard_count, shift.transactions, tuple(indexes))

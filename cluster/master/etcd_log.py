@@ -41,7 +41,7 @@ from quarkparsec.root.root_log import (
 )
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Hash32
-from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, check_format
+from quarkparsec.versions import FIRST_MARK, check_format
 
 STANDBY_WAIT_MS: Final = 1_000
 """How long a standby waits for changes of the log. Then it looks again, in case they were lost."""
@@ -130,7 +130,7 @@ class EtcdLog:
             *drops,
             self._put(FIRST, text),
             self._put(LAST, text),
-            self._put(FORMAT, FORMAT_MARK),
+            self._put(FORMAT, FIRST_MARK),
         ]
         self._commit(claim, [is_same], changes, written=position)
 

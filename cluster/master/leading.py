@@ -19,7 +19,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
-from cluster.bus.connection import Connection
+from cluster.bus.connection import Connection, Credentials
 from cluster.disk.free_space import shortage
 from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.identity import Identity
@@ -29,6 +29,7 @@ from cluster.master.etcd_log import Deposed
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
+from cluster.master.rule_orders import RuleOrders
 from cluster.master.shard_failover import ShardFailover
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
@@ -67,7 +68,7 @@ from quarkparsec.wire.member_status import (
     StandbyReport,
 )
 from quarkparsec.wire.moves import MoveReport
-from quarkparsec.wire.operations import MakeReady, Operation, Reshard, Resharded
+from quarkparsec.wire.operations import ChangeRules, MakeReady, Operation, Reshard, Resharded
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
@@ -94,6 +95,8 @@ MAKE_READY_MS: Final = 2_000
 
 log = logging.getLogger("master")
 
+_Order = Operation | Reshard | ChangeRules | Order | ReadSettings
+
 _FOREVER_MS: Final = 2**31
 """For how long a single master leads: until it ends, and then it can't say so."""
 
@@ -104,16 +107,19 @@ class Master:
     def __init__(
         self,
         identity: Identity,
-        name: str,
+        credentials: Credentials,
         store: Store,
         meter: MasterMeter,
         left_ms: Callable[[], int] = lambda: _FOREVER_MS,
         health: HealthMonitor | None = None,
     ) -> None:
-        """`store` has a root chain. `left_ms` says for how long this master surely leads.
+        """`credentials` are those of its port. `store` has a root chain.
+
+        `left_ms` says for how long this master surely leads.
 
         `health`: who is there. A single master begins a new one.
         """
+        name = credentials.me.name
         self._folder: Final = identity.folder / name
         self._store: Final = store
         self._meter: Final = meter
@@ -145,10 +151,11 @@ class Master:
             announce=self._announced,
             stepped=self._stepped,
         )
-        credentials = identity.credentials(
-            Role.GATEWAY, name
-        )  # it asks slaves, and gives no orders
-        self.moves: Final = MasterMoves(self.machine, self.driver, credentials, self._tell)
+        asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
+        self._rule_orders: Final = RuleOrders(
+            identity.config, credentials, self.machine, self.driver
+        )
+        self.moves: Final = MasterMoves(self.machine, self.driver, asking, self._tell)
         self._dev_orders: Final = DevOrders(self.machine, self.driver)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
@@ -194,6 +201,7 @@ class Master:
 
     async def opened(self, connection: Connection) -> None:
         await self._has_term.wait()
+        self._rule_orders.opened(connection)
         connection.notify(Leading(self.machine.term))
         peer = connection.peer
         if peer.role is Role.SLAVE:
@@ -223,7 +231,7 @@ class Master:
         self._check_may_ask(connection.peer, message)
         if not self._left_ms():
             raise Unavailable("this master doesn't lead any more")
-        if isinstance(message, Operation | Reshard | Order | ReadSettings):
+        if isinstance(message, _Order):
             return await self._obey(message)
         match message:
             case ReadLease():
@@ -236,10 +244,12 @@ class Master:
                 return Nothing()
         return read_root(self._store, self._chain, self._directory, message)
 
-    async def _obey(self, message: Operation | Reshard | Order | ReadSettings) -> Message:
+    async def _obey(self, message: _Order) -> Message:
         """Do what an operator wants, or the owner of a development chain. Raises Rejected."""
         if isinstance(message, Reshard):
             return await self._reshard(message.shard_count)
+        if isinstance(message, ChangeRules):
+            return await self._rule_orders.change(message)
         if isinstance(message, Operation):
             return await self.moves.handle(message)
         return await self._dev_orders.handle(message)
@@ -247,6 +257,7 @@ class Master:
     def closed(self, connection: Connection) -> None:
         self._followers.discard(connection)
         self._health.lose(connection)
+        self._rule_orders.closed(connection)
         name = connection.peer.name
         if self._waiting_slaves.get(name) is connection:
             del self._waiting_slaves[name]
@@ -275,6 +286,7 @@ class Master:
             self.driver.fail(Deposed(words))
             return
         self._take_shortage(words)
+        self._rule_orders.look()
         if self._health.look(self._topology):
             self._tell_followers(self._health.latest)
         loop = asyncio.get_running_loop()
@@ -383,6 +395,7 @@ class Master:
             self._store.write(self._directory.take(effect.block), sync=False)
             self._tell_followers(RootCommitted(effect.block.encode()))
             self._tell_split(effect.block)
+            self._rule_orders.committed(effect.block)
         elif isinstance(effect, Rewound):
             self._tell_followers(WentBack(effect.block.encode()))
         elif isinstance(effect, Ordered):

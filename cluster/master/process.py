@@ -139,10 +139,10 @@ async def _lead(
     """Run a master until it fails or loses its leadership. Raises the error that stopped it."""
     config, credentials = identity.config.master(name), identity.credentials(Role.MASTER, name)
     if leadership is None:
-        master = Master(identity, name, store, meter)
+        master = Master(identity, credentials, store, meter)
         ends = [master.driver.failed]
     else:
-        master = Master(identity, name, store, meter, leadership.left_ms, health)
+        master = Master(identity, credentials, store, meter, leadership.left_ms, health)
         ends = [master.driver.failed, asyncio.create_task(leadership.keep())]
     bus: Listener | None = None
     try:

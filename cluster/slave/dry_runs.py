@@ -12,10 +12,11 @@ from typing import Final
 from cluster.limits import DRY_RUN_PAUSE_MS, DRY_RUN_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 from cluster.slave.calls import Calls
 from cluster.slave.shard_host import ShardHost
+from quarkparsec.calls.messages import environment_in
 from quarkparsec.errors import Elsewhere, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.shard.events import StartDryRun
 from quarkparsec.wire.borrowing import Need
-from quarkparsec.wire.queries import BlockEnvironment, DryRunTransaction, NeedsResponse
+from quarkparsec.wire.queries import DryRunTransaction, NeedsResponse
 
 DRY_RUNS: Final = "dry runs"
 """They take turns with the clients' calls as if they all came from one more client."""
@@ -67,10 +68,6 @@ class DryRuns:
 
 def _query(host: ShardHost, effect: StartDryRun) -> DryRunTransaction:
     transaction, frame_key = effect.candidate.transaction, effect.candidate.frame_key
-    header = effect.header
-    base_fee = header.base_fee.to_bytes(32, "big")
-    environment = BlockEnvironment(
-        header.number, header.timestamp, base_fee, header.prevrandao, header.hash
-    )
+    environment = environment_in(effect.block, host.state.shard_count)
     count, raw, sender = host.state.shard_count, transaction.raw, transaction.sender
     return DryRunTransaction(host.shard_id, count, raw, sender, frame_key, environment, DRY_RUNS)

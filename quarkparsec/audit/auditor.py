@@ -28,7 +28,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from quarkparsec.audit.bodies import BodyAudit, read_block
+from quarkparsec.audit.bodies import BodyAudit, check_list_roots, read_block
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.audit.legs import EpochLegs
@@ -209,7 +209,11 @@ class Auditor:
                     audit = BodyAudit(
                         self._genesis, BlockStore(store), summaries[shard_id], report
                     )
-                    audit.check(fees if shard_id == home else Wei(0))
+                    audit.check(fees if shard_id == home else Wei(0), root.rules)
+        if root.rules is not None:
+            with self.findings.at(root.number, None, "root chain") as report:
+                stores = {each: BlockStore(self._stores[each]) for each in root.participants}
+                check_list_roots(root, stores, report)
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
         """The legs of an epoch that had `shard_count` shards. Raises Corrupt."""

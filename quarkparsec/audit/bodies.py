@@ -1,27 +1,32 @@
 """Does the body of a shard block fit its header, and the root block?
 
 Roots, bloom, gas and counts are computed again from the stored transactions and receipts. Each sender is recovered
-from its signature. Tips and burned base fees are computed from the receipts. Only execution can show the rest (the
+from its signature, and the block's rules must admit the transaction.
+ Tips and burned base fees are computed from the receipts. Only execution can show the rest (the
 content of receipts, balances that self-destruction burned), so `replaying` checks that.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
 from quarkparsec.audit.findings import ReportFinding
-from quarkparsec.chain.block import ShardBlock, ShardSummary
+from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
+from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.log import EMPTY_BLOOM, union
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.receipt import Receipt, in_one_block
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.migration.blocks import current_legs
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.trie.building import ordered_root
-from quarkparsec.types import Epoch, Wei
+from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.trie.lists import ordered_root
+from quarkparsec.types import Epoch, ShardId, Wei
 
 
 def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
@@ -32,6 +37,21 @@ def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
     if block.in_shard_count < 0:
         raise Corrupt("the block has more calls and transfers than transactions")
     return block
+
+
+def check_list_roots(
+    root: RootBlock, stores: Mapping[ShardId, BlockStore], report: ReportFinding
+) -> None:
+    """Compute the roots of a true block's transactions and receipts from the whole lists. Raises Corrupt."""
+    stored = {each: list(stores[each].transactions(root.number)) for each in root.order.shards}
+    if any(len(stored[each]) != root.order.runs_of(each)[-1].positions.stop for each in stored):
+        return  # the check of that shard's block reports it
+    transactions = root.order.merge(stored)
+    receipts = in_one_block([each.receipt() for each in transactions])
+    if ordered_root([each.entry.raw for each in transactions]) != root.header.transactions_root:
+        report("transactions_root isn't that of the shards' transactions")
+    if ordered_root(receipts) != root.header.receipts_root:
+        report("receipts_root isn't that of the shards' receipts")
 
 
 class BodyAudit:
@@ -46,8 +66,11 @@ class BodyAudit:
         self._header: Final = summary.shard_header()
         self._report: Final = report
 
-    def check(self, fees: Wei) -> None:
-        """Note every difference. `fees` is what the coinbase must have been credited here."""
+    def check(self, fees: Wei, rules: ChainRules | None) -> None:
+        """Note every difference. `fees` is what the coinbase must have been credited here.
+
+        `rules` are those of the root block.
+        """
         epoch = self._header.number
         block = self._blocks.block(epoch)
         if block is None:
@@ -55,10 +78,12 @@ class BodyAudit:
             return
         if block.hash != self._summary.block_hash:
             self._report("the shard's header isn't the one in the root block")
+        if block.rules != rules:
+            self._report("the block has other rules than its root block")
         if block.fees != fees:
             self._report(f"the coinbase was credited {block.fees}, but {fees} was due")
-        if self._header.extra_data != block.legs.commitment(block.sweep):
-            self._report("the legs or the sweep in the body don't fit the header")
+        if self._header.extra_data != block.legs.commitment(block.sweep, block.rules):
+            self._report("the legs, the sweep or the rules in the body don't fit the header")
         if block.legs.original and block.legs != current_legs(block.legs.original):
             self._report("the legs aren't those that the block had before the migration")
         if self._summary.sweep != block.sweep:
@@ -66,9 +91,11 @@ class BodyAudit:
         transactions = tuple(self._blocks.transactions(epoch))
         receipts = [transaction.receipt() for transaction in transactions]
         self._check_commitments(transactions, receipts)
+        if rules is not None and self._summary.outline != outline_of(block.serial_order, receipts):
+            self._report("the outline in the root block isn't that of the body")
         self._check_gas(transactions, receipts)
         for position, transaction in enumerate(transactions):
-            self._check_transaction(transaction, TransactionPlace(epoch, position))
+            self._check_transaction(transaction, TransactionPlace(epoch, position), rules)
 
     def _check_commitments(
         self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
@@ -114,12 +141,16 @@ class BodyAudit:
         if self._summary.burned < gas_used * self._header.base_fee:
             self._report("less was burned than the base fees")
 
-    def _check_transaction(self, stored: StoredTransaction, place: TransactionPlace) -> None:
+    def _check_transaction(
+        self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
+    ) -> None:
         raw = stored.entry.raw
         try:
             transaction = decode_transaction(
                 raw, impersonated_in(raw) if self._genesis.development else None
             )
+            if rules is not None:
+                check_admissible(transaction, rules_of(self._genesis, rules))
         except Rejected as refusal:
             self._report(f"transaction {place.position} is invalid: {refusal}")
             return

@@ -55,7 +55,7 @@ def replay_block(
         root = chain.block(Epoch(number))
         return None if root is None else root.hash
 
-    opening = open_block_again(genesis, header.parent_hash, header, block_hash)
+    opening = open_block_again(genesis, header.parent_hash, block, state.shard_count, block_hash)
     return replay(state, block, opening, watch)
 
 

@@ -130,7 +130,7 @@ class Restoration:
             is_home = shard_id == coinbase_home(parent)
             fees = fees_credited(root, parent) if is_home else Wei(0)
             BodyAudit(self._genesis, blocks, undivided(root, parent)[shard_id], _refuse).check(
-                fees
+                fees, root.rules
             )
 
     # --- along the root chain

@@ -1,9 +1,11 @@
 """Does every root block follow from the one before, and from what its shards reported?
 
-A root header is computed, not chosen. Its base fee and seed come from the parent, and its roots, bloom and gas from
-the summaries. So a block is checked by computing its header again and comparing the fields. The money follows the
+A root header is computed, not chosen. Its rules, base fee and seed come from the parent, and its state root, bloom
+and gas from the summaries.
+So a block is checked by computing its header again and comparing the fields. The money follows the
 equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the summaries,
-which follow from those that the block would have had without it. `bodies` checks what the shards reported.
+which follow from those that the block would have had without it. `bodies` checks what the shards reported,
+and the roots of transactions and receipts in a true block.
 
 Up to the first block of a migrated chain, base fees and gas limits followed other rules. They are taken as they are,
 and the genesis file has the hash of that block.
@@ -16,8 +18,10 @@ from dataclasses import fields
 
 from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.commitments import ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
+from quarkparsec.chain.rules import check_change
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.root.blocks import check_split, check_summary, divide, root_header, undivided
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -80,6 +84,7 @@ def _check_follows(
             report(f"the shards were split too early: {refusal}")
         _check_halves(block, divide(summaries), report)
     plan = _plan_of(block, parent)
+    _check_rules(block, parent, genesis, report)
     if block.number <= genesis.first_block:
         plan = plan._replace(base_fee=block.header.base_fee)
     if genesis.migration is None or block.number != genesis.first_block:
@@ -87,7 +92,10 @@ def _check_follows(
             _check_summary(summary, plan, parent, report)
     elif block.hash != genesis.migration.first_hash:
         report("the block of the migration isn't the one that the genesis file names")
-    wanted = root_header(parent, plan, block.summaries, block.fees_pending, block.supply)
+    roots = ListRoots(block.header.transactions_root, block.header.receipts_root)
+    wanted = root_header(
+        parent, plan, block.summaries, block.fees_pending, block.supply, roots, block.upcoming
+    )
     _compare_headers(block.header, wanted, report)
     _check_money(block, parent, report)
 
@@ -103,7 +111,28 @@ def _check_halves(
 def _plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
     """What the master must have decided when it opened the epoch."""
     epoch_round = Round(Epoch(parent.number + 1), 0, 0)
-    return plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
+    plan = plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
+    return plan._replace(rules=block.rules)
+
+
+def _check_rules(
+    block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
+) -> None:
+    rules = block.rules
+    is_first_true = parent.rules is None and rules is not None
+    if rules != (genesis.rules.made_true(block.number) if is_first_true else parent.next_rules):
+        report("the block's rules aren't those that the blocks before it have recorded")
+    if rules is None:
+        return
+    last = block.number
+    for change in block.upcoming:
+        if change.block <= last:
+            report(f"a change of rules for block {change.block} is recorded too late, or twice")
+        try:
+            check_change(rules, change)
+        except Rejected as refusal:
+            report(f"the block records rules that no chain can have: {refusal}")
+        rules, last = rules.changed(change), change.block
 
 
 def _check_summary(

@@ -10,6 +10,7 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.chain.log import LogFilter
+from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Elsewhere, Rejected
 from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.block_context import BlockContext
@@ -56,7 +57,7 @@ def execute(
         if isinstance(query, queries.ListAccesses):
             access_list, result = list_accesses(journal, wanted, block, out_of_time)
             return AccessesResponse(access_list, result.gas_used, result.error or "")
-        gas_max = Gas(min(CALL_GAS_MAX, chain.transaction_gas_limit))
+        gas_max = Gas(min(CALL_GAS_MAX, _rules_in(chain, query.environment).transaction_gas_limit))
         gas = estimate_gas(journal, wanted, block, gas_max, out_of_time)
     except AlwaysFails as failed:
         return _to_answer(journal, failed.result)
@@ -76,9 +77,9 @@ def scene_of(
     wanted = decode_call(query.call)
     transaction = wanted.unsigned()
     view, lend = shards_of(reader, ask, query, transaction.named)
-    check_target(Journal(view, view.place), transaction, chain.fork)
-    journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
     block = block_of(chain, reader, query.environment)
+    check_target(Journal(view, view.place), transaction, block.fork)
+    journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
     return journal, wanted, override(journal, block, query.overrides, transaction.named)
 
 
@@ -142,20 +143,26 @@ def block_of(
     Before a migration, shards had no references to each other's contracts, and all but the well-known ones could only
     be called under their own key.
     """
-    is_old = environment.epoch < chain.first_block
+    is_old, rules = environment.epoch < chain.first_block, _rules_in(chain, environment)
     return BlockContext(
         chain_id=chain.chain_id,
-        number=environment.epoch,
+        number=environment.epoch + environment.is_next,
         timestamp=environment.timestamp,
-        gas_limit=chain.gas_limit,
+        gas_limit=rules.gas_limit,
         base_fee=from_amount(environment.base_fee),
-        coinbase=chain.coinbase,
+        coinbase=rules.coinbase,
         prevrandao=Hash32(environment.prevrandao),
         block_hash=lambda number: _root_hash(reader, number, environment.epoch),
-        fork=chain.fork,
+        fork=rules.fork,
         any_key=chain.any_key and not is_old,
         everywhere=chain.well_known if is_old else chain.everywhere,
+        cluster_gas_limit=Gas(environment.gas_limit),
+        history_since=rules.history_since,
     )
+
+
+def _rules_in(chain: ChainParameters, environment: queries.BlockEnvironment) -> ChainRules:
+    return decode_rules(environment.rules) or chain.rules
 
 
 def _root_hash(reader: Reader, number: int, last: int) -> Hash32 | None:

@@ -23,14 +23,17 @@ from typing import Final
 
 import msgspec
 
-from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.types import Epoch, Gas, Recipient
+from quarkparsec.chain.rules import ChainRules, encode_rules
+from quarkparsec.types import Epoch, Recipient
+from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import (
     AccessesResponse,
     BatchCalls,
+    BlockEnvironment,
     CallResponse,
     DryRunTransaction,
     EstimateGas,
@@ -67,10 +70,9 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
     """The parts of the genesis file that calls depend on. A sandbox gets them first."""
 
     chain_id: int
-    gas_limit: Gas
-    transaction_gas_limit: Gas
-    coinbase: Recipient
-    fork: Fork
+    rules: ChainRules
+    """Those of blocks that name none."""
+
     any_key: bool
     everywhere: frozenset[Recipient]
     first_block: int = 0
@@ -81,14 +83,25 @@ def parameters_of(genesis: Genesis) -> ChainParameters:
     """Take them from a genesis file."""
     return ChainParameters(
         genesis.chain_id,
-        genesis.gas_limit,
-        genesis.transaction_gas_limit,
-        genesis.coinbase,
-        genesis.fork,
+        genesis.rules,
         genesis.contract_calls == "any_key",
         genesis.everywhere,
         genesis.first_block,
         frozenset(genesis.well_known),
+    )
+
+
+def environment_in(block: ShardBlock, shard_count: int) -> BlockEnvironment:
+    """What the transactions of a shard's block could read about it. Its epoch had `shard_count` shards."""
+    header, rules = block.header, block.rules
+    return BlockEnvironment(
+        header.number,
+        header.timestamp,
+        to_amount(header.base_fee),
+        header.prevrandao,
+        header.hash,
+        rules=encode_rules(rules),
+        gas_limit=0 if rules is None else shard_count * rules.gas_limit,
     )
 
 

@@ -63,6 +63,7 @@ def _override_block(block: BlockContext, wanted: BlockOverrides) -> BlockContext
         "number": wanted.number,
         "timestamp": wanted.timestamp,
         "gas_limit": wanted.gas_limit,
+        "cluster_gas_limit": wanted.gas_limit,
         "coinbase": wanted.coinbase,
         "prevrandao": wanted.prevrandao,
         "base_fee": None if base_fee is None else from_amount(base_fee),

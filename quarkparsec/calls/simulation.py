@@ -50,7 +50,7 @@ from quarkparsec.runners.validity import (
 )
 from quarkparsec.state.journal import Journal
 from quarkparsec.store import Reader
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Epoch, Gas, Hash32, ShardKey, Wei
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.overrides import Overrides
@@ -186,12 +186,12 @@ class _Simulation:
         calls: list[SimulatedCall] = []
         gas_used = 0
         for each in planned.calls:
-            calls.append(self._call(each, block, block.gas_limit - gas_used))
+            calls.append(self._call(each, block, block.header_gas_limit - gas_used))
             gas_used += calls[-1].gas_used
         header = _header(self._parent_hash, block, calls)
         self._block, self._parent_hash = block, header.hash
         self._hashes[block.number] = header.hash
-        self._base_fee = next_base_fee(block.base_fee, header.gas_used, block.gas_limit)
+        self._base_fee = next_base_fee(block.base_fee, header.gas_used, block.header_gas_limit)
         return SimulatedBlock(header.encode(), tuple(calls))
 
     def _call(self, planned: PlannedCall, block: BlockContext, gas_left: int) -> SimulatedCall:
@@ -272,7 +272,7 @@ def _header(parent_hash: Hash32, block: BlockContext, calls: Sequence[SimulatedC
         receipts_root=ordered_root([receipt.encode() for receipt in receipts]),
         logs_bloom=union(receipt.bloom for receipt in receipts),
         number=Epoch(block.number),
-        gas_limit=block.gas_limit,
+        gas_limit=block.header_gas_limit,
         gas_used=Gas(sum(call.gas_used for call in calls)),
         timestamp=block.timestamp,
         prevrandao=block.prevrandao,

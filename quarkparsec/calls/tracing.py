@@ -19,7 +19,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.calls.execution import block_of, scene_of, view_of
-from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.messages import ChainParameters, environment_in
 from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced
@@ -29,7 +29,6 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
 from quarkparsec.queries.accounts import Lend
-from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
 from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.evm.world import OutOfTime
@@ -43,9 +42,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.journal import Journal
 from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Gas, Hash32, Lane, Nonce, Recipient
-from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.queries import BlockEnvironment
 from quarkparsec.wire.traces import Trace, TraceCall, Traces, TraceTransactions
 
 TIMED_OUT: Final = "execution timeout"
@@ -140,7 +137,8 @@ class _Replay:
         self._shards: Final = PastShards(here, self._before, query.environment.shard_count, ask)
         view = self._shards.own
         view.expect(_parties(block, query.position))
-        context = _context(chain, reader, block)
+        environment = environment_in(block, query.environment.shard_count)
+        context = block_of(chain, reader, environment)
         self._draft: Final = BlockDraft(Journal(view, view.place), context)
 
     def run(self) -> Iterator[Due]:
@@ -169,7 +167,9 @@ class _Replay:
             outcome,
             Epoch(environment.epoch),
             Hash32(environment.block_hash),
-            environment.first_index + position,
+            environment.indexes[position]
+            if environment.indexes
+            else environment.first_index + position,
         )
         return Trace(transaction.hash, tracer.json(traced, journal))
 
@@ -197,12 +197,3 @@ def _agree(done: Done, receipt: Receipt) -> bool:
         receipt.gas_used,
         receipt.logs,
     )
-
-
-def _context(chain: ChainParameters, reader: Reader, block: ShardBlock) -> BlockContext:
-    """What the block's transactions could read about it."""
-    header = block.header
-    environment = BlockEnvironment(
-        header.number, header.timestamp, to_amount(header.base_fee), header.prevrandao, header.hash
-    )
-    return block_of(chain, reader, environment)

@@ -5,13 +5,16 @@ A *shard block* has a header and a body. The body has
 - the transactions in the order of their execution, each with its sender and the shard key of its target;
 - the legs, which connect it with other shards' blocks of the epoch;
 - the fees that were credited to the coinbase;
-- the progress of the sweep after a split.
+- the progress of the sweep after a split;
+- its rules.
 
 So any process can replay it without recovering signatures, and without asking other shards.
 
 A *root block* has one summary per shard, in shard order. A shard takes part in an epoch if it is available and has
 work. Otherwise it is carried over: its last header appears in the root block again, with an empty summary. So a
 shard's block numbers can have gaps.
+
+A root block also has its rules, and the changes of rules that are still to come (`rules`).
 
 `commitments` decides what a root header commits to.
 """
@@ -24,8 +27,10 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
+from quarkparsec.chain.block_order import BlockOrder, Offsets, check_outline, plain_outline
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs
+from quarkparsec.chain.rules import ChainRules, RuleChange, encode_rules
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
@@ -98,6 +103,9 @@ class ShardBlock:
     sweep: bytes = SWEPT
     """The progress of lane 0: the first recipient that may still need sweeping, or SWEPT."""
 
+    rules: ChainRules | None = None
+    """Those of its root block."""
+
     @property
     def hash(self) -> Hash32:
         return self.header.hash
@@ -127,25 +135,29 @@ class ShardBlock:
         return self.entries[len(self.entries) - self.legs.transfer_count :]
 
     def encode(self) -> bytes:
-        """rlp([header, [entry …], legs, fees, sweep])."""
+        """rlp([header, [entry …], legs, fees, sweep]), and the rules if it has any."""
         return rlp.wrap_list(
             self.header.encode()
             + rlp.encode_sequence([entry.encode() for entry in self.entries])
             + self.legs.encode()
             + rlp.encode_scalar(self.fees)
             + rlp.encode_bytes(self.sweep)
+            + encode_rules(self.rules)
         )
 
     @classmethod
     def decode(cls, encoded: bytes) -> ShardBlock:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
-        header, entry_items, leg_items, fees, sweep = _list(rlp.decode_list(encoded), 5)
+        fields = rlp.decode_list(encoded)
+        rules = ChainRules.from_item(fields.pop()) if len(fields) == 6 else None
+        header, entry_items, leg_items, fees, sweep = _list(fields, 5)
         block = cls(
             Header.from_item(header),
             tuple(map(BodyEntry.from_item, _list(entry_items))),
             Legs.from_item(leg_items),
             Wei(rlp.scalar(fees)),
             decode_sweep(sweep),
+            rules,
         )
         if block.in_shard_count < 0:
             raise InvalidInput("a block has more calls and transfers than transactions")
@@ -171,6 +183,9 @@ class ShardSummary(NamedTuple):
     minted: Wei = Wei(0)
     """What the owner of a development chain has given to accounts."""
 
+    outline: bytes = b""
+    """Where its transactions belong in a true block (`block_order`)."""
+
     @property
     def block_hash(self) -> Hash32:
         return keccak(self.header)
@@ -184,7 +199,10 @@ class ShardSummary(NamedTuple):
         return ShardSummary(self.shard_id, self.header, 0, 0, Wei(0), Wei(0), (), self.sweep)
 
     def encode(self) -> bytes:
-        """rlp([shard id, header, transactions, logs, tips, burned, [created …], sweep]), and minted if it isn't 0."""
+        """rlp([shard id, header, transactions, logs, tips, burned, [created …], sweep, minted, outline]).
+
+        An empty outline is left out, and then so is a minted amount of 0.
+        """
         return rlp.wrap_list(
             rlp.encode_scalar(self.shard_id)
             + rlp.encode_bytes(self.header)
@@ -194,16 +212,22 @@ class ShardSummary(NamedTuple):
             + rlp.encode_scalar(self.burned)
             + rlp.encode_sequence([b"\x98" + address.encode() for address in self.created])
             + rlp.encode_bytes(self.sweep)
-            + (rlp.encode_scalar(self.minted) if self.minted else b"")
+            + (rlp.encode_scalar(self.minted) if self.minted or self.outline else b"")
+            + (rlp.encode_bytes(self.outline) if self.outline else b"")
         )
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ShardSummary:
         """Read a decoded summary. Raises InvalidInput."""
-        fields, minted = _list(item), Wei(0)
+        fields, minted, outline = _list(item).copy(), Wei(0), b""
+        if len(fields) == 10:
+            outline = _bytes(fields.pop())
+            check_outline(outline)
+            if not outline:
+                raise InvalidInput("a block has no outline, and says so")
         if len(fields) == 9:
             minted = Wei(rlp.scalar(fields.pop()))
-            if not minted:
+            if not (minted or outline):
                 raise InvalidInput("a block has minted nothing, and says so")
         shard_id, header, transaction_count, log_count, tips, burned, created, sweep = _list(
             fields, 8
@@ -218,6 +242,7 @@ class ShardSummary(NamedTuple):
             tuple([Address.decode(_bytes(address)) for address in _list(created)]),
             decode_sweep(sweep),
             minted,
+            outline,
         )
 
 
@@ -238,6 +263,24 @@ class RootBlock:
     demand: Demand = Demand.MET
     """The highest demand of any shard. The base fee follows it (chain/fees.py)."""
 
+    rules: ChainRules | None = None
+    """None in block 0, and before the first true block."""
+
+    upcoming: tuple[RuleChange, ...] = ()
+    """The changes of rules in later blocks, in their order."""
+
+    @cached_property
+    def next_rules(self) -> ChainRules | None:
+        """The rules of the next block. If there are none, that block may still be the first true one."""
+        is_due = self.upcoming and self.upcoming[0].block == self.number + 1
+        return self.rules.changed(self.upcoming[0]) if self.rules and is_due else self.rules
+
+    @cached_property
+    def order(self) -> BlockOrder:
+        """The order in which clients see the transactions of all shards."""
+        summaries = [self.summaries[shard_id] for shard_id in self.participants]
+        return BlockOrder({each.shard_id: each.outline or _plain(each) for each in summaries})
+
     @property
     def hash(self) -> Hash32:
         return self.header.hash
@@ -254,7 +297,10 @@ class RootBlock:
         return self.header.number
 
     def encode(self) -> bytes:
-        """rlp([header, shard count, fees pending, supply, demand, [participant …], [summary …]])."""
+        """rlp([header, shard count, fees pending, supply, demand, [participant …], [summary …]]).
+
+        A true block has two more fields: its rules, and [change …].
+        """
         participants = [rlp.encode_scalar(shard_id) for shard_id in self.participants]
         return rlp.wrap_list(
             self.header.encode()
@@ -264,13 +310,19 @@ class RootBlock:
             + rlp.encode_scalar(self.demand)
             + rlp.encode_sequence(participants)
             + rlp.encode_sequence([summary.encode() for summary in self.summaries])
+            + encode_schedule(self.rules, self.upcoming)
         )
 
     @classmethod
     def decode(cls, encoded: bytes) -> RootBlock:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
-        fields = _list(rlp.decode_list(encoded), 7)
-        header, shard_count, fees_pending, supply, demand, participants, summaries = fields
+        fields = rlp.decode_list(encoded)
+        is_true = len(fields) == 9
+        upcoming = tuple(map(RuleChange.from_item, _list(fields.pop()))) if is_true else ()
+        rules = ChainRules.from_item(fields.pop()) if is_true else None
+        header, shard_count, fees_pending, supply, demand, participants, summaries = _list(
+            fields, 7
+        )
         block = cls(
             Header.from_item(header),
             tuple(map(ShardSummary.from_item, _list(summaries))),
@@ -279,9 +331,23 @@ class RootBlock:
             Wei(rlp.scalar(fees_pending)),
             Wei(rlp.scalar(supply)),
             _demand(demand),
+            rules,
+            upcoming,
         )
         _check_shards(block)
         return block
+
+
+def encode_schedule(rules: ChainRules | None, upcoming: tuple[RuleChange, ...]) -> bytes:
+    """The two last fields of a true root block; b"" for any other."""
+    if rules is None:
+        return b""
+    return rules.encode() + rlp.encode_sequence([change.encode() for change in upcoming])
+
+
+def _plain(summary: ShardSummary) -> bytes:
+    gas_used = summary.shard_header().gas_used if summary.transaction_count else 0
+    return plain_outline(Offsets(summary.transaction_count, summary.log_count, gas_used))
 
 
 def _check_shards(block: RootBlock) -> None:

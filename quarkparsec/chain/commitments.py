@@ -1,36 +1,81 @@
-"""The state root of a root header. It commits to every shard's block, and to the cluster's money.
+"""What a root header commits to.
 
-It is the root of a secure trie of
+Its *state root* commits to every shard's block, to the cluster's money and to the rules. It is the root of a secure
+trie of
 
     shard id, 4 bytes  →  hash of the shard's last block
     b"fees"            →  rlp(fees pending)
     b"supply"          →  rlp(supply)
     b"summaries"       →  keccak256(rlp([summary, …]))
+    b"rules"           →  keccak256(rlp([rules, [change, …]])), in a true block
 
 So one proof against a root block shows a shard's block, and another one against that block shows an account. And no
 field of a summary can be changed: the burned fees, the created contracts, the number of transactions. The
 participants are the shards whose block has the epoch's number.
+
+In a true block, the *roots of transactions and receipts* are Ethereum's, over the list of `block_order`. No process
+has that list. Each shard hashes its own parts of the two tries, and the master joins them (`trie.lists`). In earlier
+blocks, they are the roots of the lists of the participants' roots.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Iterable, Sequence
+from typing import Final, NamedTuple
 
-from quarkparsec.chain.block import ShardSummary
+import msgspec
+
+from quarkparsec.chain.block import BodyEntry, ShardSummary, encode_schedule
+from quarkparsec.chain.block_order import BlockOrder
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.trie.lists import Part, hash_parts, join_parts
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
-from quarkparsec.types import SHARD_KEY_BYTES, Hash32, Wei
+from quarkparsec.types import SHARD_KEY_BYTES, Hash32, ShardId, Wei
 
 FEES_KEY: Final = b"fees"
 SUPPLY_KEY: Final = b"supply"
 SUMMARIES_KEY: Final = b"summaries"
+RULES_KEY: Final = b"rules"
+
+_PARTS: Final = msgspec.msgpack.Decoder(tuple[list[Part], list[Part]])
 
 
-def root_state_root(summaries: Sequence[ShardSummary], fees_pending: Wei, supply: Wei) -> Hash32:
+class ListRoots(NamedTuple):
+    """The roots of a block's transactions and receipts."""
+
+    transactions: Hash32
+    receipts: Hash32
+
+
+EMPTY_LISTS: Final = ListRoots(EMPTY_TRIE_ROOT, EMPTY_TRIE_ROOT)
+
+
+def root_state_root(
+    summaries: Sequence[ShardSummary],
+    fees_pending: Wei,
+    supply: Wei,
+    rules: ChainRules | None = None,
+    upcoming: tuple[RuleChange, ...] = (),
+) -> Hash32:
     """The state root of a root header."""
+    leaves = root_state_leaves(summaries, fees_pending, supply, rules, upcoming)
+    root, _ = Trie(_nothing_stored, EMPTY_TRIE_ROOT, NodeCache(2 * len(leaves))).update(leaves)
+    return root
+
+
+def root_state_leaves(
+    summaries: Sequence[ShardSummary],
+    fees_pending: Wei,
+    supply: Wei,
+    rules: ChainRules | None,
+    upcoming: tuple[RuleChange, ...],
+) -> dict[bytes, bytes]:
+    """The content of that trie, by hashed key."""
     leaves: dict[bytes, bytes] = {
         keccak(summary.shard_id.to_bytes(SHARD_KEY_BYTES, "big")): summary.block_hash
         for summary in summaries
@@ -39,8 +84,35 @@ def root_state_root(summaries: Sequence[ShardSummary], fees_pending: Wei, supply
     leaves[keccak(SUPPLY_KEY)] = rlp.encode_scalar(supply)
     body = rlp.encode_sequence([summary.encode() for summary in summaries])
     leaves[keccak(SUMMARIES_KEY)] = keccak(body)
-    root, _ = Trie(_nothing_stored, EMPTY_TRIE_ROOT, NodeCache(2 * len(leaves))).update(leaves)
-    return root
+    if rules is not None:
+        leaves[keccak(RULES_KEY)] = keccak(rlp.wrap_list(encode_schedule(rules, upcoming)))
+    return leaves
+
+
+def list_parts(
+    order: BlockOrder, shard_id: ShardId, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
+) -> bytes:
+    """One shard's parts of the two tries of a true block, encoded; b"" if it has no transactions."""
+    raws, encoded = {}, {}
+    for _, positions, shift in order.runs_of(shard_id):
+        for position in positions:
+            raws[position + shift.transactions] = entries[position].raw
+            encoded[position + shift.transactions] = receipts[position].encode(shift.gas)
+    count = order.total.transactions
+    parts = hash_parts(count, raws), hash_parts(count, encoded)
+    return msgspec.msgpack.encode(parts) if raws else b""
+
+
+def list_roots(parts_of_shards: Iterable[bytes]) -> ListRoots:
+    """Join the parts of all shards. Raises InvalidInput."""
+    try:
+        pairs = [_PARTS.decode(each) for each in parts_of_shards if each]
+    except MALFORMED as error:
+        raise InvalidInput(f"the parts of a block's roots are malformed: {error}") from error
+    return ListRoots(
+        join_parts(part for parts, _ in pairs for part in parts),
+        join_parts(part for _, parts in pairs for part in parts),
+    )
 
 
 def _nothing_stored(_: bytes) -> None:

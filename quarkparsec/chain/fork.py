@@ -1,4 +1,4 @@
-"""The Ethereum fork whose rules a chain follows. The genesis file sets it, and it never changes.
+"""The Ethereum fork whose rules a chain follows. The genesis file sets the first one (`rules`).
 
 The fork decides the transaction types, the gas schedule and the precompiled contracts. Blocks have the same format in
 all forks: headers have Prague's 21 fields.

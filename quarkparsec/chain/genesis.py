@@ -24,11 +24,12 @@ import msgspec
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.chain_ids import is_cluster_chain_id
 from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, parse_data, parse_quantity, parse_slot
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
-from quarkparsec.limits import BLOCK_GAS_MAX, OSAKA_BLOCK_GAS_MAX, OSAKA_TRANSACTION_GAS_MAX
+from quarkparsec.limits import BLOCK_GAS_MAX
 from quarkparsec.migration.files import current_genesis
 from quarkparsec.progress import Track, track_if_many, untracked
 from quarkparsec.state.entry import GenesisEntry
@@ -186,6 +187,13 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     def first_block(self) -> Epoch:
         """The block whose state replays begin with. Those up to it are kept, but can't be executed again."""
         return Epoch(0) if self.migration is None else self.migration.first_block
+
+    @cached_property
+    def rules(self) -> ChainRules:
+        """The rules until the root chain changes them."""
+        return ChainRules(
+            Epoch(0), self.fork, self.gas_limit, self.transaction_gas_limit, self.coinbase
+        )
 
     @property
     def history(self) -> int:
@@ -409,19 +417,7 @@ def _check(genesis: Genesis) -> None:
             "chain_id is one that tools use for their own chains",
         ),
         (is_shard_count(genesis.shard_count), "shard_count must be a power of two"),
-        (
-            21_000 <= genesis.transaction_gas_limit <= genesis.gas_limit,
-            "transaction_gas_limit must be between 21000 and gas_limit",
-        ),
-        (genesis.gas_limit <= BLOCK_GAS_MAX, f"gas_limit must be at most {BLOCK_GAS_MAX}"),
-        (
-            genesis.fork != "osaka" or genesis.gas_limit <= OSAKA_BLOCK_GAS_MAX,
-            f"gas_limit must be at most {OSAKA_BLOCK_GAS_MAX} under osaka (EIP-7934)",
-        ),
-        (
-            genesis.fork != "osaka" or genesis.transaction_gas_limit <= OSAKA_TRANSACTION_GAS_MAX,
-            f"transaction_gas_limit must be at most {OSAKA_TRANSACTION_GAS_MAX} under osaka (EIP-7825)",
-        ),
+        (not genesis.rules.fault(), genesis.rules.fault()),
         (genesis.min_epoch_ms >= 0, "min_epoch_ms is negative"),
         (genesis.heartbeat_ms >= 0, "heartbeat_ms is negative"),
         (genesis.history_ms >= 1, "history_ms must be at least 1"),
@@ -460,7 +456,8 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
     words = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
     return InvalidInput(
         f"the genesis file isn't the one with which this chain began: {words}. "
-        f"Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change"
+        "Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change there. "
+        "`quarkparsec change-rules` changes the fork, the gas limits and the coinbase of a running chain"
     )
 
 

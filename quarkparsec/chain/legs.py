@@ -11,8 +11,8 @@ Lane 3: transfers are entries of the body like any other. *Row credits* are sent
 and 2 have added to rows of other shards. Lane 4: *credits*, money or row credits, by the shard that sent them,
 ascending.
 
-A header commits in its extra data to the legs and to how far lane 0 has swept; a block with neither leaves that
-empty.
+A header commits in its extra data to the legs, to how far lane 0 has swept, and to the block's rules. A block with
+none of them leaves that empty.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
@@ -171,8 +172,10 @@ class Legs(NamedTuple):
         """How many of the body's entries were executed in lane 2."""
         return len(self.calls)
 
-    def commitment(self, sweep: bytes) -> bytes:
-        """What a header's extra data says: keccak256(rlp([legs, sweep])), or nothing if there is neither."""
+    def commitment(self, sweep: bytes, rules: ChainRules | None = None) -> bytes:
+        """What a header's extra data says: keccak256(rlp([legs, sweep, rules])), without rules if it has none."""
+        if rules is not None:
+            return keccak(rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep) + rules.encode()))
         if self == NO_LEGS and not sweep:
             return b""
         return keccak(self.original or rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep)))

@@ -8,6 +8,9 @@ because that follows from the logs.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from itertools import accumulate
+
 from msgspec import Struct
 
 from quarkparsec.chain.log import Log, bloom
@@ -30,11 +33,11 @@ class Receipt(Struct, frozen=True, gc=False):
     contract: Recipient | None
     """The contract that was created, if any."""
 
-    def encode(self) -> bytes:
-        """The consensus encoding."""
+    def encode(self, gas_before: int = 0) -> bytes:
+        """The consensus encoding. `gas_before` is what other shards have used earlier in the block."""
         body = rlp.wrap_list(
             rlp.encode_scalar(self.status)
-            + rlp.encode_scalar(self.cumulative_gas_used)
+            + rlp.encode_scalar(gas_before + self.cumulative_gas_used)
             + rlp.encode_bytes(self.bloom)
             + _encode_logs(self.logs)
         )
@@ -70,6 +73,15 @@ class Receipt(Struct, frozen=True, gc=False):
             Wei(rlp.scalar(price)),
             _decode_contract(contract),
         )
+
+
+def in_one_block(receipts: Sequence[Receipt]) -> list[bytes]:
+    """The consensus encodings of the receipts of several shards, with the gas counted in this order."""
+    totals = accumulate(receipt.gas_used for receipt in receipts)
+    return [
+        receipt.encode(total - receipt.cumulative_gas_used)
+        for receipt, total in zip(receipts, totals, strict=True)
+    ]
 
 
 def _encode_logs(logs: tuple[Log, ...]) -> bytes:

@@ -45,7 +45,8 @@ class Placement:
     def __init__(self, genesis: Genesis) -> None:
         self._is_common: Final = genesis.contract_key == "common"
         self._any_key: Final = genesis.contract_calls == "any_key"
-        self._everywhere: Final = genesis.everywhere | PRECOMPILES[genesis.fork]
+        self._genesis: Final = genesis
+        self._everywhere = genesis.everywhere | PRECOMPILES[genesis.fork]
         self._head = Epoch(0)
         """The number of the last root block that arrived."""
         self._locations: Cache[Recipient, Location] = Cache(LOCATION_CACHE_MAX)
@@ -129,6 +130,8 @@ class Placement:
         if block.number != self._head + 1:
             self._locations = Cache(LOCATION_CACHE_MAX)
         self._head = block.number
+        fork = (block.next_rules or self._genesis).fork
+        self._everywhere = self._genesis.everywhere | PRECOMPILES[fork]
         for summary in block.summaries:
             for address in summary.created:
                 self._locations.pop(address.recipient)

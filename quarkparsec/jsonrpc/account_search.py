@@ -21,12 +21,13 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
+from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
+from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.queries.accounts import ReadCode
-from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadEntries, ReadReceipts
+from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.changes import CHANGES_MAX, FindNonce, ReadChanges
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
@@ -150,17 +151,11 @@ class AccountSearch:
     async def _read(self, epoch: Epoch) -> tuple[RootBlock, list[MinedTransaction]]:
         self._pay(Cost.BLOCK)
         (block,) = await self._node.root_blocks([epoch])
-        ids = [
-            each
-            for each in participating(block)
-            if block.summaries[each.shard_id].transaction_count
-        ]
-        bodies = await self._node.request_all([ReadEntries(*each) for each in ids])
-        receipts = await self._node.request_all([ReadReceipts(*each) for each in ids])
+        entries = await read_entries(self._node, block)
+        receipts = await read_receipts(self._node, block)
         self._items += transaction_count(block) + log_count(block)
-        parts = zip(ids, bodies, receipts, strict=True)
         return block, await self._node.render_view(
-            transaction_count(block), lambda: [each for part in parts for each in _mined(*part)]
+            transaction_count(block), lambda: list(_mined(block, entries, receipts))
         )
 
     async def _select(
@@ -217,12 +212,17 @@ class AccountSearch:
 
 
 def _mined(
-    block_id: BlockId, body: Sequence[BodyEntry], receipts: Sequence[Receipt]
+    block: RootBlock, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
 ) -> Iterator[MinedTransaction]:
     logs = 0
-    for index, (entry, receipt) in enumerate(zip(body, receipts, strict=True)):
-        yield MinedTransaction(block_id, index, logs, entry, receipt)
-        logs += len(receipt.logs)
+    for shard_id, positions, shift in block.order.runs:
+        block_id = BlockId(shard_id, block.number)
+        for position in positions:
+            index = position + shift.transactions
+            yield MinedTransaction(
+                block_id, position, logs - shift.logs, entries[index], receipts[index]
+            )
+            logs += len(receipts[index].logs)
 
 
 def _items_of(traces: Sequence[Trace]) -> int:

@@ -27,8 +27,8 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from msgspec import Struct
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
-from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.log import Log, LogFilter
+from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.transaction import AccessList
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
@@ -50,7 +50,7 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.member_status import MemberStatus
-from quarkparsec.wire.operations import Moves, Operation
+from quarkparsec.wire.operations import Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import SimpleCall, StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
@@ -255,8 +255,8 @@ class Node(Protocol):
         """Name/version/platform/language, in geth's format."""
 
     @property
-    def fork(self) -> Fork:
-        """The fork whose rules the chain follows."""
+    def first_rules(self) -> ChainRules:
+        """The rules of the genesis file. They are those of every block that names none."""
 
     @property
     def filter_positions(self) -> FilterPositions:
@@ -327,7 +327,7 @@ class Node(Protocol):
     async def logs(
         self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
     ) -> Sequence[MinedLog]:
-        """The matching logs of the epochs first … last, ordered by epoch, shard and index.
+        """The matching logs of the epochs first … last, in any order.
 
         All results are reported to `results` as soon as they are found. If it raises an error, the search ends.
         """
@@ -377,6 +377,9 @@ class Operator(Node, Protocol):
 
     async def reshard(self, shard_count: int) -> Epoch:
         """Split every shard, and return the epoch of the root block that did it. Raises Rejected."""
+
+    async def change_rules(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
+        """Record a change of rules in a root block, or only check it. Raises Rejected."""
 
     async def operate(self, operation: Operation) -> Moves:
         """Begin an operation on slaves or their shards, and return the current moves. Raises Rejected."""

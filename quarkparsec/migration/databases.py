@@ -26,7 +26,7 @@ from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, code_key
 from quarkparsec.store import Store, prefix_stop, write_in_pieces
 from quarkparsec.types import Hash32, ShardId, ShardKey
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW, MIGRATED_MARK
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, MIGRATED_MARK
 
 _ROOT_BLOCK: Final = b"rb"
 _DIRECTORY: Final = b"d"
@@ -73,7 +73,7 @@ def convert_root_chain(store: Store, genesis: Genesis, gas_limit: int, track: Tr
         if number == 0 and block.header.prevrandao != old_genesis_hash(genesis, gas_limit):
             raise edited_since(block, genesis)
         store.write({key: block.encode(), **directory.take(block)}, sync=False)
-    store.write({**topology_batch(_topology(topology)), FORMAT_ROW: FORMAT_MARK}, sync=False)
+    store.write({**topology_batch(_topology(topology)), FORMAT_ROW: FIRST_MARK}, sync=False)
     return RootStore(store)
 
 
@@ -111,7 +111,7 @@ def convert_shard(store: Store, genesis: Genesis, chain: RootStore, shard_id: Sh
         _delete(store, prefix)
     sealed = store.get(rows.SEALED)
     batch = {
-        FORMAT_ROW: FORMAT_MARK,
+        FORMAT_ROW: FIRST_MARK,
         PLACE_KEY: place.encode(),
         code_key(STUB_HASH): STUB,  # the sweep left stubs without storing their code
         rows.INCARNATION: store.get(_STARTS),

@@ -41,7 +41,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_sweep
 from quarkparsec.store import Batch, Reader
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import (
     Hash32,
     Nonce,
@@ -89,7 +89,7 @@ class _BlockRun:
             everywhere=frozenset(genesis.well_known),
         )
         header, root_hash = block.header, BlockStore(reader).root_hash
-        context = open_block_again(rules, header.parent_hash, header, root_hash).context
+        context = open_block_again(rules, header.parent_hash, block, 1, root_hash).context
         self._draft: Final = BlockDraft(Journal(self.edits, _EVERYTHING), context)
         """It only makes the receipts: each transaction has a journal of its own."""
 

@@ -6,7 +6,7 @@
     fees pending  = parent's fees pending + the participants' tips − what the coinbase was credited
     Σ balances of own entries over all shards + fees pending = supply
 
-*Gas.* The gas limit of each shard's block is that of its previous block; the cluster's limit is the sum of all.
+*Gas.* The rules give the gas limit of each shard's block; the cluster's limit is the sum of all.
 
 *Splits.* A root block can double the number of shards. It commits the epoch of N shards like any other, but it holds
 2N summaries: those with which the next epoch starts. Shard s becomes the shards s and s + N, and both continue from
@@ -22,14 +22,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, RootBlock, ShardSummary
-from quarkparsec.chain.commitments import root_state_root
+from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots, root_state_root
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import union
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, invariant
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.root.epoch_plan import EpochPlan
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Demand,
@@ -45,15 +46,20 @@ from quarkparsec.wire.epoch import Sealed
 
 def coinbase_home(parent: RootBlock) -> ShardId:
     """The shard that is credited with the fees of the epoch after `parent`."""
-    return shard_of(home_key(parent.header.coinbase), parent.shard_count)
+    coinbase = (parent.next_rules or parent.header).coinbase
+    return shard_of(home_key(coinbase), parent.shard_count)
 
 
-def read_summary(sealed: Sealed, plan: EpochPlan, parent: RootBlock, tips: Wei) -> ShardSummary:
+def read_summary(
+    sealed: Sealed, plan: EpochPlan, parent: RootBlock, tips: Wei, outline: bytes = b""
+) -> ShardSummary:
     """The summary of a shard's sealed block. Raises InvalidInput unless the block belongs to this plan."""
     summary = ShardSummary.from_item(rlp.decode_list(sealed.summary))
     if summary.shard_id != sealed.shard_id:
         raise InvalidInput("its summary belongs to another shard")
     check_summary(summary, plan, parent, tips)
+    if summary.outline != outline or bool(outline) != bool(sealed.list_parts):
+        raise InvalidInput("its block hasn't the outline that the other shards were told")
     return summary
 
 
@@ -68,9 +74,10 @@ def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tip
         "timestamp": (header.timestamp, plan.timestamp),
         "base fee": (header.base_fee, plan.base_fee),
         "seed": (header.prevrandao, plan.seed),
-        "coinbase": (header.coinbase, parent.header.coinbase),
-        "gas limit": (header.gas_limit, previous.shard_header().gas_limit),
+        "coinbase": (header.coinbase, (plan.rules or parent.header).coinbase),
+        "gas limit": (header.gas_limit, (plan.rules or previous.shard_header()).gas_limit),
         "tips": (summary.tips, tips),
+        "outline": (bool(summary.outline), bool(plan.rules and summary.transaction_count)),
     }
     for name, (found, wanted) in expected.items():
         if found != wanted:
@@ -87,11 +94,13 @@ def build_root_block(
     *,
     demand: Demand = Demand.MET,
     splits: bool = False,
+    roots: ListRoots = EMPTY_LISTS,
+    upcoming: tuple[RuleChange, ...] | None = None,
 ) -> RootBlock:
     """The block after `parent` that commits the summaries of all participants.
 
     `fees` is what the coinbase's home credited in this epoch, and `demand` the highest of any shard. `splits` doubles
-    the number of shards.
+    the number of shards. A true block has the `roots`, and the `upcoming` changes if those aren't its parent's.
     """
     invariant(tuple(sorted(reported)) == plan.participants, "every participant has sealed")
     summaries = tuple(
@@ -103,7 +112,8 @@ def build_root_block(
     invariant(
         fees_pending >= 0 <= supply, "no fee is credited twice, and no more is burned than exists"
     )
-    header = root_header(parent, plan, summaries, Wei(fees_pending), Wei(supply))
+    upcoming = still_upcoming(parent) if upcoming is None else upcoming
+    header = root_header(parent, plan, summaries, Wei(fees_pending), Wei(supply), roots, upcoming)
     return RootBlock(
         header,
         summaries,
@@ -112,7 +122,14 @@ def build_root_block(
         Wei(fees_pending),
         Wei(supply),
         demand,
+        plan.rules,
+        upcoming,
     )
+
+
+def still_upcoming(parent: RootBlock) -> tuple[RuleChange, ...]:
+    """The changes of rules that are still to come in the block after `parent`."""
+    return tuple([change for change in parent.upcoming if change.block > parent.number + 1])
 
 
 def root_header(
@@ -121,18 +138,26 @@ def root_header(
     summaries: tuple[ShardSummary, ...],
     fees_pending: Wei,
     supply: Wei,
+    roots: ListRoots = EMPTY_LISTS,
+    upcoming: tuple[RuleChange, ...] = (),
 ) -> Header:
     """The sum of the epoch's work. Shards that didn't take part contribute only their state."""
     headers = [summaries[shard_id].shard_header() for shard_id in plan.participants]
+    if plan.rules is None:
+        roots = ListRoots(
+            ordered_root([header.transactions_root for header in headers]),
+            ordered_root([header.receipts_root for header in headers]),
+        )
+    gas_limit = (plan.rules or parent.summaries[0].shard_header()).gas_limit
     return Header(
         parent_hash=parent.hash,
-        coinbase=parent.header.coinbase,
-        state_root=root_state_root(summaries, fees_pending, supply),
-        transactions_root=ordered_root([header.transactions_root for header in headers]),
-        receipts_root=ordered_root([header.receipts_root for header in headers]),
+        coinbase=(plan.rules or parent.header).coinbase,
+        state_root=root_state_root(summaries, fees_pending, supply, plan.rules, upcoming),
+        transactions_root=roots.transactions,
+        receipts_root=roots.receipts,
         logs_bloom=union(header.logs_bloom for header in headers),
         number=plan.round.epoch,
-        gas_limit=Gas(parent.summaries[0].shard_header().gas_limit * parent.shard_count),
+        gas_limit=Gas(gas_limit * parent.shard_count),
         gas_used=Gas(sum(header.gas_used for header in headers)),
         timestamp=plan.timestamp,
         prevrandao=plan.seed,

@@ -9,6 +9,8 @@ bound. Sub-second chains with Ethereum's block format (Arbitrum) do the same; co
 *Seed.* A hash of the parent's hash: fixed before anyone could influence it, and the same for every attempt at the
 epoch.
 
+*Rules.* The parent says what they are (chain/rules.py).
+
 *Participants.* The joined shards that have work, and the coinbase's home, which has to receive the epoch's tips.
 Other shards join in after lane 1 if money or tickets reach them.
 
@@ -32,6 +34,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
@@ -57,6 +60,9 @@ class EpochPlan(NamedTuple):
     """The shards that execute heavy transactions (root/schedule.py)."""
     changes: Mapping[ShardId, tuple[AccountChange, ...]] | None = None
     """What the owner of a development chain changes in each shard. Such an epoch has no transactions."""
+
+    rules: ChainRules | None = None
+    """Those of a true block."""
 
     @property
     def present(self) -> tuple[ShardId, ...]:
@@ -85,6 +91,7 @@ def plan_epoch(
         participants,
         tickets,
         takes_heavy,
+        rules=parent.next_rules,
     )
 
 

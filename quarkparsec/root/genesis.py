@@ -17,7 +17,7 @@ from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.shard.blocks.genesis import genesis_header
 from quarkparsec.store import Batch, Store
 from quarkparsec.types import Epoch, Gas, ShardId, Wei
-from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, FORMAT_ROW, check_format
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, check_format
 
 
 def open_root_chain(
@@ -33,7 +33,7 @@ def open_root_chain(
     mark = store.get(FORMAT_ROW)
     check_format("the root chain", mark or FIRST_MARK)
     if mark is None:
-        store.write({FORMAT_ROW: FORMAT_MARK}, sync=True)
+        store.write({FORMAT_ROW: FIRST_MARK}, sync=True)
     return chain
 
 
@@ -41,7 +41,7 @@ def first_batch(genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int 
     """The first rows of a root chain."""
     topology = first_topology(slaves, genesis.shard_count, replicas)
     rows = block_batch(genesis_root_block(genesis)) | topology_batch(topology)
-    return {**rows, FORMAT_ROW: FORMAT_MARK}
+    return {**rows, FORMAT_ROW: FIRST_MARK}
 
 
 def genesis_root_block(genesis: Genesis) -> RootBlock:

@@ -18,7 +18,7 @@ at the end lists the events that each state handles. Rules, which `invariants` c
    chain may want that. Then the shard goes back.
 
 A request of an operator (more shards, other slaves, a shard on another slave) is refused with Rejected before
-anything changes, or is under way when the call returns: see `rearrangement`.
+anything changes, or is under way when the call returns: see `rearrangement`, and `rule_changes` for new rules.
 """
 
 from __future__ import annotations
@@ -28,7 +28,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, get_args
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.commitments import list_roots
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.limits import BLOCK_HASH_WINDOW, RESEND_MS
@@ -47,8 +49,10 @@ from quarkparsec.root.orders import (
     welcome_order,
 )
 from quarkparsec.root.rearrangement import Rearrangement
+from quarkparsec.root.rule_changes import Outlook, RuleChanges
 from quarkparsec.root.schedule import Schedule, TicketSupply
 from quarkparsec.root.states import (
+    AllUpgraded,
     AwaitingLane,
     AwaitingSeals,
     Between,
@@ -99,6 +103,7 @@ class RootMachine:
         chain = RootStore(store)
         self._term = chain.term() + 1
         self._tickets: Final = TicketSupply(self._term, chain.tickets_bound(), self._effects)
+        self._rule_changes: Final = RuleChanges(genesis, store, self._effects)
         self._begin_term()
 
     def _begin_term(self) -> None:
@@ -114,6 +119,7 @@ class RootMachine:
             self._tickets,
             self._members,
             self._rearrangement,
+            self._rule_changes,
             self._miner,
         )
 
@@ -135,6 +141,11 @@ class RootMachine:
         return self._rearrangement.splits
 
     @property
+    def is_upgraded(self) -> bool:
+        """Whether the next epoch makes a true block."""
+        return self._rule_changes.is_upgraded
+
+    @property
     def state(self) -> State:
         """The current state."""
         return self._state
@@ -153,6 +164,8 @@ class RootMachine:
         """The first step, before any event."""
         self._now_ms = now_ms
         self._tickets.reserve(len(self._members))
+        if self._term == 1 and not self._head.number:
+            self._rule_changes.upgrade()
         token = self._effects.persist(rows.term_batch(self._term), sync=True)
         self._state = Starting(token)
         return self._end_step()
@@ -162,6 +175,7 @@ class RootMachine:
         self._now_ms = now_ms
         if isinstance(event, Persisted):
             self._tickets.written(event.token)
+            self._rule_changes.written(event.token)
             self._rearrangement.written(now_ms, event.token)
             if self._miner is not None:
                 self._miner.written(event.token)
@@ -182,6 +196,21 @@ class RootMachine:
         """Split every shard in two with the next root block. Raises Rejected."""
         self._now_ms = now_ms
         self._rearrangement.reshard(self._head, shard_count)
+        return self._end_step()
+
+    def check_change(self, change: RuleChange) -> Outlook:
+        """What a change of rules would do if it were asked for now. Raises Rejected."""
+        now = self._state
+        if isinstance(now, Jumping):
+            raise Rejected("the chain is going to another block; try again in a moment")
+        last = now.block if isinstance(now, WritingRootBlock) else self._head
+        is_old = isinstance(now, InRound) and now.plan.rules is None
+        return self._rule_changes.check(last, change, is_old=is_old)
+
+    def change_rules(self, now_ms: int, change: RuleChange) -> list[Effect]:
+        """Record a change of rules in the next root block that is built. Raises Rejected."""
+        self._now_ms = now_ms
+        self._rule_changes.wanted = change._replace(block=self.check_change(change).block)
         return self._end_step()
 
     def add_slave(self, now_ms: int, slave: SlavePlace) -> list[Effect]:
@@ -264,7 +293,8 @@ class RootMachine:
     def _jump_if_asked(self, between: Between) -> State:
         """Give the root chain another end, if its owner wants that. All shards must be idle."""
         head = self._head
-        if self._miner is None or not all(one.is_caught_up(head.number) for one in self._members):
+        is_idle = all(one.is_caught_up(head.number) for one in self._members)
+        if self._miner is None or not is_idle or self._rule_changes.wanted:
             return between
         batch = self._miner.jump(self._clock_ms, head, self._term)
         if batch is None:
@@ -294,6 +324,10 @@ class RootMachine:
 
     def _read_clock(self, now: State, event: ClockRead) -> State:
         self._schedule.clock_ahead_ms = event.ahead_ms
+        return now
+
+    def _upgrade(self, now: State, _: AllUpgraded) -> State:
+        self._rule_changes.upgrade()
         return now
 
     # --- members come and go
@@ -417,7 +451,8 @@ class RootMachine:
         total = Wei(self._head.fees_pending + sum(tips.values()))
         demand = Demand(max((ended.demand for ended in now.ended.values()), default=Demand.MET))
         fees = {home: total} if home in plan.participants else {}
-        awaiting = AwaitingSeals(plan, tips, demand, fees, {})
+        outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
+        awaiting = AwaitingSeals(plan, tips, demand, fees, {}, outlines, {})
         for shard_id in plan.participants:
             self._ask(seal_order(awaiting, shard_id))
         return self._store_if_sealed(awaiting)
@@ -429,12 +464,13 @@ class RootMachine:
         return self._count_sealed(now, member, event)
 
     def _count_sealed(self, now: AwaitingSeals, member: Member, event: Sealed) -> State:
-        tips = now.tips[member.shard_id]
+        tips, outline = now.tips[member.shard_id], now.outlines.get(member.shard_id, b"")
         try:
-            summary = read_summary(event, now.plan, self._head, tips)
+            summary = read_summary(event, now.plan, self._head, tips, outline)
         except InvalidInput as fault:
             return self._exclude(now, member, str(fault))
         now.summaries[member.shard_id] = summary
+        now.list_parts[member.shard_id] = event.list_parts
         return self._store_if_sealed(now)
 
     def _store_if_sealed(self, now: AwaitingSeals) -> State:
@@ -442,7 +478,14 @@ class RootMachine:
             return now
         fees, splits = Wei(sum(now.fees.values())), self._rearrangement.splits
         block = build_root_block(
-            self._head, now.plan, now.summaries, fees, demand=now.demand, splits=splits
+            self._head,
+            now.plan,
+            now.summaries,
+            fees,
+            demand=now.demand,
+            splits=splits,
+            roots=list_roots(now.list_parts.values()),
+            upcoming=self._rule_changes.record(self._head, now.plan.rules, now.summaries.values()),
         )
         return WritingRootBlock(block, self._write(block, splits=splits))
 
@@ -535,6 +578,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     LinkDown: _once_started(RootMachine._link_down),
     Down: _once_started(RootMachine._shard_down),
     RoomRead: _always(RootMachine._read_room),
+    AllUpgraded: _always(RootMachine._upgrade),
     ClockRead: _always(RootMachine._read_clock),
     Persisted: {
         Starting: RootMachine._begin,

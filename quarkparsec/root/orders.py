@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
+from quarkparsec.chain.rules import encode_rules
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.membership import Member
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, State
@@ -32,13 +33,14 @@ def lane_order(
         plan.tickets[shard_id],
         shard_id in plan.takes_heavy,
         None if plan.changes is None else plan.changes.get(shard_id, ()),
+        encode_rules(plan.rules),
     )
 
 
 def seal_order(awaiting: AwaitingSeals, shard_id: ShardId) -> wire.Seal:
     """Every lane has ended: seal the block."""
     fees = awaiting.fees.get(shard_id, Wei(0))
-    return wire.Seal(shard_id, awaiting.plan.round, to_amount(fees))
+    return wire.Seal(shard_id, awaiting.plan.round, to_amount(fees), awaiting.outlines)
 
 
 def commit_order(head: RootBlock, term: int, shard_id: ShardId) -> wire.Commit:
@@ -51,6 +53,7 @@ def commit_order(head: RootBlock, term: int, shard_id: ShardId) -> wire.Commit:
         head.summaries[shard_id].block_hash,
         to_amount(base_fee_after(head)),
         head.shard_count,
+        encode_rules(head.next_rules),
     )
 
 
@@ -69,6 +72,7 @@ def welcome_order(
         summary.shard_header().number,
         to_amount(base_fee_after(head)),
         head.shard_count,
+        encode_rules(head.next_rules),
     )
 
 

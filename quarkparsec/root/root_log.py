@@ -5,7 +5,7 @@ its members; an epoch is committed as soon as etcd has its root block. Every mas
 database, in order, so any of them can continue the chain. The log holds these keys, below a prefix for the chain:
 
     leader             the master that leads; the key disappears if that master does
-    format             the data format (versions.py); each master writes it when it begins to lead
+    format             the data format (versions.py); that of the leading master's database
     first              the position at which the log began
     last               the position of the last entry
     left               the master that went on without the log, if one did
@@ -43,7 +43,7 @@ from quarkparsec.root.store import (
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, MemoryStore, Reader
 from quarkparsec.types import ShardId
-from quarkparsec.versions import FORMAT_MARK
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
 LOG_ENTRIES_MAX: Final = 4_096
 """Entries that etcd keeps: minutes of full load, and 5 MB for four shards. A master that was away for longer copies
@@ -146,8 +146,8 @@ def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) 
         LAST: position.encode(),
         **_group_lines(reader, batch),
     }
-    if TERM_ROW in batch:
-        puts[FORMAT] = FORMAT_MARK
+    if TERM_ROW in batch or FORMAT_ROW in batch:
+        puts[FORMAT] = batch.get(FORMAT_ROW) or reader.get(FORMAT_ROW) or FIRST_MARK
     before = tuple({part_key(position.number, n): part} for n, part in enumerate(parts))
     is_time = position.number % TRIM_INTERVAL == 0
     return Append(

@@ -4,7 +4,8 @@ An epoch opens when there is work: `min_epoch_ms` after the last one if a transa
 waiting transactions are priced below the base fee (an empty block lowers the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split opens an epoch, too. None opens while a joined shard hasn't applied the head. On a development chain,
+requested split or change of rules opens an epoch, too.
+None opens while a joined shard hasn't applied the head. On a development chain,
 the owner can change all this (`development.miner`).
 
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
@@ -31,10 +32,11 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects
 from quarkparsec.root.blocks import coinbase_home
-from quarkparsec.root.development.miner import DevMiner
+from quarkparsec.root.development.miner import BlockOptions, DevMiner
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.rearrangement import Rearrangement
+from quarkparsec.root.rule_changes import RuleChanges
 from quarkparsec.root.store import tickets_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId
@@ -194,6 +196,7 @@ class Schedule:
         tickets: TicketSupply,
         members: Membership,
         rearrangement: Rearrangement,
+        rule_changes: RuleChanges,
         miner: DevMiner | None = None,
     ) -> None:
         """`miner`: the orders of a development chain's owner."""
@@ -204,6 +207,7 @@ class Schedule:
         self._tickets: Final = tickets
         self._members: Final = members
         self._rearrangement: Final = rearrangement
+        self._rule_changes: Final = rule_changes
         self._attempt = 0
         """The number of the next attempt at the epoch after the head."""
         self.has_room = True
@@ -213,7 +217,8 @@ class Schedule:
 
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
-        is_awaited, miner = self._rearrangement.splits, self._miner
+        is_awaited = self._rearrangement.splits or self._rule_changes.wanted is not None
+        miner = self._miner
         if miner is None:
             heartbeat_ms = None if self.has_room else 0
             return self._pace.due_ms(
@@ -243,16 +248,10 @@ class Schedule:
         taking_part = participants(self._members, coinbase_home(head))
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
         takes_heavy = self._pace.takes_heavy(now_ms, self._members.present, topology)
-        if self._miner is None:
-            return plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, takes_heavy)
-        block_options = self._miner.plan(clock_ms, head)
-        taking_part = (
-            taking_part if block_options.changes is None else tuple(block_options.changes)
-        )
-        plan = plan_epoch(
-            head, epoch_round, taking_part, tickets, block_options.time_ms, takes_heavy
-        )
-        return plan._replace(changes=block_options.changes)
+        options = self._miner.plan(clock_ms, head) if self._miner else BlockOptions(0, clock_ms)
+        taking_part = taking_part if options.changes is None else tuple(options.changes)
+        plan = plan_epoch(head, epoch_round, taking_part, tickets, options.time_ms, takes_heavy)
+        return plan._replace(changes=options.changes, rules=self._rule_changes.rules_after(head))
 
     def aborted(self) -> None:
         """The attempt has failed."""

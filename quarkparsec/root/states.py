@@ -57,6 +57,12 @@ class AwaitingSeals(NamedTuple):
     summaries: dict[ShardId, ShardSummary]
     """The answers so far."""
 
+    outlines: dict[ShardId, bytes]
+    """Those of the participants that have transactions in a true block."""
+
+    list_parts: dict[ShardId, bytes]
+    """What each has answered with its summary."""
+
 
 class WritingRootBlock(NamedTuple):
     block: RootBlock
@@ -111,6 +117,10 @@ class RoomRead(NamedTuple):
     has_room: bool
 
 
+class AllUpgraded(NamedTuple):
+    """Every process of the cluster knows true blocks, and no older one is let in any more."""
+
+
 Event = Union[
     Join,
     HasWork,
@@ -123,6 +133,7 @@ Event = Union[
     Down,
     ClockRead,
     RoomRead,
+    AllUpgraded,
     Persisted,
     Tick,
 ]

@@ -27,6 +27,7 @@ from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, MemoryStore, Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 
 _BLOCK: Final = b"rb"
 _NUMBER: Final = b"rn"
@@ -106,6 +107,10 @@ class RootStore:
         epoch = self.epoch_of(root_hash)
         return None if epoch is None else self.block(epoch)
 
+    def is_upgraded(self) -> bool:
+        """Whether the chain may have true blocks."""
+        return self._reader.get(FORMAT_ROW) == FORMAT_MARK
+
     def term(self) -> int:
         """The term of the last master that was started here."""
         return int.from_bytes(self._reader.get(TERM_ROW) or b"", "big")
@@ -141,7 +146,14 @@ class RootStore:
 def block_batch(block: RootBlock) -> Batch:
     """The rows that make `block` the head."""
     number = _encode(block.number)
-    return {_BLOCK + number: block.encode(), _NUMBER + block.hash: number, HEAD_ROW: number}
+    rows: Batch = {_BLOCK + number: block.encode(), _NUMBER + block.hash: number, HEAD_ROW: number}
+    has_new_rules = block.rules is not None and block.rules.since == block.number
+    return rows | upgrade_batch() if has_new_rules else rows
+
+
+def upgrade_batch() -> Batch:
+    """The row that lets the chain have true blocks. Older releases refuse it from then on."""
+    return {FORMAT_ROW: FORMAT_MARK}
 
 
 def forget_batch(block: RootBlock) -> Batch:

@@ -42,3 +42,14 @@ class BlockContext(NamedTuple):
     blob_base_fee: Wei = BLOB_BASE_FEE_MIN
     precompiles: Mapping[Recipient, Recipient] | None = None
     """Where the precompiled contracts are, and where they usually are. None if a call hasn't moved any."""
+
+    cluster_gas_limit: Gas = Gas(0)
+    """Of all shards together; 0 before the first true block, when contracts saw only that of one shard."""
+
+    history_since: int = 0
+    """The first block that has the history contract (EIP-2935); 0 if none has it yet."""
+
+    @property
+    def header_gas_limit(self) -> Gas:
+        """What GASLIMIT gives."""
+        return self.cluster_gas_limit or self.gas_limit

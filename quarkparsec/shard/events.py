@@ -7,7 +7,6 @@ from typing import NamedTuple, Union
 from quarkparsec import effects as effect
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.header import Header
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.effects import JobDone, Persisted, Tick
 from quarkparsec.shard.candidate import Candidate, Invalid
@@ -64,7 +63,7 @@ class StartDryRun(NamedTuple):
     """
 
     candidate: Candidate
-    header: Header
+    block: ShardBlock
     """The block, which the transaction takes for its own."""
 
 

@@ -14,7 +14,8 @@ Rules that hold everywhere, and that `invariants` checks:
    answers the shard's latest join attempt and names its last committed block. If that block is neither our last one
    nor the sealed one, this disk has lost acknowledged data: Corrupt. On a development chain, it may also be an
    earlier one. Then the shard goes back there.
-4. Transactions leave the pool when a block commits, not earlier. After a split, those of the other half leave, too.
+4. Transactions leave the pool when a block commits, not earlier. Then those leave, too, that the next block's rules
+   don't admit, and after a split those of the other half.
 5. A shard that has been split takes part in nothing until its other half exists and is durable. From then on, each
    half ignores the other's entries.
 6. If the master repeats a message while a job or a write is under way, the answer is `Working`.
@@ -34,7 +35,7 @@ from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard import invariants
 from quarkparsec.shard.blocks import rows
-from quarkparsec.shard.blocks.building import BuiltBlock, build_block, may_have_run
+from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run, seal_block
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.candidate import Candidate, DryRun
 from quarkparsec.shard.events import (
@@ -76,7 +77,6 @@ from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, Lane, ShardId
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import LaneMessages
 
@@ -97,10 +97,9 @@ class ShardMachine:
     ) -> None:
         """`clock_ms`: the wall clock. A shard whose database may get lost needs it for its incarnation."""
         self.shard_id: Final = shard_id
-        self._may_go_back: Final = genesis.development
-        self._rules: Final = rules_of(genesis)
-        self.pool: Final = Pool(self._rules)
+        self._genesis: Final = genesis
         self._chain: Final = ShardChain(genesis, store, shard_state)
+        self.pool: Final = Pool(rules_of(genesis, self.root_head.rules))
         self.shard_state: Final = self._chain.state
         self.blocks: Final = self._chain.blocks
         self._term = 0
@@ -157,8 +156,8 @@ class ShardMachine:
         if not self.shard_state.place.owns(transaction.origin_key):
             raise Rejected(f"the account 0x{sender.hex()} is in another shard")
         if transaction.to_key is not None:
-            check_admissible(transaction, self._rules)  # a wrong chain id is the better reason
-            check_target(self.shard_state.journal(), transaction, self._rules.fork)
+            check_admissible(transaction, self.pool.rules)  # a wrong chain id is the better reason
+            check_target(self.shard_state.journal(), transaction, self.pool.rules.fork)
         epoch = self.root_head.next_epoch
         self.pool.add(candidate, self.shard_state.account(sender), now_ms, epoch)
         self.pool.refusals.forget(transaction.hash)
@@ -208,7 +207,7 @@ class ShardMachine:
         if event.join_attempt != joining.join_attempt or event.term < self._term:
             return joining
         self._term = event.term
-        if self._may_go_back and self._chain.has_more_than(event):
+        if self._genesis.development and self._chain.has_more_than(event):
             job_id = self._effects.run(lambda _: self._chain.rewind(event))
             return Rewinding(RootHead.of(event), job_id)
         head, hashes = self._chain.head_of(event), tuple(map(Hash32, event.root_hashes))
@@ -283,9 +282,9 @@ class ShardMachine:
         open_round = now.open_round
         if event.round != open_round.round or now.ended is None:
             return now
-        draft, opening, fees = open_round.draft, open_round.opening, from_amount(event.fees)
+        draft, opening = open_round.draft, open_round.opening
         job_id = self._run(
-            open_round, lambda _: build_block(self.shard_state, draft, fees, opening)
+            open_round, lambda _: seal_block(self.shard_state, draft, opening, event)
         )
         return Building(open_round, job_id)
 
@@ -331,7 +330,9 @@ class ShardMachine:
         if event.job_id != building.job_id:
             return building
         built: BuiltBlock = event.result
-        record = SealedRecord(building.open_round.round, built.block, built.summary)
+        record = SealedRecord(
+            building.open_round.round, built.block, built.summary, built.list_parts
+        )
         token = self._effects.persist(rows.sealed_batch(record), sync=True)
         return Storing(building.open_round, record, built, token)
 
@@ -392,10 +393,11 @@ class ShardMachine:
             )
             for candidate in built.learned:
                 if candidate.dry_run is DryRun.WANTED:
-                    self._effects.announce(StartDryRun(candidate, built.block.header))
+                    self._effects.announce(StartDryRun(candidate, built.block))
         return self._split() if self._chain.must_split else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:
+        self.pool.change_rules(rules_of(self._genesis, self.root_head.rules))
         self.pool.expire(self._now_ms)
         self._report.committed(self._now_ms, self._term)
         return Idle()

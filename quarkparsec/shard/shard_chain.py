@@ -12,13 +12,14 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
+from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, invariant
 from quarkparsec.limits import DEVELOPMENT_PATIENCE
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.rewinding import last_common, rewind_blocks
-from quarkparsec.shard.blocks.rows import block_batch, born_batch, root_batch
+from quarkparsec.shard.blocks.rows import block_batch, born_batch, root_batch, rules_batch
 from quarkparsec.shard.blocks.splitting import parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.access_prediction import AccessPredictor
@@ -45,6 +46,9 @@ class RootHead(NamedTuple):
     since_ms: int | None = None
     """When it was applied here; None if that was before this process started."""
 
+    rules: ChainRules | None = None
+    """Those of the next epoch; None before the first true block."""
+
     @property
     def next_epoch(self) -> Epoch:
         """The first epoch that can include a transaction that arrives now."""
@@ -54,8 +58,8 @@ class RootHead(NamedTuple):
     def of(cls, message: Welcome | Commit) -> RootHead:
         """Read the head from the master's message."""
         root_hash = message.root_hash if isinstance(message, Commit) else message.root_hashes[-1]
-        base_fee = from_amount(message.base_fee)
-        return cls(message.epoch, Hash32(root_hash), base_fee, message.shard_count)
+        base_fee, rules = from_amount(message.base_fee), decode_rules(message.rules)
+        return cls(message.epoch, Hash32(root_hash), base_fee, message.shard_count, None, rules)
 
 
 class ShardChain:
@@ -67,7 +71,14 @@ class ShardChain:
         self.blocks: Final = BlockStore(store)
         self.block_hash = self.blocks.head_header(state).hash
         """The hash of the last block."""
-        self.root_head = RootHead(Epoch(0), ZERO_HASH, genesis.base_fee, state.shard_count)
+        self.root_head = RootHead(
+            Epoch(0),
+            ZERO_HASH,
+            genesis.base_fee,
+            state.shard_count,
+            None,
+            self.blocks.next_rules(),
+        )
         """The last root block that has been applied here. Its epoch is 0 until the master has named one."""
         self._predictor: Final = AccessPredictor()
         self._genesis: Final = genesis
@@ -91,7 +102,9 @@ class ShardChain:
     def replay(self, block: ShardBlock) -> BuiltBlock:
         """Execute the block after the last one again. Raises Corrupt."""
         root_hash = self.blocks.root_hash
-        opening = open_block_again(self._genesis, self.block_hash, block.header, root_hash)
+        opening = open_block_again(
+            self._genesis, self.block_hash, block, self.state.shard_count, root_hash
+        )
         return replay(self.state, block, opening)
 
     # --- a commit
@@ -123,6 +136,7 @@ class ShardChain:
             rewind_blocks(self._store, then.epoch, message.epoch)
             | self.state.rewind(then)
             | root_batch(self._store, message.epoch, hashes)
+            | rules_batch(decode_rules(message.rules))
         )
 
     def rewound(self, head: RootHead) -> None:
@@ -135,7 +149,8 @@ class ShardChain:
         self, head: RootHead, root_hashes: tuple[Hash32, ...], built: BuiltBlock | None
     ) -> Batch:
         """The writes for the root blocks up to `head`. `built` is this shard's block of that epoch."""
-        return commit_batch(self._store, head.epoch, root_hashes, built)
+        batch = commit_batch(self._store, head.epoch, root_hashes, built)
+        return batch if head.rules == self.root_head.rules else batch | rules_batch(head.rules)
 
     def follow(self, head: RootHead, built: BuiltBlock | None) -> None:
         """Move to the new head once that batch is written."""

@@ -71,7 +71,7 @@ from quarkparsec.types import (
     Wei,
     home_key,
 )
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
 ACCOUNT_CACHE_MAX: Final = 200_000
 """Accounts that a shard caches: about 60 MB."""
@@ -331,7 +331,7 @@ def create_state(
     batch[HEAD_KEY] = StateHead(epoch, root).encode()
     batch[OLDEST_KEY] = encode_epoch(epoch)
     batch[PLACE_KEY], batch[SWEEP_KEY] = place.encode(), b""
-    batch[FORMAT_ROW], batch[GENESIS_KEY] = FORMAT_MARK, genesis_hash
+    batch[FORMAT_ROW], batch[GENESIS_KEY] = FIRST_MARK, genesis_hash
     store.write(batch, sync=True)
     return root
 

@@ -83,7 +83,11 @@ class BlockFollower:
         if parents != (self._header.hash, self._blocks.root_hash(header.number - 1)):
             raise Corrupt(f"block {header.number} doesn't follow the copy's last block")
         opening = open_block_again(
-            self._genesis, header.parent_hash, header, self._blocks.root_hash
+            self._genesis,
+            header.parent_hash,
+            block,
+            self._state.shard_count,
+            self._blocks.root_hash,
         )
         built = replay(self._state, block, opening)
         self._store.write(commit_batch(self._store, header.number, (last,), built), sync=False)

@@ -5,21 +5,15 @@ one share are shared by all of them.
 
 `rebuild` makes a whole trie, and so defines what a root means. `Trie.update` gets the same root much faster; audits
 compare the two.
-
-`ordered_root` is the root of a list: the trie of rlp(index) → item by which a header commits to its transactions and
-receipts (Yellow Paper, section 4.3: transactionsRoot, receiptsRoot). Its nodes aren't stored, because the block has
-the list itself.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import lru_cache
-from typing import Final, NamedTuple, TypeVar
+from typing import TypeVar
 
-from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.limits import BLOCK_CANDIDATES_MAX
+from quarkparsec.trie.lists import ordered_root as ordered_root  # a release had it here
 from quarkparsec.trie.nodes import (
     BRANCH_WIDTH,
     EMPTY,
@@ -30,15 +24,10 @@ from quarkparsec.trie.nodes import (
     Reference,
     encode,
     hash_reference,
-    leaf_path,
     nibbles,
-    pack,
     shared_length,
 )
 from quarkparsec.types import Hash32
-
-LIST_SHAPES_MAX: Final = 512
-"""Cached subtrees for the roots of transactions and receipts. The full ones in a block of 5,000 are 330."""
 
 Item = tuple[bytes, bytes]
 """The nibbles of a whole key, and its value."""
@@ -102,56 +91,3 @@ def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
     top = encode(build(items, 0, settle))
     visit(b"", top)
     return keccak(top)
-
-
-def ordered_root(items: Sequence[bytes]) -> Hash32:
-    """The root over `items` in their order. No item may be empty."""
-    return keccak(_fill(_shape(len(items)), items)) if items else EMPTY_TRIE_ROOT
-
-
-class _Shape(NamedTuple):
-    """A node in the trie of a list. The keys are the indexes, so only the length of the list decides its shape."""
-
-    packed: bytes
-    """The encoded path of a leaf or an extension; b"" for a branch."""
-    below: int | Sequence[_Shape | None]
-    """The index of a leaf's item, or the children."""
-
-
-def _shape(count: int) -> _Shape:
-    return _shape_of(tuple(sorted(map(_indexed_path, range(count)))), 0)
-
-
-@lru_cache(BLOCK_CANDIDATES_MAX)
-def _indexed_path(index: int) -> tuple[bytes, int]:
-    return nibbles(rlp.encode_scalar(index)), index
-
-
-def _shape_of(paths: Sequence[tuple[bytes, int]], depth: int) -> _Shape:
-    if len(paths) > 1:
-        return _subtree(paths, depth)
-    path, index = paths[0]
-    return _Shape(leaf_path(path[depth:]), index)
-
-
-@lru_cache(LIST_SHAPES_MAX)
-def _subtree(paths: Sequence[tuple[bytes, int]], depth: int) -> _Shape:
-    """Lists of different lengths share all their full subtrees, so nearly all come from the cache."""
-    first = paths[0][0]
-    fork = depth + shared_length(first, paths[-1][0], depth)
-    if fork > depth:
-        packed = rlp.encode_bytes(pack(first[depth:fork], is_leaf=False))
-        return _Shape(packed, [_shape_of(paths, fork)])
-    children = {nibble: _shape_of(group, depth + 1) for nibble, group in groups(paths, depth)}
-    return _Shape(b"", [children.get(nibble) for nibble in range(BRANCH_WIDTH)])
-
-
-def _fill(shape: _Shape, items: Sequence[bytes]) -> bytes:
-    """The encoding of a node, with these items in the leaves."""
-    payload, below = shape
-    if isinstance(below, int):
-        return rlp.wrap_list(payload + rlp.encode_bytes(items[below]))
-    for child in below:
-        encoded = EMPTY if child is None else _fill(child, items)
-        payload += encoded if len(encoded) <= INLINE_BYTES_MAX else hash_reference(keccak(encoded))
-    return rlp.wrap_list(payload)

@@ -83,6 +83,8 @@ class Sealed(Struct, frozen=True, tag=True):
     shard_id: ShardId
     round: Round
     summary: bytes
+    list_parts: bytes = b""
+    """Its parts of the roots of a true block's transactions and receipts (chain/commitments.py)."""
 
 
 class Join(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
@@ -117,6 +119,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """The shards that this shard may send money to."""
     demand: Demand = Demand.MET
     """Whether transactions have to wait because of the time limits."""
+
+    outline: bytes = b""
+    """Of its part of a true block so far (chain/block_order.py)."""
 
 
 class Committed(Struct, frozen=True, tag=True):
@@ -172,6 +177,9 @@ class Welcome(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     shard_count: CountField
     """The number of shards from the next epoch on: twice the shard's own number if it has been split since."""
 
+    rules: bytes = b""
+    """Those of the next epoch, encoded; b"" before the first true block."""
+
 
 class Tickets(Struct, frozen=True, array_like=True):
     """`count` ticket numbers: first, first + step, …"""
@@ -202,6 +210,9 @@ class Open(Struct, frozen=True, tag=True):
     changes: tuple[AccountChange, ...] | None = None
     """What the owner of a development chain changes here. Such an epoch has no transactions. None: it is ordinary."""
 
+    rules: bytes = b""
+    """Those of a true block, encoded."""
+
 
 class OpenLane(Struct, frozen=True, tag=True):
     """All participants have finished the last lane: run lane 2 or 3."""
@@ -217,6 +228,8 @@ class Seal(Struct, frozen=True, tag=True):
     shard_id: ShardId
     round: Round
     fees: AmountField
+    outlines: dict[ShardId, bytes] = {}
+    """Those of all participants that have transactions in a true block."""
 
 
 class Commit(Struct, frozen=True, tag=True):
@@ -232,6 +245,9 @@ class Commit(Struct, frozen=True, tag=True):
     """The base fee of the next epoch."""
     shard_count: CountField
     """The number of shards from the next epoch on: twice the shard's own number if this block splits it."""
+
+    rules: bytes = b""
+    """Those of the next epoch, encoded; b"" before the first true block."""
 
 
 class Abort(Struct, frozen=True, tag=True):

@@ -1,7 +1,8 @@
-"""What operators ask the master through the admin port: to change the number of shards, or which slave has which
-shard.
+"""What operators ask the master through the admin port: to change the rules, the number of shards, or which slave
+has which shard.
 
-A split is answered when it is complete. The other operations are answered at once, with the moves that they begin;
+A split and a change of rules are answered once a root block has them.
+ The other operations are answered at once, with the moves that they begin;
 ReadMoves reports their progress. An operation that is answered with Rejected has changed nothing.
 """
 
@@ -25,6 +26,24 @@ class Resharded(BusMessage, frozen=True):
 
     epoch: int
     shard_count: int
+
+
+class ChangeRules(BusMessage, frozen=True):
+    """Record a change of the chain's rules in the next root block: RulesChanged."""
+
+    change: bytes
+    """An encoded `chain.rules.RuleChange`. Block 0 stands for the earliest one that is possible."""
+
+    is_dry_run: bool = False
+    """Whether the master only checks the change."""
+
+
+class RulesChanged(BusMessage, frozen=True):
+    """The rules of the block from which a change holds, without the change and with it. Both are encoded."""
+
+    block: int
+    before: bytes
+    after: bytes
 
 
 class MakeReady(BusMessage, frozen=True):
@@ -91,4 +110,4 @@ class Moves(BusMessage, frozen=True):
 
 
 Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves
-OperationMessage = Operation | Moves | Reshard | Resharded | MakeReady
+OperationMessage = Operation | Moves | Reshard | Resharded | MakeReady | ChangeRules | RulesChanged

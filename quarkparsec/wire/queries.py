@@ -266,6 +266,16 @@ class BlockEnvironment(msgspec.Struct, frozen=True, array_like=True):
     shard_count: int | None = None
     """The number of shards after this block; None if it is the present one."""
 
+    rules: bytes = b""
+    """Those of the block, encoded; b"" for those of the genesis file."""
+
+    gas_limit: int = 0
+    """That of the block's header; 0 if it is the limit of one shard."""
+
+    is_next: bool = False
+    """Whether the call runs in the block after `epoch`. Then the values above are those of that block, except the
+    hash and the number of shards."""
+
 
 class ReadOnlyCall(AtKey, frozen=True, rename={"environment": "upon"}):
     """Run a call on the state after an epoch, and discard its changes: CallResponse."""

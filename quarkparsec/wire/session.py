@@ -76,18 +76,26 @@ class Session:
     """One end of one connection."""
 
     def __init__(
-        self, me: Peer, *, secret: bytes, genesis_hash: Hash32, nonce: bytes, initiator: bool
+        self,
+        me: Peer,
+        *,
+        secret: bytes,
+        genesis_hash: Hash32,
+        nonce: bytes,
+        initiator: bool,
+        versions: Versions = OUR_VERSIONS,
     ) -> None:
         invariant(len(secret) == SECRET_BYTES, "the secret has 32 bytes")
         invariant(len(nonce) == NONCE_BYTES, "the nonce has 32 bytes")
         self.phase = Phase.HELLO
         self.me: Final = me
         self.peer: Peer | None = None
-        self.peer_release = ""
+        self.peer_versions = _FIRST_RELEASE
+        self._versions: Final = versions
         self._secret: Final = secret
         self._genesis_hash: Final = genesis_hash
         self._initiator: Final = initiator
-        self._hello: Final = _encode_hello(me, genesis_hash, nonce)
+        self._hello: Final = _encode_hello(me, genesis_hash, nonce, versions)
         self._peer_hello = b""
         self._buffer: Final = FrameBuffer(HANDSHAKE_FRAME_BYTES_MAX)
         self._outgoing = bytearray(frame(self._hello))
@@ -135,7 +143,7 @@ class Session:
         return payloads
 
     def _on_hello(self, hello: bytes) -> None:
-        self.peer, self.peer_release = _decode_hello(hello, self._genesis_hash)
+        self.peer, self.peer_versions = _decode_hello(hello, self._genesis_hash, self._versions)
         self._peer_hello = hello
         self._outgoing += frame(self._mac(b"proof", self._initiator))
         self.phase = Phase.PROOF
@@ -155,18 +163,18 @@ class Session:
         return hmac.digest(self._secret, purpose + b" of " + label + hellos, "sha256")
 
 
-def _encode_hello(me: Peer, genesis_hash: Hash32, nonce: bytes) -> bytes:
+def _encode_hello(me: Peer, genesis_hash: Hash32, nonce: bytes, ours: Versions) -> bytes:
     name = me.name.encode()
     invariant(len(name) <= PEER_NAME_BYTES_MAX, "a process name is short", name=me.name)
-    release, protocol, *others = OUR_VERSIONS
+    release, protocol, *others = ours
     fields = (MAGIC, protocol, genesis_hash, nonce, me.role.value, *others, release.encode())
     return _FIXED.pack(*fields) + name
 
 
-def _decode_hello(hello: bytes, genesis_hash: Hash32) -> tuple[Peer, str]:
-    """The peer and its release. Raises HandshakeRefused."""
+def _decode_hello(hello: bytes, genesis_hash: Hash32, ours: Versions) -> tuple[Peer, Versions]:
+    """The peer and its versions. Raises HandshakeRefused."""
     if hello.startswith(MAGIC + _FIRST_RELEASE.protocol.to_bytes(2, "big")):
-        raise HandshakeRefused(OUR_VERSIONS.conflict(_FIRST_RELEASE))
+        raise HandshakeRefused(ours.conflict(_FIRST_RELEASE))
     if len(hello) < _FIXED.size or not hello.startswith(MAGIC):
         raise HandshakeRefused("the peer isn't a QuarkParsec process")
     _, protocol, chain, _, role, protocol_min, data_format, padded = _FIXED.unpack_from(hello)
@@ -177,8 +185,9 @@ def _decode_hello(hello: bytes, genesis_hash: Hash32) -> tuple[Peer, str]:
         raise HandshakeRefused("the peer's role or name is malformed") from error
     if len(peer.name) > PEER_NAME_BYTES_MAX or not (peer.name + release).isprintable():
         raise HandshakeRefused("the peer's name is malformed")
-    if conflict := OUR_VERSIONS.conflict(Versions(release, protocol, protocol_min, data_format)):
+    theirs = Versions(release, protocol, protocol_min, data_format)
+    if conflict := ours.conflict(theirs):
         raise HandshakeRefused(f"{conflict} (the peer is {peer.name})")
     if chain != genesis_hash:
         raise HandshakeRefused("the peer has another genesis file")
-    return peer, release
+    return peer, theirs

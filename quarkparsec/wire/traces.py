@@ -59,7 +59,10 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
     shard_count: int
     """The number of shards that there were in its epoch."""
     first_index: int
-    """The index of the shard's first transaction."""
+    """Added to a transaction's position in the shard's block, it gives its index."""
+
+    indexes: tuple[int, ...] = ()
+    """The index for each position, if no one number gives them all."""
 
 
 class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):

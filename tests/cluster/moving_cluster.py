@@ -50,8 +50,8 @@ async def running(identity: Identity) -> AsyncIterator[MovingCluster]:
     config, genesis = identity.config.masters[0], identity.genesis
     database = LevelDBStore(identity.folder / config.name)
     open_root_chain(database, genesis, identity.config.places())
-    master = Master(identity, config.name, database, MasterMeter(database.path))
     credentials = identity.credentials(Role.MASTER, config.name)
+    master = Master(identity, credentials, database, MasterMeter(database.path))
     bus = await listen(config.host, config.port, credentials, master)
     master.start()
     names = [slave.name for slave in identity.config.slaves]

@@ -20,7 +20,7 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Gas, Recipient, ShardId, Wei, home_key
 from tests.conformance.state_case import credit_coinbase
 from tests.runners.dict_state import DictState

@@ -16,11 +16,11 @@ from eth_account import Account as Wallet
 
 from quarkparsec.chain.block import BodyEntry, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.fees import base_fee_after, effective_gas_price
-from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS
 from quarkparsec.chain.log import EMPTY_BLOOM, Log, LogFilter, bloom, union
 from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
@@ -119,7 +119,7 @@ class MemoryCluster:
 
     chain_id = CHAIN_ID
     client_version = "QuarkParsec/v0.1.0/test"
-    fork: Fork = "prague"
+    first_rules = ChainRules(0, "prague", 30_000_000, 2**24, bytes(20))
     member_status = NOBODY
 
     def __init__(self) -> None:

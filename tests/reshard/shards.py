@@ -17,6 +17,7 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.log import Log
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.queries.accounts import Lend
@@ -253,15 +254,8 @@ class Shards:
         )
         raw, sender, key = transaction.raw, transaction.sender, candidate.frame_key
         query = DryRunTransaction(origin, self.count, raw, sender, key, environment, "")
-        chain = ChainParameters(
-            context.chain_id,
-            context.gas_limit,
-            context.gas_limit,
-            context.coinbase,
-            context.fork,
-            context.any_key,
-            context.everywhere,
-        )
+        rules = ChainRules(0, context.fork, context.gas_limit, context.gas_limit, context.coinbase)
+        chain = ChainParameters(context.chain_id, rules, context.any_key, context.everywhere)
         answer = dry_run(chain, self.stores[origin], self._lend, query, lambda: False)
         return replace(candidate, needs=answer.needs, dry_run=DryRun.DONE)
 

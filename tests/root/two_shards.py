@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from quarkparsec.chain.block import SWEPT, ShardSummary
+from quarkparsec.chain.block import SWEPT, BodyEntry, ShardSummary
+from quarkparsec.chain.block_order import BlockOrder, Offsets, plain_outline
+from quarkparsec.chain.commitments import list_parts
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.log import EMPTY_BLOOM
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import decode_rules
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.effects import Persist, Persisted, Send
 from quarkparsec.root.genesis import open_root_chain
@@ -25,6 +29,10 @@ HOME = ShardId(0)
 """The coinbase's home."""
 OTHER = ShardId(1)
 SLAVES = (SlavePlace("left", "127.0.0.1", 7001), SlavePlace("right", "127.0.0.1", 7002))
+
+ENTRY = BodyEntry(b"the one transaction of every block", GENESIS.coinbase, 0)
+RECEIPT = Receipt(2, 1, 21_000, EMPTY_BLOOM, (), 21_000, 1, None)
+OUTLINE = plain_outline(Offsets(1, 0, 21_000))
 
 
 class Driven:
@@ -116,8 +124,14 @@ class Driven:
         lane = opened.lane if isinstance(opened, wire.OpenLane) else 1
         amount = to_amount(tips)
         return self.give(
-            wire.LaneEnded(opened.shard_id, opened.round, lane, amount, wants, reaches)
+            wire.LaneEnded(
+                opened.shard_id, opened.round, lane, amount, wants, reaches, outline=OUTLINE
+            )
         )
+
+    def _participants(self, opened: wire.Open) -> set[ShardId]:
+        orders = [each for each in self.said if isinstance(each, wire.Open)]
+        return {each.shard_id for each in orders if each.round == opened.round} | {opened.shard_id}
 
     def sealed(
         self,
@@ -129,16 +143,17 @@ class Driven:
     ) -> wire.Sealed:
         """The block that a shard would report after `opened`."""
         assert isinstance(opened, wire.Open)
+        rules = decode_rules(opened.rules)
         header = Header(
             **{
                 "parent_hash": self.machine.head.summaries[opened.shard_id].block_hash,
-                "coinbase": GENESIS.coinbase,
+                "coinbase": rules.coinbase,
                 "state_root": keccak(b"state"),
                 "transactions_root": EMPTY_TRIE_ROOT,
                 "receipts_root": EMPTY_TRIE_ROOT,
                 "logs_bloom": EMPTY_BLOOM,
                 "number": opened.round.epoch,
-                "gas_limit": GENESIS.gas_limit,
+                "gas_limit": rules.gas_limit,
                 "gas_used": Gas(21_000),
                 "timestamp": opened.timestamp,
                 "prevrandao": opened.seed,
@@ -148,6 +163,16 @@ class Driven:
             }
         )
         summary = ShardSummary(
-            opened.shard_id, header.encode(), 1, 0, Wei(tips), Wei(burned), (), sweep
+            opened.shard_id,
+            header.encode(),
+            1,
+            0,
+            Wei(tips),
+            Wei(burned),
+            (),
+            sweep,
+            outline=OUTLINE,
         )
-        return wire.Sealed(opened.shard_id, opened.round, summary.encode())
+        order = BlockOrder(dict.fromkeys(self._participants(opened), OUTLINE))
+        parts = list_parts(order, opened.shard_id, [ENTRY], [RECEIPT])
+        return wire.Sealed(opened.shard_id, opened.round, summary.encode(), parts)

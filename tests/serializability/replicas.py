@@ -50,7 +50,9 @@ class Replica:
 
     def apply(self, block: ShardBlock, root_hash: BlockHash, watch: Watch) -> Reexecution:
         """Execute the next committed block."""
-        opening = open_block_again(self._genesis, self.block_hash, block.header, root_hash)
+        opening = open_block_again(
+            self._genesis, self.block_hash, block, self.state.shard_count, root_hash
+        )
         reexecution = Reexecution(self.state, block, opening)
         built = reexecution.run(watch)
         self.store.write(built.state.batch, sync=True)

@@ -10,7 +10,7 @@ from random import Random
 from typing import TYPE_CHECKING, Final
 
 from quarkparsec.calls.dry_run import dry_run
-from quarkparsec.calls.messages import parameters_of
+from quarkparsec.calls.messages import environment_in, parameters_of
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.shard.events import StartDryRun
@@ -18,7 +18,7 @@ from quarkparsec.state.stored import read_head
 from quarkparsec.state.view import StateView
 from quarkparsec.types import shard_of
 from quarkparsec.wire.borrowing import EntryCopy, Need
-from quarkparsec.wire.queries import BlockEnvironment, DryRunTransaction
+from quarkparsec.wire.queries import DryRunTransaction
 from tests.simulation.process import Process
 
 if TYPE_CHECKING:
@@ -51,12 +51,8 @@ class DryRuns:
         if self._random.random() < LOST:
             return ()
         transaction, frame_key = effect.candidate.transaction, effect.candidate.frame_key
-        header = effect.header
-        base_fee = header.base_fee.to_bytes(32, "big")
-        environment = BlockEnvironment(
-            header.number, header.timestamp, base_fee, header.prevrandao, header.hash
-        )
         place = StateView(process.disk, None).place
+        environment = environment_in(effect.block, place.shard_count)
         query = DryRunTransaction(
             place.shard_id,
             place.shard_count,

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 from tests.trie.stored_trie import reference_trie
 
 

@@ -21,14 +21,15 @@ from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.store import MemoryStore
 from quarkparsec.sync.consistent_cut import detach
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.versions import DATA_FORMAT, FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FIRST_MARK, FORMAT_ROW
 
 
 def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
     """The description of a backup that ends with `head`."""
     block_hash = f"0x{head.hash.hex()}"
+    data_format = FIRST_FORMAT if head.rules is None else DATA_FORMAT
     return Description(
-        genesis.chain_id, head.number, block_hash, head.shard_count, cluster, DATA_FORMAT
+        genesis.chain_id, head.number, block_hash, head.shard_count, cluster, data_format
     )
 
 
@@ -44,7 +45,7 @@ def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -
     """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull."""
     said = backup.description
     with new_databases(folder, said.shards) as (root, shards):
-        put(root, {FORMAT_ROW: FORMAT_MARK})
+        put(root, {FORMAT_ROW: FIRST_MARK})
         for rows in backup.next_database():
             put(root, portable_batch(root, rows))
         chain = RootStore(root)

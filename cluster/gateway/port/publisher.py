@@ -50,7 +50,7 @@ from quarkparsec.jsonrpc.pubsub.reports import (
     incoming_views,
 )
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
-from quarkparsec.jsonrpc.views.offsets import log_count
+from quarkparsec.jsonrpc.views.marks import log_count
 from quarkparsec.types import Epoch
 
 log = logging.getLogger("pubsub")

@@ -6,8 +6,11 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
+from quarkparsec.chain.rules import ChainRules
+from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.rule_change import WantedChange, parse_rule_change
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_count,
     parse_host,
@@ -17,7 +20,8 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Operator
 from quarkparsec.jsonrpc.views.cluster import cluster_view, moves_view
-from quarkparsec.jsonrpc.views.offsets import transaction_count
+from quarkparsec.jsonrpc.views.marks import transaction_count
+from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave
@@ -34,6 +38,17 @@ async def reshard(operator: Operator, shard_count: int) -> dict[str, str]:
     """Split every shard in two while the cluster is running. Answers once a root block has done it."""
     epoch = await operator.reshard(shard_count)
     return {"epoch": quantity(epoch), "shardCount": quantity(shard_count)}
+
+
+async def change_rules(operator: Operator, wanted: WantedChange) -> dict[str, Any]:
+    """Change the fork, the gas limits or the coinbase from a block on. Answers once a root block has recorded it."""
+    done = await operator.change_rules(wanted.change, is_dry_run=wanted.is_dry_run)
+    before, after = (ChainRules.from_item(rlp.decode(each)) for each in (done.before, done.after))
+    return {
+        "atBlock": quantity(done.block),
+        "before": values_view(before),
+        "after": values_view(after),
+    }
 
 
 async def move_shard(operator: Operator, shard_id: int, slave: str) -> dict[str, Any]:
@@ -94,6 +109,9 @@ _METHODS: Final = (
         add_slave,
         (_SLAVE, Argument("host", parse_host), Argument("port", parse_port)),
         Cost.MEMORY,
+    ),
+    Method(
+        "admin_changeRules", change_rules, (Argument("change", parse_rule_change),), Cost.MEMORY
     ),
     Method("admin_getLoad", get_load, (), Cost.MEMORY),
     Method("admin_removeSlave", remove_slave, (_SLAVE,), Cost.MEMORY),

@@ -13,7 +13,7 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_count, pars
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
-from quarkparsec.jsonrpc.views.offsets import mark, offsets_of
+from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.status import acknowledgement_view, execution_view, status_view
 from quarkparsec.queries.blocks import ReadTransaction
 from quarkparsec.types import Fingerprint, Hash32, ShardId, Stage
@@ -46,8 +46,9 @@ async def get_transaction_status(node: Node, wanted: Hash32) -> dict[str, Any] |
     block = await find_block(node, status.epoch) if status.stage is Stage.COMMITTED else None
     if block is None:
         return status_view(status, None, None)
-    start = offsets_of(block, status.shard_id)
-    return status_view(status, mark(block), start.transactions + status.transaction_index)
+    return status_view(
+        status, mark(block), index_of(block, status.shard_id, status.transaction_index)
+    )
 
 
 async def get_logs_by_fingerprint(

@@ -5,16 +5,17 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.receipt import in_one_block
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BlockReference, find_block, parse_block
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
+from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
-from quarkparsec.jsonrpc.views.raw import raw_block, raw_receipts
-from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
+from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
+from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.types import Hash32
 
 _BLOCK: Final = Argument("block", parse_block)
@@ -28,8 +29,7 @@ async def get_raw_header(node: Node, which: BlockReference) -> str:
 async def get_raw_block(node: Node, which: BlockReference) -> str:
     """A block with its transactions, encoded like one of Ethereum."""
     block = await _block(node, which)
-    bodies = await node.request_all([ReadEntries(*each) for each in participating(block)])
-    entries = [entry for body in bodies for entry in body]
+    entries = await read_entries(node, block)
     return await node.render_view(
         len(entries), lambda: data(raw_block(block.header, [entry.raw for entry in entries]))
     )
@@ -38,10 +38,10 @@ async def get_raw_block(node: Node, which: BlockReference) -> str:
 async def get_raw_receipts(node: Node, which: BlockReference) -> list[str]:
     """The receipts of a block, each in its consensus encoding."""
     block = await _block(node, which)
-    receipts = await node.request_all([ReadReceipts(*each) for each in participating(block)])
+    receipts = await read_receipts(node, block)
     return await node.render_view(
         transaction_count(block) + log_count(block),
-        lambda: [data(receipt) for receipt in raw_receipts(block, receipts)],
+        lambda: [data(receipt) for receipt in in_one_block(receipts)],
     )
 
 

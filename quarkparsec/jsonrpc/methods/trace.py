@@ -17,7 +17,7 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.views.offsets import transaction_count
+from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import Trace, TraceOptions
 

@@ -16,12 +16,12 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pubsub.log_index import LogIndex
-from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, log_count, mark, offsets
+from quarkparsec.jsonrpc.views.marks import BlockMark, log_count, mark
 from quarkparsec.jsonrpc.views.receipt import log_view
-from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
 
 _LOG_BYTES: Final = 650
 """What a notification of a log with a few topics and no data takes."""
@@ -60,15 +60,12 @@ async def find_pages(
     node: Node, block: RootBlock, filters: Collection[LogFilter]
 ) -> dict[LogFilter, MatchingPages]:
     """The pages of a block for each filter that matches any log. The shards are only asked once."""
-    starts = [each for each in offsets(block) if block.summaries[each[0]].log_count]
-    if not starts or not filters:
+    if not filters or not log_count(block):
         return {}
-    blocks = await node.request_all([ReadEntries(shard, block.number) for shard, _ in starts])
-    receipts = await node.request_all([ReadReceipts(shard, block.number) for shard, _ in starts])
+    entries, receipts = await read_entries(node, block), await read_receipts(node, block)
 
     def matching() -> dict[LogFilter, MatchingPages]:
-        parts = zip([start for _, start in starts], blocks, receipts, strict=True)
-        pages = list(_pages(mark(block), (log for part in parts for log in _logs(*part))))
+        pages = list(_pages(mark(block), _logs(entries, receipts)))
         return {
             wanted: MatchingPages(list(compress(pages, counts)), sum(counts))
             for wanted in filters
@@ -87,13 +84,11 @@ class _PlacedLog(NamedTuple):
     log_index: int
 
 
-def _logs(
-    start: Offsets, body: Sequence[BodyEntry], receipts: Sequence[Receipt]
-) -> Iterator[_PlacedLog]:
-    """The logs of a shard's block."""
-    log_index = start.logs
+def _logs(body: Sequence[BodyEntry], receipts: Sequence[Receipt]) -> Iterator[_PlacedLog]:
+    """The logs of a block."""
+    log_index = 0
     pairs = zip(body, receipts, strict=True)
-    for index, (entry, receipt) in enumerate(pairs, start.transactions):
+    for index, (entry, receipt) in enumerate(pairs):
         if receipt.logs:
             transaction_hash, position = data(keccak(entry.raw)), quantity(index)
             for log in receipt.logs:

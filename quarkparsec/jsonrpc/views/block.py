@@ -13,16 +13,13 @@ from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.views.offsets import mark
+from quarkparsec.jsonrpc.views.marks import mark
 from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.jsonrpc.views.transaction import transaction_view
 
 
-def block_view(
-    block: RootBlock, bodies: Sequence[Sequence[BodyEntry]], full: bool
-) -> dict[str, Any]:
-    """A root block with the transactions of all participating shards, or only with their hashes."""
-    entries = [entry for body in bodies for entry in body]
+def block_view(block: RootBlock, entries: Sequence[BodyEntry], full: bool) -> dict[str, Any]:
+    """A root block with its transactions, or only with their hashes."""
     view = header_view(block.header)
     view["size"] = quantity(len(raw_block(block.header, [entry.raw for entry in entries])))
     view["transactions"] = (

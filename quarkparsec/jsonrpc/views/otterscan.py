@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import quantity
-from quarkparsec.jsonrpc.views.offsets import mark, offsets_of
+from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.jsonrpc.views.transaction import transaction_view
 from quarkparsec.queries.blocks import MinedTransaction
@@ -54,7 +54,7 @@ def account_page_view(
     transactions, receipts = [], []
     for block, mined in found:
         block_mark = mark(block)
-        index = offsets_of(block, mined.block.shard_id).transactions + mined.transaction_index
+        index = index_of(block, mined.block.shard_id, mined.transaction_index)
         transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
         transactions.append(_shortened(transaction_view(transaction, block_mark, index)))
         receipt = mined_receipt_view(

@@ -6,11 +6,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.block_order import Offsets
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, mark, offsets, offsets_of
+from quarkparsec.jsonrpc.views.marks import BlockMark, mark
 from quarkparsec.jsonrpc.views.transaction import optional_recipient
 from quarkparsec.queries.blocks import MinedTransaction
 
@@ -18,7 +19,7 @@ from quarkparsec.queries.blocks import MinedTransaction
 def receipt_view(
     transaction: Transaction, receipt: Receipt, block: BlockMark, start: Offsets
 ) -> dict[str, Any]:
-    """A receipt. `start` has the transactions and logs before this transaction, but the gas before its shard."""
+    """A receipt. `start` is what its block has before it."""
     transaction_hash, index = data(transaction.hash), quantity(start.transactions)
     return {
         "type": quantity(receipt.type),
@@ -31,7 +32,7 @@ def receipt_view(
         "to": optional_recipient(transaction.to),
         "contractAddress": optional_recipient(receipt.contract),
         "gasUsed": quantity(receipt.gas_used),
-        "cumulativeGasUsed": quantity(start.gas + receipt.cumulative_gas_used),
+        "cumulativeGasUsed": quantity(start.gas + receipt.gas_used),
         "effectiveGasPrice": quantity(receipt.effective_gas_price),
         "logsBloom": data(receipt.bloom),
         "logs": [
@@ -43,28 +44,26 @@ def receipt_view(
 
 def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, Any]:
     """The receipt of a transaction in `block`."""
-    shard = offsets_of(block, mined.block.shard_id)
+    shift = block.order.shift(mined.block.shard_id, mined.transaction_index)
     start = Offsets(
-        shard.transactions + mined.transaction_index, shard.logs + mined.first_log_index, shard.gas
+        shift.transactions + mined.transaction_index,
+        shift.logs + mined.first_log_index,
+        shift.gas + mined.receipt.cumulative_gas_used - mined.receipt.gas_used,
     )
     transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
     return receipt_view(transaction, mined.receipt, mark(block), start)
 
 
 def block_receipts_view(
-    block: RootBlock,
-    bodies: Sequence[Sequence[BodyEntry]],
-    receipts_of_blocks: Sequence[Sequence[Receipt]],
+    block: RootBlock, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
 ) -> list[dict[str, Any]]:
     """All receipts of a block, in the order of its transactions."""
-    block_mark = mark(block)
+    block_mark, start = mark(block), Offsets()
     views: list[dict[str, Any]] = []
-    for (_, start), body, receipts in zip(offsets(block), bodies, receipts_of_blocks, strict=True):
-        for entry, receipt in zip(body, receipts, strict=True):
-            transaction = decode_transaction(entry.raw, entry.sender)
-            views.append(receipt_view(transaction, receipt, block_mark, start))
-            logs = start.logs + len(receipt.logs)
-            start = Offsets(start.transactions + 1, logs, start.gas)
+    for entry, receipt in zip(entries, receipts, strict=True):
+        transaction = decode_transaction(entry.raw, entry.sender)
+        views.append(receipt_view(transaction, receipt, block_mark, start))
+        start = Offsets(len(views), start.logs + len(receipt.logs), start.gas + receipt.gas_used)
     return views
 
 

@@ -12,7 +12,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.revert import revert_words
 from quarkparsec.jsonrpc.rpc_error import REVERTED
 from quarkparsec.jsonrpc.views.block import header_view
-from quarkparsec.jsonrpc.views.offsets import BlockMark, mark_of
+from quarkparsec.jsonrpc.views.marks import BlockMark, mark_of
 from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.jsonrpc.views.receipt import log_view
 from quarkparsec.jsonrpc.views.transaction import transaction_view

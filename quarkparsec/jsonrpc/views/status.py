@@ -13,7 +13,7 @@ from quarkparsec.chain.legs import Call, Legs, TicketLeg
 from quarkparsec.chain.serial_order import Turn
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
-from quarkparsec.jsonrpc.views.offsets import BlockMark
+from quarkparsec.jsonrpc.views.marks import BlockMark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.migration.blocks import old_leg_views
 from quarkparsec.queries.blocks import MinedTransaction

@@ -20,7 +20,7 @@ from quarkparsec.chain.transaction import (
     legacy_v,
 )
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc.views.offsets import BlockMark
+from quarkparsec.jsonrpc.views.marks import BlockMark
 from quarkparsec.types import Recipient, ShardKey
 
 

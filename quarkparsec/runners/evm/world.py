@@ -145,7 +145,7 @@ class World:
 
     @property
     def gas_limit(self) -> int:
-        return self.block.gas_limit
+        return self.block.header_gas_limit
 
     @property
     def base_fee(self) -> int:

@@ -131,5 +131,5 @@ FACTS: Final[Mapping[str, Callable[[Running], LuaValue]]] = {
     "block.prevrandao": lambda running: to_lua(
         int.from_bytes(running.host.block.prevrandao, "big")
     ),
-    "block.gaslimit": lambda running: running.host.block.gas_limit,
+    "block.gaslimit": lambda running: running.host.block.header_gas_limit,
 }

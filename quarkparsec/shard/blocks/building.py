@@ -11,6 +11,8 @@ from typing import NamedTuple
 
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock, ShardSummary
+from quarkparsec.chain.block_order import BlockOrder
+from quarkparsec.chain.commitments import list_parts
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.chain.log import EMPTY_BLOOM, union
@@ -21,8 +23,10 @@ from quarkparsec.shard.lanes.draft import BlockDraft, Positions
 from quarkparsec.shard.lanes.legs import apply_credits, credit_fees
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.shard_state import SealedState, ShardState
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Epoch, Gas, Hash32, Wei
+from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.epoch import Seal
 
 
 class BuiltBlock(NamedTuple):
@@ -42,6 +46,9 @@ class BuiltBlock(NamedTuple):
     tickets: TicketCounts | None
     """None if the block was replayed: only the process that built it knows."""
 
+    list_parts: bytes = b""
+    """Its parts of the cluster's roots, if it was sealed here."""
+
     @property
     def hash(self) -> Hash32:
         return self.block.hash
@@ -54,8 +61,8 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     credit_fees(draft.journal, context.coinbase, fees)
     sealed = state.seal(draft.journal, Epoch(context.number), draft.swept)
     legs = draft.legs
-    header = _header(opening, draft, legs.commitment(sealed.sweep), sealed.root)
-    block = ShardBlock(header, tuple(draft.entries), legs, fees, sealed.sweep)
+    header = _header(opening, draft, legs.commitment(sealed.sweep, opening.rules), sealed.root)
+    block = ShardBlock(header, tuple(draft.entries), legs, fees, sealed.sweep, opening.rules)
     summary = ShardSummary(
         shard_id=state.shard_id,
         header=block.header.encode(),
@@ -66,6 +73,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         created=sealed.created,
         sweep=sealed.sweep,
         minted=Wei(draft.minted),
+        outline=draft.outline if opening.rules else b"",
     )
     return BuiltBlock(
         block,
@@ -78,6 +86,15 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         draft.positions,
         draft.tickets,
     )
+
+
+def seal_block(state: ShardState, draft: BlockDraft, opening: Opening, order: Seal) -> BuiltBlock:
+    """Build the block that the master asks for, with this shard's parts of the cluster's roots."""
+    built = build_block(state, draft, from_amount(order.fees), opening)
+    if not built.summary.outline:
+        return built
+    parts = list_parts(BlockOrder(order.outlines), state.shard_id, draft.entries, draft.receipts)
+    return built._replace(list_parts=parts)
 
 
 def may_have_run(block: ShardBlock) -> Callable[[Transaction], bool]:

@@ -1,10 +1,11 @@
 """The layout of a shard's blocks in its database, and the rows that a commit writes.
 
-    HEADER  epoch           → rlp([header, legs, fees, transactions, sweep])
+    HEADER  epoch           → rlp([header, legs, fees, transactions, sweep]), and the rules of a true block
     ENTRY   epoch, position → rlp([earlier logs in the block, entry, receipt])
     INDEX   transaction     → epoch, position
     BLOOM   epoch           → the header's bloom filter, for blocks that have logs
     ROOT    epoch           → hash of the root block, for as long as BLOCKHASH can ask for it
+    RULES                   → those of the next block, for the pool until the master has named them
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
     BORN                    → the epoch after which this shard's own blocks begin
@@ -29,6 +30,7 @@ from quarkparsec.chain.block import SWEPT, BodyEntry, ShardBlock, decode_sweep
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
 from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
@@ -38,12 +40,14 @@ from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, Hash32, Wei
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 
 HEADER: Final = b"h"
 ENTRY: Final = b"b"
 INDEX: Final = b"x"
 BLOOM: Final = b"l"
 ROOT: Final = b"r"
+RULES: Final = b"p:rules"
 SEALED: Final = b"p:sealed"
 INCARNATION: Final = b"p:incarnation"
 BORN: Final = b"p:born"
@@ -87,6 +91,7 @@ class StoredHeader(NamedTuple):
     fees: Wei
     transaction_count: int
     sweep: bytes = SWEPT
+    rules: ChainRules | None = None
 
     @property
     def serial_order(self) -> SerialOrder:
@@ -122,19 +127,23 @@ def header_row(stored: StoredHeader) -> bytes:
         + rlp.encode_scalar(stored.fees)
         + rlp.encode_scalar(stored.transaction_count)
         + rlp.encode_bytes(stored.sweep)
+        + encode_rules(stored.rules)
     )
 
 
 def decode_header_row(row: bytes) -> StoredHeader:
     """Raises Corrupt."""
     try:
-        header, legs, fees, count, sweep = rlp.decode_list(row)
+        fields = rlp.decode_list(row)
+        rules = ChainRules.from_item(fields.pop()) if len(fields) == 6 else None
+        header, legs, fees, count, sweep = fields
         return StoredHeader(
             Header.from_item(header),
             Legs.from_item(legs),
             Wei(rlp.scalar(fees)),
             rlp.scalar(count, bits=32),
             decode_sweep(sweep),
+            rules,
         )
     except (InvalidInput, ValueError) as error:
         raise Corrupt(f"header row: {error}") from error
@@ -143,7 +152,7 @@ def decode_header_row(row: bytes) -> StoredHeader:
 def transaction_count_in(row: bytes) -> int:
     """Read only this field of a header's row. Raises Corrupt."""
     try:
-        _, _, _, count, _ = rlp.split_list(row)
+        _, _, _, count, *_ = rlp.split_list(row)
         return rlp.scalar(rlp.decode(count), bits=32)
     except (InvalidInput, ValueError) as error:
         raise Corrupt(f"header row: {error}") from error
@@ -152,7 +161,7 @@ def transaction_count_in(row: bytes) -> int:
 def crossings_in(row: bytes) -> Crossings:
     """Skim the legs in a header's row. Raises Corrupt."""
     try:
-        _, legs, _, _, _ = rlp.split_list(row)
+        _, legs, *_ = rlp.split_list(row)
         return Crossings.skim(legs)
     except (InvalidInput, ValueError) as error:
         raise Corrupt(f"header row: {error}") from error
@@ -204,8 +213,8 @@ def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
     """The rows of a block and its receipts."""
     header, entries = block.header, block.entries
     epoch = Epoch(header.number)
-    stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep)
-    batch: Batch = {epoch_key(HEADER, epoch): header_row(stored)}
+    stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
+    batch: Batch = {epoch_key(HEADER, epoch): header_row(stored), **_mark(block)}
     logs = 0
     for position, (entry, receipt) in enumerate(zip(entries, receipts, strict=True)):
         place = place_row(epoch, position)
@@ -242,7 +251,17 @@ def born_batch(reader: Reader, epoch: Epoch) -> Batch:
 
 def sealed_batch(record: SealedRecord) -> Batch:
     """Store the sealed record. It replaces the last one."""
-    return {SEALED: record.encode()}
+    return {SEALED: record.encode(), **_mark(record.block)}
+
+
+def _mark(block: ShardBlock) -> Batch:
+    """With a true block, the database gets the format that older releases refuse."""
+    return {} if block.rules is None else {FORMAT_ROW: FORMAT_MARK}
+
+
+def rules_batch(rules: ChainRules | None) -> Batch:
+    """Store the rules of the next block."""
+    return {RULES: encode_rules(rules) or None}
 
 
 def incarnation_batch(incarnation: int) -> Batch:

@@ -1,6 +1,6 @@
 """The sealed record: the one record that a shard makes durable before it sends `Sealed`.
 
-    rlp([[epoch, term, attempt], block, summary])
+    rlp([[epoch, term, attempt], block, summary]), and the list parts if there are any
 
 The record has the block's body but not its state; after a power cut, a replay computes the state again. Only the last
 record is kept. When it is overwritten, the writes of the block before it are durable, too: they came earlier in the
@@ -24,6 +24,8 @@ class SealedRecord(NamedTuple):
     round: wire.Round
     block: ShardBlock
     summary: ShardSummary
+    list_parts: bytes = b""
+    """The shard's parts of the cluster's roots. They depend on other shards' blocks, so no replay gives them."""
 
     def encode(self) -> bytes:
         """Encode the record for the database."""
@@ -39,6 +41,7 @@ class SealedRecord(NamedTuple):
                 sealed_round,
                 rlp.encode_bytes(self.block.encode()),
                 rlp.encode_bytes(self.summary.encode()),
+                rlp.encode_bytes(self.list_parts) if self.list_parts else b"",
             ]
         )
 
@@ -53,8 +56,9 @@ class SealedRecord(NamedTuple):
     @classmethod
     def _decode(cls, encoded: bytes) -> SealedRecord:
         fields = rlp.decode_list(encoded)
-        if len(fields) != 3:
-            raise InvalidInput("a sealed record has three fields")
+        list_parts = fields.pop() if len(fields) == 4 else b""
+        if len(fields) != 3 or not isinstance(list_parts, bytes):
+            raise InvalidInput("a sealed record has three fields, and perhaps list parts")
         numbers, block, summary = fields
         if not isinstance(numbers, list) or len(numbers) != 3:
             raise InvalidInput("a round has three numbers")
@@ -65,8 +69,9 @@ class SealedRecord(NamedTuple):
             wire.Round(Epoch(epoch), term, attempt),
             ShardBlock.decode(block),
             ShardSummary.from_item(rlp.decode_list(summary)),
+            list_parts,
         )
 
     def to_message(self, shard_id: ShardId) -> wire.Sealed:
         """The message that reports the block to the master."""
-        return wire.Sealed(shard_id, self.round, self.summary.encode())
+        return wire.Sealed(shard_id, self.round, self.summary.encode(), self.list_parts)

@@ -14,6 +14,7 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Crossings
 from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredHeader, StoredTransaction, TransactionPlace
@@ -74,7 +75,9 @@ class BlockStore:
         stored, entries = self._stored_header(epoch), self.entries(epoch)
         if stored is None or entries is None:
             return None
-        return ShardBlock(stored.header, tuple(entries), stored.legs, stored.fees, stored.sweep)
+        return ShardBlock(
+            stored.header, tuple(entries), stored.legs, stored.fees, stored.sweep, stored.rules
+        )
 
     def entries(self, epoch: Epoch) -> list[BodyEntry] | None:
         """The entries of a block's body. Raises Corrupt if some are missing."""
@@ -154,6 +157,10 @@ class BlockStore:
         """The last sealed block, committed or not."""
         encoded = self._reader.get(rows.SEALED)
         return None if encoded is None else SealedRecord.decode(encoded)
+
+    def next_rules(self) -> ChainRules | None:
+        """The last rules that the master has named for a next block."""
+        return decode_rules(self._reader.get(rows.RULES) or b"")
 
     def incarnation(self) -> int:
         """The number of the shard's last start; 0 before the first."""

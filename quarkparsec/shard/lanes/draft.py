@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import BodyEntry
+from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
@@ -82,6 +83,11 @@ class BlockDraft:
         legs = self.ticket_legs[: extent.ticket_legs]
         calls = tuple([leg for leg in legs if isinstance(leg, Call)])
         return SerialOrder(Epoch(self.context.number), extent.entries, calls, extent.transfers)
+
+    @property
+    def outline(self) -> bytes:
+        """Where its transactions belong in the block of the cluster."""
+        return outline_of(self.serial_order(self.extent), self.receipts)
 
     @property
     def sent_row_credits(self) -> tuple[RowCredit, ...]:

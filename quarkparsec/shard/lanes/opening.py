@@ -1,6 +1,6 @@
 """What a block builds on: the blocks before it, and the values of the epoch that its transactions can read.
 
-The proposer gets these from the master's `Open`, and a replay from the block's header.
+The proposer gets these from the master's `Open`, and a replay from the block.
 """
 
 from __future__ import annotations
@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.header import Header
+from quarkparsec.chain.header import ZERO_HASH
+from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.types import Epoch, Hash32, Wei
+from quarkparsec.types import Gas, Hash32, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
 
@@ -30,51 +32,60 @@ class Opening(NamedTuple):
     order_seed: Hash32 | None = None
     """The seed that shuffles lane 1; None keeps the pool's order. A replay needs none: the body is ordered."""
 
+    rules: ChainRules | None = None
+    """Those that a true block names."""
+
 
 def open_block(
     genesis: Genesis, parent_hash: Hash32, message: wire.Open, block_hash: BlockHash
 ) -> Opening:
     """The opening that the master's `Open` describes."""
-    context = _context(
-        genesis,
-        message.round.epoch,
-        message.timestamp,
-        from_amount(message.base_fee),
-        Hash32(message.seed),
-        block_hash,
+    rules, seed = decode_rules(message.rules), Hash32(message.seed)
+    context = _context(genesis, rules, message.shard_count, block_hash)._replace(
+        number=message.round.epoch,
+        timestamp=message.timestamp,
+        base_fee=from_amount(message.base_fee),
+        prevrandao=seed,
     )
-    order_seed = Hash32(message.seed) if genesis.shuffle == "seeded" else None
-    return Opening(parent_hash, Hash32(message.parent_hash), context, order_seed)
+    order_seed = seed if genesis.shuffle == "seeded" else None
+    return Opening(parent_hash, Hash32(message.parent_hash), context, order_seed, rules)
 
 
 def open_block_again(
-    genesis: Genesis, parent_hash: Hash32, header: Header, block_hash: BlockHash
+    genesis: Genesis,
+    parent_hash: Hash32,
+    block: ShardBlock,
+    shard_count: int,
+    block_hash: BlockHash,
 ) -> Opening:
-    """The opening of an existing block, from its header."""
-    context = _context(
-        genesis, header.number, header.timestamp, header.base_fee, header.prevrandao, block_hash
+    """The opening of an existing block, in whose epoch there were `shard_count` shards."""
+    header = block.header
+    context = _context(genesis, block.rules, shard_count, block_hash)._replace(
+        number=header.number,
+        timestamp=header.timestamp,
+        base_fee=header.base_fee,
+        prevrandao=header.prevrandao,
     )
-    return Opening(parent_hash, header.parent_beacon_block_root, context)
+    return Opening(parent_hash, header.parent_beacon_block_root, context, None, block.rules)
 
 
 def _context(
-    genesis: Genesis,
-    number: Epoch,
-    timestamp: int,
-    base_fee: Wei,
-    seed: Hash32,
-    block_hash: BlockHash,
+    genesis: Genesis, named: ChainRules | None, shard_count: int, block_hash: BlockHash
 ) -> BlockContext:
+    """What all blocks with these rules have in common."""
+    rules = named or genesis.rules
     return BlockContext(
         chain_id=genesis.chain_id,
-        number=number,
-        timestamp=timestamp,
-        gas_limit=genesis.gas_limit,
-        base_fee=base_fee,
-        coinbase=genesis.coinbase,
-        prevrandao=seed,
+        number=0,
+        timestamp=0,
+        gas_limit=rules.gas_limit,
+        base_fee=Wei(0),
+        coinbase=rules.coinbase,
+        prevrandao=ZERO_HASH,
         block_hash=block_hash,
-        fork=genesis.fork,
+        fork=rules.fork,
         any_key=genesis.contract_calls == "any_key",
         everywhere=genesis.everywhere,
+        cluster_gas_limit=Gas(0 if named is None else shard_count * rules.gas_limit),
+        history_since=rules.history_since,
     )

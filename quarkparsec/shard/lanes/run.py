@@ -148,9 +148,10 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     shard_id = open_round.lane_router.shard_id
     wants = tuple([lane for lane in _wanted(open_round) if lane > number])
     reaches = tuple(sorted(_reached(open_round))) if wants else ()
-    return LaneEnded(
-        shard_id, open_round.round, number, tips, wants, reaches, open_round.time.demand
-    )
+    may_be_last = number != Lane.TICKETS and not wants
+    outline = open_round.draft.outline if may_be_last and open_round.opening.rules else b""
+    demand = open_round.time.demand
+    return LaneEnded(shard_id, open_round.round, number, tips, wants, reaches, demand, outline)
 
 
 def take_early(open_round: OpenRound, number: int) -> list[tuple[ShardId, LaneItem]]:

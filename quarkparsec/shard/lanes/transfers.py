@@ -25,6 +25,7 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Credit
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import RESEND_MS
@@ -136,7 +137,9 @@ class TransferLane:
 
     def _is_refused(self, credit: SentCredit) -> bool:
         """Whether the recipient is a contract, or the account has another key than the credit."""
-        runs_code = self._draft.journal.runs_code(credit.recipient)
+        # A transfer may have waited in the pool while a new fork made its recipient a precompiled contract.
+        is_precompile = credit.recipient in PRECOMPILES[self._draft.context.fork]
+        runs_code = is_precompile or self._draft.journal.runs_code(credit.recipient)
         return runs_code or self._key_of(credit) != credit.shard_key
 
     def _key_of(self, credit: SentCredit) -> ShardKey:

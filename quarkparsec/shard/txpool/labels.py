@@ -8,10 +8,10 @@ A key is a recipient (its account and code) or recipient ‖ slot. The coinbase 
 in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and every
 transaction that runs code under a label of keys has that key.
 
-A label is made once, when the transaction enters the pool, from nothing but the transaction and the genesis file. So
-it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another turn (R16), and so
-does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only costs more
-gas.
+A label is made when the transaction enters the pool, from nothing but the transaction and the chain's rules.
+So it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another turn (R16), and
+so does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only costs
+more gas.
 """
 
 from __future__ import annotations

@@ -81,7 +81,7 @@ class Pool:
     """Pending and queued transactions of all senders of one shard."""
 
     def __init__(self, rules: AdmissionRules, capacity: Capacity = DEFAULT_CAPACITY) -> None:
-        self._rules: Final = rules
+        self.rules = rules
         self._capacity: Final = capacity
         self._accounts: dict[Recipient, AccountQueue] = {}
         self._by_hash: dict[Hash32, Pooled] = {}
@@ -199,7 +199,7 @@ class Pool:
         transaction = candidate.transaction
         if transaction.hash in self._by_hash:
             raise Rejected("already known")
-        check_admissible(transaction, self._rules)
+        check_admissible(transaction, self.rules)
         queue = self._accounts.get(transaction.sender)
         if queue is None:
             queue = AccountQueue(account.nonce, account.balance) if account else AccountQueue(0, 0)
@@ -207,7 +207,7 @@ class Pool:
         check_key(transaction, account, cost)
         held = self._check_place(queue, transaction, cost)
         self._sequence += 1
-        item = Pooled.of(candidate, self._rules, now_ms, self._sequence, epoch)
+        item = Pooled.of(candidate, self.rules, now_ms, self._sequence, epoch)
         self._put(queue, item, held)
         return item
 
@@ -247,6 +247,23 @@ class Pool:
         for candidate in learned:
             self._learn(candidate)
         self._stuck = stuck
+
+    def change_rules(self, rules: AdmissionRules) -> None:
+        """Follow the rules of the next block: drop what they don't admit, and label the rest again."""
+        if rules == self.rules:
+            return
+        self.rules = rules
+        for transaction_hash in reversed(list(self._by_hash)):
+            item = self._by_hash.get(transaction_hash)
+            if item is None:  # it left with another one of its sender
+                continue
+            try:
+                check_admissible(item.transaction, rules)
+            except Rejected as refusal:
+                self.refusals.note(item, f"{refusal}, since the rules have changed")
+                self._remove(item)
+            else:
+                self._learn(item.candidate)
 
     def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> Pooled | None:
         """Keep what a dry run has found, and return the transaction if it still waits."""
@@ -299,7 +316,7 @@ class Pool:
         if candidate.abandoned_gas > item.candidate.abandoned_gas:
             self._sequence += 1
             sequence = self._sequence
-        label = label_of(candidate, self._rules)
+        label = label_of(candidate, self.rules)
         newer = replace(item, label=label, candidate=candidate, sequence=sequence)
         self._accounts[transaction.sender].replace(item, newer)
         self._by_hash[transaction.hash] = newer

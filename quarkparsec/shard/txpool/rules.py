@@ -13,6 +13,7 @@ from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import floor_gas, intrinsic_gas
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import SET_CODE, Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import REPLACEMENT_BUMP_PERCENT
@@ -21,7 +22,7 @@ from quarkparsec.types import Gas, Recipient
 
 
 class AdmissionRules(NamedTuple):
-    """The parts of the genesis file that matter for admission."""
+    """What admission needs to know of the next block's rules."""
 
     chain_id: int
     """The cluster's chain id. The chain ids of its shard keys are valid, too."""
@@ -34,19 +35,16 @@ class AdmissionRules(NamedTuple):
     """The recipient of the fees."""
 
 
-def rules_of(genesis: Genesis) -> AdmissionRules:
-    """Read the rules from the genesis file."""
+def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
+    """The rules for a block that names these, or none."""
+    rules = named or genesis.rules
     return AdmissionRules(
-        genesis.chain_id,
-        genesis.fork,
-        genesis.gas_limit,
-        genesis.transaction_gas_limit,
-        genesis.coinbase,
+        genesis.chain_id, rules.fork, rules.gas_limit, rules.transaction_gas_limit, rules.coinbase
     )
 
 
 def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
-    """Raise Rejected if no block of this chain can include the transaction, whatever the state."""
+    """Raise Rejected if no block with these rules can include the transaction, whatever the state."""
     cluster, _ = split_chain_id(transaction.chain_id)
     if cluster != rules.chain_id:
         raise Rejected(

@@ -1,5 +1,5 @@
-"""`quarkparsec.trie.ordered` is an alias for a part of `quarkparsec.trie.building`."""
+"""`quarkparsec.trie.ordered` is an alias for a part of `quarkparsec.trie.lists`."""
 
-from quarkparsec.trie.building import ordered_root
+from quarkparsec.trie.lists import ordered_root
 
 __all__ = ["ordered_root"]

@@ -22,7 +22,7 @@ def lane(number: int, attempt: int = 0) -> State:
 
 
 def seal(attempt: int = 0) -> State:
-    return AwaitingSeals(Mock(round=attempt), {}, Demand.MET, {}, {})
+    return AwaitingSeals(Mock(round=attempt), {}, Demand.MET, {}, {}, {}, {})
 
 
 def after(*states: State | None) -> Scrape:

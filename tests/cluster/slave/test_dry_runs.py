@@ -71,9 +71,9 @@ def begin(calls: Any) -> tuple[DryRuns, Host]:
     """Begin a dry run on a new shard."""
     host = Host()
     shard: Any = host
-    header = BlockStore(host.store).head_header(host.state)
+    block = BlockStore(host.store).block(host.state.head)
     dry_runs = DryRuns(calls)
-    dry_runs.begin(shard, StartDryRun(Candidate(TO_ITSELF, home_key(TO_ITSELF.sender)), header))
+    dry_runs.begin(shard, StartDryRun(Candidate(TO_ITSELF, home_key(TO_ITSELF.sender)), block))
     return dry_runs, host
 
 

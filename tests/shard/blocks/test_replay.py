@@ -41,7 +41,9 @@ def fresh() -> ShardState:
 
 
 def opening(block: ShardBlock) -> Opening:
-    return open_block_again(GENESIS, block.header.parent_hash, block.header, _no_hashes)
+    return open_block_again(
+        GENESIS, block.header.parent_hash, block, GENESIS.shard_count, _no_hashes
+    )
 
 
 def test_a_replay_gives_the_same_header_and_receipts() -> None:
@@ -124,7 +126,13 @@ def test_other_fees_are_noticed() -> None:
 def test_another_seed_is_noticed() -> None:
     block = committed_block()
     header = replace(block.header, prevrandao=Hash32(b"\1" * 32))
-    again = open_block_again(GENESIS, block.header.parent_hash, header, _no_hashes)
+    again = open_block_again(
+        GENESIS,
+        block.header.parent_hash,
+        replace(block, header=header),
+        GENESIS.shard_count,
+        _no_hashes,
+    )
     with pytest.raises(Corrupt):
         replay(fresh(), block, again)
 

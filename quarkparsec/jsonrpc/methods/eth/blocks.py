@@ -13,12 +13,12 @@ from quarkparsec.jsonrpc.arguments.block import (
     parse_height,
 )
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_hash, parse_uint64
+from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.block import block_view
-from quarkparsec.jsonrpc.views.offsets import log_count, participating, transaction_count
+from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.jsonrpc.views.receipt import block_receipts_view
-from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
 
 _HASH: Final = Argument("block hash", parse_hash)
 _HEIGHT: Final = Argument("block", parse_height)
@@ -31,9 +31,9 @@ async def get_block(node: Node, which: BlockReference, full: bool) -> dict[str, 
     block = await find_block(node, which)
     if block is None:
         return None
-    bodies = await node.request_all([ReadEntries(*each) for each in participating(block)])
+    entries = await read_entries(node, block)
     return await node.render_view(
-        transaction_count(block), lambda: block_view(block, bodies, full)
+        transaction_count(block), lambda: block_view(block, entries, full)
     )
 
 
@@ -42,12 +42,10 @@ async def get_block_receipts(node: Node, which: BlockReference) -> list[dict[str
     block = await find_block(node, which)
     if block is None:
         return None
-    joined = participating(block)
-    bodies = await node.request_all([ReadEntries(*each) for each in joined])
-    receipts = await node.request_all([ReadReceipts(*each) for each in joined])
+    entries, receipts = await read_entries(node, block), await read_receipts(node, block)
     return await node.render_view(
         transaction_count(block) + log_count(block),
-        lambda: block_receipts_view(block, bodies, receipts),
+        lambda: block_receipts_view(block, entries, receipts),
     )
 
 

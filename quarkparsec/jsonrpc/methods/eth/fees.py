@@ -23,7 +23,7 @@ from quarkparsec.jsonrpc.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWAR
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
-from quarkparsec.jsonrpc.views.offsets import participating
+from quarkparsec.jsonrpc.views.marks import participating
 from quarkparsec.queries.blocks import ReadReceipts
 from quarkparsec.types import Epoch, Wei
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.block_order import Offsets
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -20,9 +22,9 @@ from quarkparsec.jsonrpc.rpc_error import (
     RpcError,
     invalid_params,
 )
-from quarkparsec.jsonrpc.views.offsets import BlockMark, Offsets, mark, offsets
+from quarkparsec.jsonrpc.views.marks import BlockMark, mark
 from quarkparsec.jsonrpc.views.receipt import log_view
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Epoch
 
 
 async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str, Any]]:
@@ -70,17 +72,24 @@ def _number(height: Height, head: int) -> int:
 async def _views(node: Node, found: Sequence[MinedLog]) -> list[dict[str, Any]]:
     epochs = sorted({each.block.epoch for each in found})
     blocks = await node.root_blocks(epochs)
-    where = {block.number: (mark(block), dict(offsets(block))) for block in blocks}
-    return await node.render_view(
-        len(found), lambda: [_view(each, *where[each.block.epoch]) for each in found]
-    )
+    where = {block.number: (block, mark(block)) for block in blocks}
+
+    def views() -> list[dict[str, Any]]:
+        placed = [(_shift(each, where[each.block.epoch][0]), each) for each in found]
+        placed.sort(key=lambda pair: (pair[1].block.epoch, pair[0].logs + pair[1].log_index))
+        return [_view(each, where[each.block.epoch][1], shift) for shift, each in placed]
+
+    return await node.render_view(len(found), views)
 
 
-def _view(found: MinedLog, block: BlockMark, starts: dict[ShardId, Offsets]) -> dict[str, Any]:
-    start = starts[found.block.shard_id]
-    index = quantity(start.transactions + found.transaction_index)
+def _shift(found: MinedLog, block: RootBlock) -> Offsets:
+    return block.order.shift(found.block.shard_id, found.transaction_index)
+
+
+def _view(found: MinedLog, block: BlockMark, shift: Offsets) -> dict[str, Any]:
+    index = quantity(shift.transactions + found.transaction_index)
     transaction_hash = data(found.transaction_hash)
-    return log_view(found.log, block, transaction_hash, index, start.logs + found.log_index)
+    return log_view(found.log, block, transaction_hash, index, shift.logs + found.log_index)
 
 
 METHODS: Final = (

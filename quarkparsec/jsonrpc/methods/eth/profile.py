@@ -50,11 +50,12 @@ _BLOB_FEE_FRACTIONS: Final[Mapping[Fork, int]] = {
 async def config(node: Node) -> dict[str, Any]:
     """The rules of the chain: its fork, and the precompiled contracts (EIP-7910)."""
     (genesis,) = await node.root_blocks([Epoch(0)])
-    precompiles = map(data, sorted(PRECOMPILES[node.fork]))
+    fork = (node.head().rules or node.first_rules).fork
+    precompiles = map(data, sorted(PRECOMPILES[fork]))
     current = {
         "activationTime": 0,
         "blobSchedule": {
-            "baseFeeUpdateFraction": _BLOB_FEE_FRACTIONS[node.fork],
+            "baseFeeUpdateFraction": _BLOB_FEE_FRACTIONS[fork],
             "max": 0,
             "target": 0,
         },

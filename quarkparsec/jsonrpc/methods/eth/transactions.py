@@ -21,7 +21,7 @@ from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, SYNC_WAIT_MS, SYNC_WAIT_
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
-from quarkparsec.jsonrpc.views.offsets import mark, offsets, offsets_of
+from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
 from quarkparsec.queries.blocks import MinedTransaction, ReadEntries
@@ -58,9 +58,9 @@ async def get_transaction_by_hash(node: Node, wanted: Hash32) -> dict[str, Any] 
     block = await _block_of(node, found)
     if found is None or block is None:
         return None
-    start = offsets_of(block, found.block.shard_id)
+    index = index_of(block, found.block.shard_id, found.transaction_index)
     transaction = decode_transaction(found.entry.raw, found.entry.sender)
-    return transaction_view(transaction, mark(block), start.transactions + found.transaction_index)
+    return transaction_view(transaction, mark(block), index)
 
 
 async def get_transaction_receipt(
@@ -97,14 +97,12 @@ async def get_transaction_by_index(
     block = await find_block(node, which)
     if block is None:
         return None
-    for shard_id, start in offsets(block):
-        count = block.summaries[shard_id].transaction_count
-        if index < start.transactions + count:
-            body = await node.request(ReadEntries(shard_id, block.number))
-            entry = body[index - start.transactions]
-            transaction = decode_transaction(entry.raw, entry.sender)
-            return transaction_view(transaction, mark(block), index)
-    return None
+    place = block.order.place(index)
+    if place is None:
+        return None
+    shard_id, position = place
+    entry = (await node.request(ReadEntries(shard_id, block.number)))[position]
+    return transaction_view(decode_transaction(entry.raw, entry.sender), mark(block), index)
 
 
 async def _receipt(node: Node, found: MinedTransaction | None) -> dict[str, Any] | None:

@@ -67,7 +67,7 @@ ENVIRONMENT: Final = {
     0x42: "world.block.timestamp",
     0x43: "world.block.number",
     0x44: "NUMBER(world.block.prevrandao)",
-    0x45: "world.block.gas_limit",
+    0x45: "world.block.header_gas_limit",
     0x46: "world.block.chain_id",
     0x47: "world.get_balance(message.storage_address)",
     0x48: "world.block.base_fee",

@@ -2,33 +2,16 @@
 
 from __future__ import annotations
 
-from quarkparsec.jsonrpc.views.offsets import (
-    Offsets,
-    mark,
-    offsets,
-    offsets_of,
-    participating,
-    transaction_count,
-)
-from quarkparsec.types import Gas, ShardId
+from quarkparsec.jsonrpc.views.marks import index_of, mark, participating, transaction_count
+from quarkparsec.types import ShardId
 from tests.jsonrpc.cluster import MemoryCluster
 
 
-def test_a_shard_starts_where_the_one_before_it_ends(cluster: MemoryCluster) -> None:
-    assert dict(offsets(cluster.roots[1])) == {
-        1: Offsets(0, 0, Gas(0)),
-        3: Offsets(2, 0, Gas(101_000)),
-    }
-    assert dict(offsets(cluster.roots[2])) == {
-        0: Offsets(0, 0, Gas(0)),
-        3: Offsets(1, 1, Gas(30_000)),
-    }
-
-
-def test_the_offsets_of_one_shard_is_that_among_all(cluster: MemoryCluster) -> None:
-    for block in cluster.roots:
-        for shard_id, start in offsets(block):
-            assert offsets_of(block, shard_id) == start
+def test_before_true_blocks_a_shard_starts_where_the_one_before_it_ends(cluster) -> None:
+    first, second = cluster.roots[1].order, cluster.roots[2].order
+    assert (first.shift(1, 0), first.shift(3, 0)) == ((0, 0, 0), (2, 0, 101_000))
+    assert (second.shift(0, 0), second.shift(3, 1)) == ((0, 0, 0), (1, 1, 30_000))
+    assert index_of(cluster.roots[2], 3, 1) == 2
 
 
 def test_shards_that_were_carried_over_contribute_nothing(cluster: MemoryCluster) -> None:

@@ -1,0 +1,119 @@
+"""The leading master's part in changes of rules: the switch to true blocks, and the requests of operators.
+
+A chain of an older release switches once every process of the configuration is connected, and knows true blocks. One
+that is away may be old, and would be locked out. From the switch on, the handshake refuses older processes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import Final
+
+from cluster.bus.connection import Connection, Credentials
+from cluster.config import ClusterConfig
+from cluster.driver import Driver, now_ms
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.codec import rlp
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
+from quarkparsec.root.blocks import still_upcoming
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.states import AllUpgraded
+from quarkparsec.types import Epoch
+from quarkparsec.versions import ONLY_TRUE_BLOCKS, RELEASE, TRUE_BLOCKS_PROTOCOL
+from quarkparsec.wire.operations import ChangeRules, RulesChanged
+
+log = logging.getLogger("master")
+
+
+class RuleOrders:
+    """Which processes are connected to one leading master, and the request that waits for its block."""
+
+    def __init__(
+        self, config: ClusterConfig, credentials: Credentials, machine: RootMachine, driver: Driver
+    ) -> None:
+        """`credentials` are those of the master's port."""
+        processes = (*config.masters, *config.gateways)
+        self._others: Final = {each.name for each in processes} - {credentials.me.name}
+        self._credentials: Final = credentials
+        self._machine: Final = machine
+        self._driver: Final = driver
+        self._peers: Final[set[Connection]] = set()
+        self._last = machine.head
+        self._recording: Final[dict[Epoch, asyncio.Future[None]]] = {}
+        """What requests wait for, by the root block that will record them."""
+
+    # --- true blocks
+
+    def opened(self, connection: Connection) -> None:
+        """A process has connected. Raises Rejected if it is too old for the chain."""
+        if self._machine.is_upgraded:  # a new chain is upgraded during the first handshakes
+            self._credentials.versions = ONLY_TRUE_BLOCKS
+        if conflict := self._credentials.versions.conflict(connection.versions):
+            raise Rejected(conflict)
+        self._peers.add(connection)
+        self.look()
+
+    def closed(self, connection: Connection) -> None:
+        """A connection was lost."""
+        self._peers.discard(connection)
+
+    def look(self) -> None:
+        """Switch to true blocks if nothing speaks against it any more."""
+        if self._credentials.versions == ONLY_TRUE_BLOCKS:
+            return
+        if self._machine.is_upgraded or not self._obstacle():
+            self._credentials.versions = ONLY_TRUE_BLOCKS
+            self._driver.step(AllUpgraded())
+
+    def _obstacle(self) -> str:
+        """Why the chain can't switch to true blocks; "" if it can."""
+        old = {
+            f"{each.peer.name} runs release {each.release}"
+            for each in self._peers
+            if each.versions.protocol < TRUE_BLOCKS_PROTOCOL
+        }
+        expected = self._others | {each.name for each in self._machine.topology.slaves}
+        away = {f"{name} is away" for name in expected - {each.peer.name for each in self._peers}}
+        return ", ".join([*sorted(old), *sorted(away)])
+
+    # --- changes
+
+    async def change(self, order: ChangeRules) -> RulesChanged:
+        """Check a change, and unless it is a dry run, wait for the root block that records it. Raises Rejected."""
+        if not self._machine.is_upgraded and (obstacle := self._obstacle()):
+            raise Rejected(
+                f"rules can change once every process runs release {RELEASE} or a later one, but {obstacle}"
+            )
+        change = RuleChange.from_item(rlp.decode(order.change))
+        block, before, after, recorded_by = self._machine.check_change(change)
+        if not order.is_dry_run:
+            self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
+            recorded = asyncio.get_running_loop().create_future()
+            self._recording[recorded_by] = recorded
+            await asyncio.shield(recorded)
+        return RulesChanged(block, before.encode(), after.encode())
+
+    def committed(self, block: RootBlock) -> None:
+        """Answer the request that a new root block has recorded, and log what it changes."""
+        if (recorded := self._recording.pop(block.number, None)) is not None:
+            recorded.set_result(None)
+        if block.rules is not None and block.rules.since == block.number:
+            news = "the rules have changed" if self._last.rules else "the chain makes true blocks"
+            log.info("from block %d on, %s: %s", block.number, news, _describe(block.rules))
+        if block.upcoming != still_upcoming(self._last):
+            changes = "; ".join(
+                f"{_describe(one)} from block {one.block}" for one in block.upcoming
+            )
+            log.info(
+                "block %d records these changes of rules: %s", block.number, changes or "none"
+            )
+        self._last = block
+
+
+def _describe(rules: ChainRules | RuleChange) -> str:
+    values = {name: getattr(rules, name) for name in RuleChange._fields[1:]}
+    shown = {**values, "coinbase": rules.coinbase and data(rules.coinbase)}
+    return ", ".join(f"{name} {value}" for name, value in shown.items() if value)

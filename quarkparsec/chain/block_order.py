@@ -1,0 +1,153 @@
+"""The order of all shards' transactions in one block of the cluster: the order of their execution.
+
+    lane 1                 lane 2                      lane 3
+    │ shard 0 │ shard 1 │  1 │ 0 │ 1 │ 1 │ 0 │         shard 0 │ shard 1 │
+      by shard             by position, then ticket    by shard
+
+In lanes 1 and 3, shards don't interact, so any order of the shards is a serial one. Lane 2 has the order of
+`serial_order`. A shard's transactions keep the order that they have in its own block.
+
+Each shard describes its block by an *outline*: the size of its lanes 1 and 3, and the place and the size of each call
+in lane 2. The outlines are in the root block. Whoever needs the order merges them, so the master doesn't have to.
+
+A block from before true blocks (`rules`) has no outlines. It lists all transactions of one shard after the other.
+"""
+
+from __future__ import annotations
+
+import struct
+from bisect import bisect_right
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, NamedTuple, TypeVar
+
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.serial_order import SerialOrder
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import Lane, ShardId
+
+T = TypeVar("T")
+
+_STRETCH: Final = struct.Struct(">BIQIIQ")
+"""A part of an outline: lane, position, ticket, transactions, logs, gas."""
+
+
+class Offsets(NamedTuple):
+    """Numbers of transactions and logs, and an amount of gas."""
+
+    transactions: int = 0
+    logs: int = 0
+    gas: int = 0
+
+
+class Run(NamedTuple):
+    """Transactions of one shard that follow each other in the block of the cluster."""
+
+    shard_id: ShardId
+    positions: range
+    """Their positions in the shard's block."""
+
+    shift: Offsets
+    """What other shards have before them. It turns a count within the shard's block into one within the
+    cluster's."""
+
+
+class BlockOrder:
+    """The merged outlines of one block."""
+
+    def __init__(self, outlines: Mapping[ShardId, bytes]) -> None:
+        """Raises InvalidInput."""
+        self.runs: Final[list[Run]] = []
+        """In the order of the block."""
+        self._of_shard: Final[dict[ShardId, list[Run]]] = {each: [] for each in outlines}
+        own = dict.fromkeys(outlines, (0, 0, 0))
+        count = logs = gas = 0
+        for *_, shard_id, more, more_logs, more_gas in sorted(_stretches(outlines)):
+            first, own_logs, own_gas = own[shard_id]
+            shift = Offsets(count - first, logs - own_logs, gas - own_gas)
+            self._add(Run(shard_id, range(first, first + more), shift))
+            own[shard_id] = first + more, own_logs + more_logs, own_gas + more_gas
+            count, logs, gas = count + more, logs + more_logs, gas + more_gas
+        self.total: Final = Offsets(count, logs, gas)
+
+    @property
+    def shards(self) -> list[ShardId]:
+        """Those that have transactions."""
+        return [shard_id for shard_id, runs in self._of_shard.items() if runs]
+
+    def runs_of(self, shard_id: ShardId) -> Sequence[Run]:
+        """The runs of one shard, in order."""
+        return self._of_shard.get(shard_id, ())
+
+    def shift(self, shard_id: ShardId, position: int) -> Offsets:
+        """What other shards have before the transaction at a position of a shard's block."""
+        runs = self._of_shard[shard_id]
+        return runs[bisect_right(runs, position, key=_first_position) - 1].shift
+
+    def place(self, index: int) -> tuple[ShardId, int] | None:
+        """The shard of the transaction with an index, and its position there. None if the block has fewer."""
+        if index >= self.total.transactions:
+            return None
+        run = self.runs[bisect_right(self.runs, index, key=_first_index) - 1]
+        return run.shard_id, index - run.shift.transactions
+
+    def merge(self, by_shard: Mapping[ShardId, Sequence[T]]) -> list[T]:
+        """One list for the block, from lists that have a member for each transaction of a shard."""
+        return [by_shard[run.shard_id][each] for run in self.runs for each in run.positions]
+
+    def _add(self, run: Run) -> None:
+        own = self._of_shard[run.shard_id]
+        if self.runs and self.runs[-1].shard_id == run.shard_id:
+            positions = range(own[-1].positions.start, run.positions.stop)
+            self.runs[-1] = own[-1] = run._replace(positions=positions)
+        else:
+            self.runs.append(run)
+            own.append(run)
+
+
+def outline_of(order: SerialOrder, receipts: Sequence[Receipt]) -> bytes:
+    """The outline of a shard's block."""
+    first_transfer = len(receipts) - order.transfer_count
+    first_call = first_transfer - len(order.calls)
+    calls = [
+        _stretch(Lane.TICKETS, call.position, call.ticket, receipts[index : index + 1])
+        for index, call in enumerate(order.calls, first_call)
+    ]
+    in_shard = _stretch(Lane.IN_SHARD, 0, 0, receipts[:first_call])
+    return in_shard + b"".join(calls) + _stretch(Lane.TRANSFERS, 0, 0, receipts[first_transfer:])
+
+
+def plain_outline(size: Offsets) -> bytes:
+    """An outline that keeps all transactions of a shard together."""
+    return _STRETCH.pack(Lane.IN_SHARD, 0, 0, *size) if size.transactions else b""
+
+
+def check_outline(outline: bytes) -> None:
+    """Raise InvalidInput unless these bytes can be read as an outline."""
+    if len(outline) % _STRETCH.size:
+        raise InvalidInput("the outline of a block is malformed")
+
+
+def _stretch(lane: Lane, position: int, ticket: int, receipts: Sequence[Receipt]) -> bytes:
+    if not receipts:
+        return b""
+    logs = sum([len(receipt.logs) for receipt in receipts])
+    gas = sum([receipt.gas_used for receipt in receipts])
+    return _STRETCH.pack(lane, position, ticket, len(receipts), logs, gas)
+
+
+def _stretches(
+    outlines: Mapping[ShardId, bytes],
+) -> Iterator[tuple[int, int, int, ShardId, int, int, int]]:
+    """The parts of all outlines, each with its shard. They sort in the order of the block."""
+    for shard_id, outline in outlines.items():
+        check_outline(outline)
+        for lane, position, ticket, count, logs, gas in _STRETCH.iter_unpack(outline):
+            yield lane, position, ticket, shard_id, count, logs, gas
+
+
+def _first_position(run: Run) -> int:
+    return run.positions.start
+
+
+def _first_index(run: Run) -> int:
+    return run.positions.start + run.shift.transactions

@@ -1,0 +1,52 @@
+"""The argument of admin_changeRules. A change is for ever, so a member with an unknown name is refused."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.fork import FORKS, Fork
+from quarkparsec.chain.rules import RuleChange
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.arguments.members import as_object, optional
+from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_recipient
+
+_VALUES: Final = ("fork", "gasLimit", "transactionGasLimit", "coinbase")
+_MEMBERS: Final = (*_VALUES, "atBlock", "dryRun")
+
+
+class WantedChange(NamedTuple):
+    """A change of rules. Block 0 stands for the earliest one that is possible."""
+
+    change: RuleChange
+    is_dry_run: bool
+
+
+def parse_rule_change(value: object) -> WantedChange:
+    """Read new values for some rules, and the block from which they hold."""
+    members = as_object(value)
+    if unknown := sorted(members.keys() - set(_MEMBERS)):
+        raise InvalidInput(f"unknown field {unknown[0][:64]!r}; there are {', '.join(_MEMBERS)}")
+    change = RuleChange(
+        optional(members, "atBlock", _parse_positive, 0),
+        optional(members, "fork", _parse_fork),
+        optional(members, "gasLimit", _parse_positive),
+        optional(members, "transactionGasLimit", _parse_positive),
+        optional(members, "coinbase", parse_recipient),
+    )
+    if not change.values:
+        raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")
+    return WantedChange(change, optional(members, "dryRun", parse_bool, False))
+
+
+def _parse_positive(value: object) -> int:
+    number = parse_count(value)
+    if not 0 < number < 2**63:
+        raise InvalidInput("expected a number between 1 and 2^63 - 1")
+    return number
+
+
+def _parse_fork(value: object) -> Fork:
+    for fork in FORKS:
+        if isinstance(value, str) and value.lower() == fork:
+            return fork
+    raise InvalidInput(f"expected one of {', '.join(FORKS)}")

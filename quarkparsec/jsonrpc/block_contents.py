@@ -1,0 +1,33 @@
+"""Reads the transactions and receipts of a block from its shards, in the order in which clients see them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
+from quarkparsec.queries.query import Query
+from quarkparsec.types import Epoch, ShardId
+
+T = TypeVar("T")
+
+
+async def read_entries(node: Node, block: RootBlock) -> list[BodyEntry]:
+    """All transactions of a block."""
+    return await _read(node, block, ReadEntries)
+
+
+async def read_receipts(node: Node, block: RootBlock) -> list[Receipt]:
+    """All receipts of a block. Each still has the cumulative gas of its own shard."""
+    return await _read(node, block, ReadReceipts)
+
+
+async def _read(
+    node: Node, block: RootBlock, query: Callable[[ShardId, Epoch], Query[Any, Sequence[T]]]
+) -> list[T]:
+    shards = block.order.shards
+    answers = await node.request_all([query(shard_id, block.number) for shard_id in shards])
+    return block.order.merge(dict(zip(shards, answers, strict=True)))

@@ -1,0 +1,34 @@
+"""The rules of a block in JSON, and their changes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.codec.quantities import data, quantity
+
+
+def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
+    """The rules of a block, and the changes that it knows of. `first_rules` are those of the genesis file."""
+    rules = block.rules or first_rules
+    return {
+        "since": quantity(rules.since),
+        "trueBlocks": block.rules is not None,
+        **values_view(rules),
+        "upcoming": [
+            {"atBlock": quantity(one.block), **values_view(one)} for one in block.upcoming
+        ],
+    }
+
+
+def values_view(rules: ChainRules | RuleChange) -> dict[str, str]:
+    """The values that can change. A change has only the new ones."""
+    gas_limit, transaction_gas_limit = rules.gas_limit, rules.transaction_gas_limit
+    view = {
+        "fork": rules.fork,
+        "gasLimit": quantity(gas_limit) if gas_limit else None,
+        "transactionGasLimit": quantity(transaction_gas_limit) if transaction_gas_limit else None,
+        "coinbase": data(rules.coinbase) if rules.coinbase else None,
+    }
+    return {name: value for name, value in view.items() if value is not None}

@@ -1,0 +1,136 @@
+"""The master's part in the changes of a chain's rules (`chain.rules`).
+
+*True blocks* begin once the root chain has the mark of data format 6. A chain that no master has run yet gets it with
+its first term. An older chain gets it when every process knows true blocks, and its next block is the first true one.
+
+*A change* that an operator asks for is recorded by the next root block, and holds from a later one. Until that block
+is durable, the request lives in memory, so a restarted master has forgotten it. There is one request at a time.
+
+*The coinbase* is paid at the home of its address, so it must not be a contract that lives elsewhere. Once an address
+is the coinbase, no such contract can be created there. If that happens before, the change of the coinbase is dropped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
+from quarkparsec.effects import Effects
+from quarkparsec.errors import Rejected
+from quarkparsec.root.blocks import still_upcoming
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.store import RootStore, upgrade_batch
+from quarkparsec.store import Reader
+from quarkparsec.types import Epoch, Recipient, home_key
+
+
+class Outlook(NamedTuple):
+    """The block from which a change holds, and its rules without the change and with it."""
+
+    block: Epoch
+    before: ChainRules
+    after: ChainRules
+    recorded_by: Epoch
+    """The root block that records the change."""
+
+
+class RuleChanges:
+    """Whether the chain has true blocks, and the change that waits for a block."""
+
+    def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
+        self._genesis: Final = genesis
+        self._directory: Final = Directory(reader, genesis)
+        self._effects: Final = effects
+        self.is_upgraded = RootStore(reader).is_upgraded()
+        """Whether the mark that allows true blocks is durable."""
+        self._marking: int | None = None
+        """The token of the batch with that mark."""
+        self.wanted: RuleChange | None = None
+        """What the next root block records."""
+
+    # --- true blocks
+
+    def upgrade(self) -> None:
+        """Let the chain have true blocks."""
+        if not self.is_upgraded and self._marking is None:
+            self._marking = self._effects.persist(upgrade_batch(), sync=True)
+
+    def written(self, token: int) -> None:
+        """A batch is durable."""
+        self.is_upgraded |= token == self._marking
+
+    def rules_after(self, parent: RootBlock) -> ChainRules | None:
+        """The rules of an epoch that opens now."""
+        if parent.rules is None and self.is_upgraded:
+            return self._genesis.rules.made_true(Epoch(parent.number + 1))
+        return parent.next_rules
+
+    # --- changes
+
+    def check(self, last: RootBlock, wanted: RuleChange, *, is_old: bool) -> Outlook:
+        """What a change does if a block after `last` records it. Raises Rejected.
+
+        `is_old`: whether the epoch after `last` has begun, and makes no true block.
+        """
+        rules = self.rules_after(last)
+        if rules is None or is_old:
+            raise Rejected("the chain is switching to true blocks; try again after its next block")
+        if self.wanted is not None:
+            raise Rejected("another change is being recorded; try again in a moment")
+        earliest = Epoch(last.number + 2)
+        wanted = wanted._replace(block=wanted.block or earliest)
+        if wanted.block < earliest:
+            raise Rejected(
+                f"block {wanted.block} is too soon: block {earliest - 1} records the change, "
+                f"so it can hold from block {earliest} on"
+            )
+        self._check_coinbase(wanted.coinbase, last)
+        upcoming = still_upcoming(last)
+        before = _rules_at(rules, upcoming, wanted.block)
+        after = _rules_at(rules, with_change(rules, upcoming, wanted), wanted.block)
+        if after._replace(since=before.since) == before:
+            raise Rejected(f"block {wanted.block} has these rules already")
+        return Outlook(wanted.block, before, after, Epoch(earliest - 1))
+
+    def record(
+        self, parent: RootBlock, rules: ChainRules | None, summaries: Iterable[ShardSummary]
+    ) -> tuple[RuleChange, ...]:
+        """The upcoming changes of the block after `parent`, which has these rules and summaries."""
+        upcoming = still_upcoming(parent)
+        if rules is None:
+            return upcoming
+        if self.wanted is not None:
+            upcoming, self.wanted = with_change(rules, upcoming, self.wanted), None
+        if not any(change.coinbase for change in upcoming):
+            return upcoming
+        taken = _created_elsewhere(summaries)
+        kept = (
+            change._replace(coinbase=None) if change.coinbase in taken else change
+            for change in upcoming
+        )
+        return tuple([change for change in kept if change.values])
+
+    def _check_coinbase(self, coinbase: Recipient | None, last: RootBlock) -> None:
+        if coinbase is None:
+            return
+        is_at_home = self._directory.locate(coinbase).shard_key == home_key(coinbase)
+        if not is_at_home or coinbase in _created_elsewhere(last.summaries):
+            raise Rejected(
+                f"0x{coinbase.hex()} is a contract that doesn't live at its home key, "
+                "where tips are credited; choose another coinbase"
+            )
+
+
+def _rules_at(rules: ChainRules, upcoming: Iterable[RuleChange], block: Epoch) -> ChainRules:
+    for change in upcoming:
+        rules = rules.changed(change) if change.block <= block else rules
+    return rules
+
+
+def _created_elsewhere(summaries: Iterable[ShardSummary]) -> set[Recipient]:
+    """The new contracts that don't live at their home key."""
+    created = (address for summary in summaries for address in summary.created)
+    return {recipient for recipient, key in created if key != home_key(recipient)}

@@ -1,0 +1,162 @@
+"""The root of a list: the trie of rlp(index) → item by which a header commits to its transactions and receipts
+(Yellow Paper, section 4.3: transactionsRoot, receiptsRoot). Its nodes aren't stored, because the block has the list.
+
+The keys are the indexes, so only the length of a list decides the shape of its trie. That lets several processes
+compute one root, if each has some of the items: `hash_parts` hashes the largest subtrees that have only a process's
+own items, and `join_parts` hashes the few nodes above all of those.
+
+Leaves are counted by *rank*, their place in the trie from left to right. That is the order of the indexes, except
+that index 0 has the key 0x80, and so comes after index 127. Every node is above a range of ranks.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
+from typing import Final
+
+from quarkparsec.codec import rlp
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX
+from quarkparsec.trie.nodes import (
+    BRANCH_WIDTH,
+    EMPTY,
+    INLINE_BYTES_MAX,
+    Reference,
+    hash_reference,
+    is_hash_reference,
+    leaf_path,
+    nibbles,
+    pack,
+    shared_length,
+)
+from quarkparsec.types import Hash32
+
+Part = tuple[int, int, Reference]
+"""A subtree: the rank of its first leaf, the rank after its last one, and the reference to it."""
+
+_Subtree = Callable[[int, int, int], Reference]
+"""(first rank, rank after the last, depth) → the reference to the node there."""
+
+_ONE_BYTE_KEYS: Final = 128
+_NO_PATH: Final = leaf_path(b"")
+
+
+def ordered_root(items: Sequence[bytes]) -> Hash32:
+    """The root over `items` in their order. No item may be empty."""
+    if not items:
+        return EMPTY_TRIE_ROOT
+    return _root(_ListTrie(len(items)).hash(items, 0, len(items), 0))
+
+
+def hash_parts(count: int, own: Mapping[int, bytes]) -> list[Part]:
+    """The subtrees over some items of a list with `count` items. `own` has them by index."""
+    trie = _ListTrie(count)
+    ranks = sorted(map(trie.rank, own))
+    parts, todo = [], [(0, count, 0)] if own else []
+    while todo:
+        start, stop, depth = todo.pop()
+        here = bisect_left(ranks, stop) - bisect_left(ranks, start)
+        if here == stop - start:
+            parts.append((start, stop, trie.hash(own, start, stop, depth)))
+        elif here:
+            fork = trie.fork(start, stop, depth)
+            todo += [(first, end, fork + 1) for _, first, end in trie.children(start, stop, fork)]
+    return parts
+
+
+def join_parts(parts: Iterable[Part]) -> Hash32:
+    """The root of a list, from the parts of all its items. Raises InvalidInput if some are missing."""
+    known = {(start, stop): reference for start, stop, reference in parts}
+    if not known:
+        return EMPTY_TRIE_ROOT
+    count = max(stop for _, stop in known)
+    trie = _ListTrie(count)
+
+    def subtree(start: int, stop: int, depth: int) -> Reference:
+        if (reference := known.get((start, stop))) is not None:
+            return reference
+        if stop - start == 1:
+            raise InvalidInput(f"no part has item {trie.index(start)} of the list")
+        return trie.branch(start, stop, depth, subtree)
+
+    return _root(subtree(0, count, 0))
+
+
+class _ListTrie:
+    """The shape of the trie of a list."""
+
+    def __init__(self, count: int) -> None:
+        self._rank_of_0: Final = min(count, _ONE_BYTE_KEYS) - 1
+
+    def rank(self, index: int) -> int:
+        if index > self._rank_of_0:
+            return index
+        return index - 1 if index else self._rank_of_0
+
+    def index(self, rank: int) -> int:
+        if rank > self._rank_of_0:
+            return rank
+        return rank + 1 if rank < self._rank_of_0 else 0
+
+    def fork(self, start: int, stop: int, depth: int) -> int:
+        """The depth of the branch above two or more leaves."""
+        return depth + shared_length(_path(self.index(start)), _path(self.index(stop - 1)), depth)
+
+    def children(self, start: int, stop: int, fork: int) -> Iterator[tuple[int, int, int]]:
+        """The nibble and the ranks of each child of that branch."""
+        last_nibble = _path(self.index(stop - 1))[fork]
+        while start < stop:
+            index = self.index(start)
+            path = _path(index)
+            end = stop
+            if path[fork] != last_nibble:
+                # Keys that begin alike end with every value of their other nibbles.
+                free = (1 << 4 * (len(path) - fork - 1)) - 1
+                end = min(start + (index | free) - index + 1, stop)
+                end = min(end, self._rank_of_0) if start < self._rank_of_0 else end
+            yield path[fork], start, end
+            start = end
+
+    def branch(self, start: int, stop: int, depth: int, subtree: _Subtree) -> Reference:
+        """The node above two or more leaves: a branch, or an extension that leads to one."""
+        fork = self.fork(start, stop, depth)
+        children = [EMPTY] * BRANCH_WIDTH
+        for nibble, first, end in self.children(start, stop, fork):
+            children[nibble] = subtree(first, end, fork + 1)
+        branch = _reference(b"".join(children))
+        if fork == depth:
+            return branch
+        shared = pack(_path(self.index(start))[depth:fork], is_leaf=False)
+        return _reference(rlp.encode_bytes(shared) + branch)
+
+    def hash(
+        self, items: Sequence[bytes] | Mapping[int, bytes], start: int, stop: int, depth: int
+    ) -> Reference:
+        """The node above some leaves, all of whose items are here."""
+        index = self.index(start)
+        rest = _path(index)[depth:]
+        if stop - start == 1:
+            return _reference(leaf_path(rest) + rlp.encode_bytes(items[index]))
+        if len(rest) == 1 and index:  # nearly all leaves: a branch has them without any path
+            indexes = range(index, index + stop - start)
+            leaves = [_reference(_NO_PATH + rlp.encode_bytes(items[each])) for each in indexes]
+            after = BRANCH_WIDTH - rest[0] - len(leaves)
+            return _reference(EMPTY * rest[0] + b"".join(leaves) + EMPTY * after)
+        return self.branch(start, stop, depth, lambda *child: self.hash(items, *child))
+
+
+@lru_cache(BLOCK_CANDIDATES_MAX)
+def _path(index: int) -> bytes:
+    return nibbles(rlp.encode_scalar(index))
+
+
+def _reference(members: bytes) -> Reference:
+    encoded = rlp.wrap_list(members)
+    return encoded if len(encoded) <= INLINE_BYTES_MAX else hash_reference(keccak(encoded))
+
+
+def _root(reference: Reference) -> Hash32:
+    return Hash32(reference[1:]) if is_hash_reference(reference) else keccak(reference)
