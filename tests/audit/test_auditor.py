@@ -14,6 +14,7 @@ from quarkparsec.audit.findings import Check
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks import rows as block_rows
@@ -184,6 +185,49 @@ def other_genesis(made: Books) -> None:
     _alter_root(made, 0, lambda block: replace(block, supply=Wei(block.supply + 1)))
 
 
+def _alter_head(made: Books, **fields) -> None:
+    _alter_root(
+        made, made.head, lambda block: replace(block, header=replace(block.header, **fields))
+    )
+
+
+def another_transactions_root(made: Books) -> None:
+    _alter_head(made, transactions_root=EMPTY_TRIE_ROOT)
+
+
+def another_receipts_root(made: Books) -> None:
+    _alter_head(made, receipts_root=EMPTY_TRIE_ROOT)
+
+
+def rules_that_nobody_recorded(made: Books) -> None:
+    _alter_root(made, 3, lambda block: replace(block, rules=block.rules._replace(fork="osaka")))
+
+
+def a_change_back_to_cancun(made: Books) -> None:
+    _alter_root(made, 3, lambda block: replace(block, upcoming=(RuleChange(99, "cancun"),)))
+
+
+def a_change_for_the_past(made: Books) -> None:
+    _alter_root(made, 3, lambda block: replace(block, upcoming=(RuleChange(3, "osaka"),)))
+
+
+def other_rules_in_a_shard(made: Books) -> None:
+    _alter_header(made, lambda stored: stored._replace(rules=stored.rules._replace(fork="osaka")))
+
+
+def a_transaction_beyond_the_rules(made: Books) -> None:
+    rules = RootStore(made.master).head().rules._replace(transaction_gas_limit=20_000)
+    _alter_root(made, made.head, lambda block: replace(block, rules=rules))
+
+
+def another_outline(made: Books) -> None:
+    def change(block: RootBlock) -> RootBlock:
+        summaries = [each._replace(outline=each.outline * 2) for each in block.summaries]
+        return replace(block, summaries=tuple(summaries))
+
+    _alter_root(made, made.head, change)
+
+
 def no_shard_block(made: Books) -> None:
     put(made.shard, block_rows.epoch_key(block_rows.HEADER, made.head), None)
 
@@ -273,6 +317,14 @@ TAMPERINGS = [
     Tampering(garbage_as_account, "state", "malformed"),
     Tampering(another_node, "state", "is missing or different"),
     Tampering(one_node_too_many, "state", "1 stored trie nodes belong to no trie"),
+    Tampering(another_transactions_root, "root chain", "transactions_root isn't that of"),
+    Tampering(another_receipts_root, "root chain", "receipts_root isn't that of"),
+    Tampering(rules_that_nobody_recorded, "root chain", "rules aren't those"),
+    Tampering(a_change_back_to_cancun, "root chain", "rules that no chain can have"),
+    Tampering(a_change_for_the_past, "root chain", "recorded too late"),
+    Tampering(other_rules_in_a_shard, "block", "other rules than its root block"),
+    Tampering(a_transaction_beyond_the_rules, "block", "gas limit too high"),
+    Tampering(another_outline, "block", "the outline in the root block"),
     Tampering(no_root_block, "root chain", "is missing"),
     Tampering(a_broken_link, "root chain", "parent_hash is"),
     Tampering(another_root_base_fee, "root chain", "base_fee is 1"),

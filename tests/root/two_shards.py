@@ -122,10 +122,11 @@ class Driven:
         """The answer to an order to run a lane."""
         assert isinstance(opened, wire.Open | wire.OpenLane)
         lane = opened.lane if isinstance(opened, wire.OpenLane) else 1
-        amount = to_amount(tips)
+        amount, plan = to_amount(tips), getattr(self.machine.state, "plan", None)
+        outline = OUTLINE if plan and plan.rules else b""
         return self.give(
             wire.LaneEnded(
-                opened.shard_id, opened.round, lane, amount, wants, reaches, outline=OUTLINE
+                opened.shard_id, opened.round, lane, amount, wants, reaches, outline=outline
             )
         )
 
@@ -143,7 +144,8 @@ class Driven:
     ) -> wire.Sealed:
         """The block that a shard would report after `opened`."""
         assert isinstance(opened, wire.Open)
-        rules = decode_rules(opened.rules)
+        rules = decode_rules(opened.rules) or GENESIS.rules
+        outline = OUTLINE if opened.rules else b""
         header = Header(
             **{
                 "parent_hash": self.machine.head.summaries[opened.shard_id].block_hash,
@@ -173,6 +175,6 @@ class Driven:
             sweep,
             outline=OUTLINE,
         )
-        order = BlockOrder(dict.fromkeys(self._participants(opened), OUTLINE))
+        order = BlockOrder(dict.fromkeys(self._participants(opened), outline))
         parts = list_parts(order, opened.shard_id, [ENTRY], [RECEIPT])
         return wire.Sealed(opened.shard_id, opened.round, summary.encode(), parts)

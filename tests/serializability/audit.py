@@ -18,6 +18,7 @@ from tests.serializability.comparison import Comparison
 from tests.serializability.conflicts import ConflictGraph, find_cycle
 from tests.serializability.replicas import Replicas
 from tests.serializability.step import Place, Step
+from tests.serializability.true_blocks import check_order, check_rules
 from tests.serializability.violation import Violation, blame, require
 
 LiveOrder = Mapping[ShardId, list[Place]]
@@ -62,6 +63,7 @@ class Audit:
             tuple(sorted(blocks)) == root.participants,
             "a participant's block is missing",
         )
+        check_rules(self.replicas.genesis, self.roots[-1], root, blocks)
         shard_count = self.replicas.shard_count
         EpochLegs(blocks, shard_count).check(blame)
         self._check_tickets(blocks)
@@ -73,6 +75,7 @@ class Audit:
         if self._comparison is not None:
             hashes = [block.hash for block in reversed(self.roots)]
             self._comparison.follow(root, hashes, reexecutions)
+        check_order(root, reexecutions)
         self._check_money(root)
         if root.shard_count != shard_count:
             self._split(root)

@@ -26,6 +26,8 @@ class Comparison:
     def __init__(self, replicas: Replicas) -> None:
         self._replicas: Final = replicas
         self._plain: Final = PlainChain(replicas.genesis)
+        self._owed = replicas.genesis.coinbase, 0
+        """The last coinbase, and the fees that were pending after its block."""
 
     def follow(
         self,
@@ -35,6 +37,8 @@ class Comparison:
     ) -> None:
         """Compare an epoch that the replicas have executed. `hashes` are as in PlainChain.begin_epoch."""
         self._plain.begin_epoch(root.header, tuple(hashes)[:BLOCK_HASH_WINDOW])
+        self._plain.move(*self._owed, root.header.coinbase)  # pending fees go to a new coinbase
+        self._owed = root.header.coinbase, root.fees_pending
         steps = [step for each in reexecutions.values() for step in each.steps]
         touched: set[Recipient] = set()
         for step in sorted(steps, key=lambda step: step.place):
@@ -57,12 +61,8 @@ class Comparison:
         )
 
     def _compare_account(self, recipient: Recipient, root: RootBlock) -> None:
-        name, plain, genesis = (
-            f"0x{recipient.hex()}",
-            self._plain,
-            self._replicas.genesis,
-        )
-        pending = root.fees_pending if recipient == genesis.coinbase else 0
+        name, plain = f"0x{recipient.hex()}", self._plain
+        pending = root.fees_pending if recipient == root.header.coinbase else 0
         found = [
             (replica, account)
             for replica in self._replicas.shards.values()

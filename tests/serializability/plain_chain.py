@@ -63,12 +63,18 @@ class PlainChain:
             return Ending(False, transaction.gas_limit, (), b"")
         return self._run(transaction)
 
+    def move(self, source: Recipient, amount: int, target: Recipient) -> None:
+        """Move money without a transaction."""
+        for who, gain in ((source, -amount), (target, amount)) if amount else ():
+            self._state.set_balance(who, self._state.get_balance(who) + gain)
+        self._state.lock_changes()
+
     def _charge(self, transaction: Transaction, gas: int) -> None:
         """Charge the sender for gas that wasn't used here."""
         state, base_fee = self._state, Wei(self._state.base_fee)
         price, coinbase = (
             effective_gas_price(transaction, base_fee),
-            self._genesis.coinbase,
+            state.coinbase,
         )
         for who, amount in (
             (transaction.sender, -gas * price),
@@ -109,12 +115,12 @@ class PlainChain:
 
 def _context(genesis: Genesis, header: Header | None, hashes: Iterable[Hash32]) -> Any:
     return ExecutionContext(
-        genesis.coinbase,
+        header.coinbase if header else genesis.coinbase,
         header.timestamp if header else genesis.timestamp,
         header.number if header else 0,
         0,
         header.prevrandao if header else b"\0" * 32,
-        genesis.gas_limit,
+        header.gas_limit if header else genesis.gas_limit,
         hashes,
         genesis.chain_id,
         header.base_fee if header else genesis.base_fee,

@@ -40,6 +40,11 @@ class Reexecution:
         self._draft: Final = BlockDraft(self._journal, opening.context)
         self._entries: Final = iter([_decode(block, index) for index in range(len(block.entries))])
 
+    @property
+    def receipts(self):
+        """Those of the transactions that have been executed."""
+        return self._draft.receipts
+
     def run(self, watch: Watch) -> BuiltBlock:
         """Execute all lanes and rebuild the block. Raises Violation if the block differs.
 

@@ -25,6 +25,7 @@ from quarkparsec.shard import events as shard_events
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import InDoubt, Settling, Splitting, Storing
+from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from tests.serializability.audit import Audit
 from tests.serializability.violation import Violation, require
@@ -40,6 +41,7 @@ from tests.simulation.operator import Operator
 from tests.simulation.process import Process
 from tests.simulation.rehearsals import DryRuns
 from tests.simulation.restless import restless_of
+from tests.simulation.rule_changes import RuleChanger
 from tests.simulation.scenery import WALLETS_PER_SHARD, contents_of, genesis_of
 from tests.simulation.traffic import (
     NO_SPLITS,
@@ -107,12 +109,14 @@ class World:
         shuffle: Shuffle | None = None,
         *,
         insists: bool = True,
+        changes_rules: bool | None = None,
     ) -> None:
         """Arguments that are missing are drawn. `crashes`: (process, step) pairs at which a process crashes for
         certain.
 
         `shuffle`: the order of lane 1; by default, every other seed shuffles it. `insists`: whether the operator asks
-        again if a restarted master has forgotten a split.
+        again if a restarted master has forgotten a split. `changes_rules`: by default with every other seed, if the
+        traffic is drawn.
         """
         self.random: Final = Random(seed)
         self.faults = faults or draw_faults(self.random)
@@ -126,6 +130,11 @@ class World:
         self._sequence = 0
         self._trace: Final = blake2b(digest_size=8)
         greed = Random(f"greed {seed}")
+        if changes_rules is None:
+            changes_rules = traffic is None and seed % 2 == 0
+        self._changer: Final = (
+            RuleChanger(self, Random(f"rules {seed}")) if changes_rules else None
+        )
         is_free = traffic is None and greed.random() < FREE_CHAINS
         if traffic is None:
             drawn = draw_traffic(self.random, splits=draw_splits(seed))
@@ -166,7 +175,7 @@ class World:
             has_hogs=traffic.has_hogs,
         )
         self.master = Process(
-            self, MASTER, Disk(master), lambda disk: machines.root(genesis, disk)
+            self, MASTER, Disk(self._first_disk(master)), lambda disk: machines.root(genesis, disk)
         )
         self._disks: dict[ShardId, Disk] = {}
         self.shards: dict[ShardId, Process] = {}
@@ -179,6 +188,9 @@ class World:
         self._applied: dict[str, tuple[Any, int]] = {}
         """Process → its machine, and the last root block that this has applied."""
         self._waits = Waits()
+
+    def _first_disk(self, master: MemoryStore) -> MemoryStore:
+        return master if self._changer is None else self._changer.first_disk(master)
 
     def _put(self, shard_id: ShardId, disk: Disk) -> Process:
         boot = partial(_boot_shard, self._machines, self.genesis, shard_id)
@@ -202,6 +214,8 @@ class World:
         self._start()
         self.at(self.now_ms, self.clients.load)
         self._operator.load()
+        if self._changer is not None:
+            self._changer.load()
         self._clock.load()
         if self.has_lookups:
             self._lookups.load()
@@ -359,6 +373,8 @@ class World:
         """Whether every transaction has a receipt, the splits are complete, and every shard is at the root chain's
         head."""
         if len(self.checker.acknowledged) < self.clients.wanted or not self._operator.is_done:
+            return False
+        if self._changer is not None and not self._changer.is_done:
             return False
         last = self.checker.roots[-1]
         machines = [process.machine for process in self.shards.values()]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -12,10 +11,12 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command
+from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.local.admin_port import admin_client
 from cluster.options import data_dir_option
 from quarkparsec.chain.fork import FORKS
-from quarkparsec.crypto.keccak import keccak
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.checksum import with_checksum
 
 _NAMES: Final = {
     "fork": "fork",
@@ -41,27 +42,15 @@ class _Number(click.ParamType[int]):
         return number
 
 
-class _Address(click.ParamType[str]):
-    """An address. Tips that go to a mistyped one are lost, so mixed case must be a valid checksum (EIP-55)."""
-
-    name = "address"
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        digits = str(value).removeprefix("0x")
-        if not re.fullmatch("[0-9a-fA-F]{40}", digits):
-            self.fail(f"{value!r} is not an address of 40 hexadecimal digits", param, ctx)
-        if digits not in (digits.lower(), digits.upper(), _with_checksum(digits)):
-            self.fail(f"{value} has a wrong checksum, so it is probably mistyped", param, ctx)
-        return f"0x{digits.lower()}"
-
-
 @click.command(cls=Command)
 @click.option("--gas-limit", type=_Number(), help="Gas limit of each shard's block.")
 @click.option("--transaction-gas-limit", type=_Number(), help="Gas limit of one transaction.")
 @click.option(
     "--fork", type=click.Choice(FORKS, case_sensitive=False), help="A later Ethereum fork."
 )
-@click.option("--coinbase", type=_Address(), help="Account that receives the priority fees.")
+@click.option(
+    "--coinbase", type=AddressOrRecipient(), help="Account that receives the priority fees."
+)
 @click.option(
     "--at-block",
     type=_Number(),
@@ -75,7 +64,7 @@ def main(
     gas_limit: int | None,
     transaction_gas_limit: int | None,
     fork: str | None,
-    coinbase: str | None,
+    coinbase: Destination | None,
     at_block: int | None,
     dry_run: bool,
     yes: bool,
@@ -86,7 +75,12 @@ def main(
     A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
     """
-    values = dict(zip(_NAMES, (fork, gas_limit, transaction_gas_limit, coinbase), strict=True))
+    if coinbase is not None and coinbase.shard_key is not None:
+        raise click.UsageError(
+            "--coinbase takes 20 bytes: tips are paid at the address's home key"
+        )
+    payee = None if coinbase is None else data(coinbase.recipient)
+    values = dict(zip(_NAMES, (fork, gas_limit, transaction_gas_limit, payee), strict=True))
     if not any(values.values()):
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork or --coinbase"
@@ -120,10 +114,5 @@ def _differences(before: Mapping[str, str], after: Mapping[str, str]) -> str:
 
 def _shown(name: str, value: str) -> str:
     if name == "coinbase":
-        return f"0x{_with_checksum(value[2:])}"
+        return f"0x{with_checksum(value[2:])}"
     return value if name == "fork" else f"{int(value, 16):,}"
-
-
-def _with_checksum(digits: str) -> str:
-    hashed = zip(digits.lower(), keccak(digits.lower().encode()).hex(), strict=False)
-    return "".join(digit.upper() if mark >= "8" else digit for digit, mark in hashed)

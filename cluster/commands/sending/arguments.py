@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 import click
 
 from quarkparsec.codec.quantities import parse_data
-from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import ADDRESS_BYTES, RECIPIENT_BYTES, Address, Recipient, ShardKey
 
@@ -84,7 +84,7 @@ class AddressOrRecipient(click.ParamType[Destination]):
             given = parse_data(value)
         except InvalidInput as error:
             self.fail(f"{value}: {error}", param, ctx)
-        if len(given) in (RECIPIENT_BYTES, ADDRESS_BYTES) and _is_mistyped(str(value)[2:42]):
+        if len(given) in (RECIPIENT_BYTES, ADDRESS_BYTES) and is_mistyped(str(value)[2:42]):
             self.fail(
                 f"{value} has a wrong checksum (EIP-55), so it is probably mistyped", param, ctx
             )
@@ -94,11 +94,3 @@ class AddressOrRecipient(click.ParamType[Destination]):
             words = f"{value} has {len(given)} bytes; an address has 20, or 24 with its shard key"
             self.fail(words, param, ctx)
         return Destination(*Address.decode(given))
-
-
-def _is_mistyped(digits: str) -> bool:
-    """Whether the 40 digits of a recipient are in mixed case, and that isn't their checksum."""
-    lower = digits.lower()
-    hashed = keccak(lower.encode()).hex()
-    checked = "".join(a.upper() if b >= "8" else a for a, b in zip(lower, hashed, strict=False))
-    return digits not in (lower, digits.upper(), checked)

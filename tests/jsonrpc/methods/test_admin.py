@@ -165,6 +165,19 @@ def check_refused(cluster: OperatedCluster, refusal: Any, code: int, words: str)
     ("method", "arguments", "words"),
     [
         ("admin_status", [1], "too many arguments, want at most 0"),
+        ("admin_changeRules", [{}], "invalid argument 0: nothing to change"),
+        ("admin_changeRules", [{"gaslimit": 1}], "invalid argument 0: unknown field 'gaslimit'"),
+        (
+            "admin_changeRules",
+            [{"gasLimit": 0}],
+            "invalid argument 0: gasLimit: expected a number",
+        ),
+        (
+            "admin_changeRules",
+            [{"gasLimit": 2**63}],
+            "invalid argument 0: gasLimit: expected a number",
+        ),
+        ("admin_changeRules", [{"fork": 5}], "invalid argument 0: fork: expected one of cancun"),
         ("admin_getLoad", [0], "too many arguments, want at most 0"),
         ("admin_reshard", [], "missing value for required argument 0"),
         ("admin_reshard", [-8], "invalid argument 0: expected a hex string"),

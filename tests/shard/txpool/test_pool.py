@@ -82,6 +82,18 @@ def test_candidates_are_ordered_by_tip_and_each_sender_by_nonce() -> None:
     assert chosen(pool) == [(BOB, 0), (ALICE, 0), (ALICE, 1)]
 
 
+def test_new_rules_drop_what_they_dont_admit_and_the_later_nonces_wait() -> None:
+    pool = Pool(RULES)
+    first, large, last = signed(ALICE, 0), signed(ALICE, 1, gas_limit=800_000), signed(ALICE, 2)
+    for each in (first, large, last):
+        add(pool, each)
+    label = _found(pool, first).label
+    pool.change_rules(RULES._replace(transaction_gas_limit=Gas(700_000), coinbase=BOB))
+    assert (chosen(pool), pool.is_queued(_found(pool, last))) == ([(ALICE, 0)], True)
+    assert "(cap: 700000, tx: 800000), since the rules" in pool.refusals.find(large.hash).reason
+    assert _found(pool, first).label != label  # it pays the coinbase now
+
+
 def test_a_transaction_is_queued_if_a_nonce_or_money_is_missing() -> None:
     pool = Pool(RULES)
     later, gapped = signed(ALICE, 0), signed(ALICE, 2)

@@ -1,6 +1,6 @@
 """The simulated cluster with three of everything: masters that share one log, slaves, and replicas of each shard.
 
-Transactions, clients, splits and checkers are those of `tests.simulation.world`. In addition:
+Transactions, clients, splits, changes of rules and checkers are those of `tests.simulation.world`. In addition:
 
 - Slaves and masters die with all that they hold, and disks are emptied, but only one replica of a shard at a time.
 - Masters are paused for longer than their lease lasts. Their writes reach etcd late, twice, or without an answer.
@@ -56,7 +56,7 @@ TRANSACTIONS_PER_WALLET: Final = 4
 SAFETY_EVENTS: Final = 3_000
 """The length of the phase with faults, in events."""
 
-OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.FOLLOWED, rows.BORN)
+OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.FOLLOWED, rows.BORN, rows.RULES)
 """What may differ between replicas. Any epoch between a split and the first block afterwards will do for BORN."""
 
 
@@ -90,10 +90,13 @@ class ReplicatedWorld(World):
         self.is_etcd_down = False
         self.depositions = self.appointments = self.copies = 0
         """What has happened, for those who wonder whether a run was hard enough."""
+        changes_rules = splits is None and seed % 2 == 0
         splits = splits or self.chance.choice((NO_SPLITS, NO_SPLITS, Splits(1, 1), Splits(2, 1)))
         drawn = faults or _softened(draw_faults(self.chance))
         self.disasters: Final = Disasters(self, self.chance)
-        super().__init__(seed, self.machines, drawn, _short(seed, splits))
+        super().__init__(
+            seed, self.machines, drawn, _short(seed, splits), changes_rules=changes_rules
+        )
         self._safety_events = SAFETY_EVENTS * (1 + splits.times)
 
     def _build(self, traffic: Traffic) -> None:
@@ -101,6 +104,7 @@ class ReplicatedWorld(World):
         beginnings = {ShardId(index): store for index, store in enumerate(contents)}
         chain = MemoryStore()
         chain.write(first_batch(self.genesis, SLAVES, REPLICAS), sync=True)
+        chain = self._first_disk(chain)
         self.agreed = Agreed(chain.snapshot())
         self._members = Members(lambda: self.now_ms, self._log_written)
         reader = EtcdLog(Link(self, self._members, NOBODY), self.genesis.hash)

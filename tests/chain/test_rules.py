@@ -1,0 +1,91 @@
+"""The rules that can change, their encoding, and which changes a chain can make."""
+
+import pytest
+
+from quarkparsec.chain.rules import (
+    UPCOMING_CHANGES_MAX,
+    ChainRules,
+    RuleChange,
+    decode_rules,
+    encode_rules,
+    with_change,
+)
+from quarkparsec.codec import rlp
+from quarkparsec.errors import InvalidInput, Rejected
+
+M = 1_000_000
+CANCUN = ChainRules(1, "cancun", 30 * M, 30 * M, bytes(20))
+OTHER = b"\x07" * 20
+
+
+def test_rules_and_changes_are_read_as_they_were_written():
+    for rules in (None, CANCUN, CANCUN.changed(RuleChange(9, "prague", coinbase=OTHER))):
+        assert decode_rules(encode_rules(rules)) == rules
+    for change in (RuleChange(5, gas_limit=M), RuleChange(2**40, "osaka", M, M, bytes(20))):
+        assert RuleChange.from_item(rlp.decode(change.encode())) == change
+
+
+@pytest.mark.parametrize(
+    ("index", "value", "words"),
+    [
+        (1, b"paris", "unknown fork"),
+        (1, b"", "lack a value"),
+        (2, b"", "lack a value"),
+        (4, b"\x01" * 19, "20 bytes"),
+        (4, [], "20 bytes"),
+    ],
+)
+def test_malformed_rules_are_refused(index, value, words):
+    fields = rlp.decode_list(CANCUN.encode())
+    fields[index] = value
+    with pytest.raises(InvalidInput, match=words):
+        ChainRules.from_item(fields)
+
+
+def test_the_history_contract_begins_with_the_first_true_block_after_cancun():
+    assert CANCUN.made_true(4).history_since == 0
+    assert CANCUN._replace(fork="osaka").made_true(4).history_since == 4
+    prague = CANCUN.changed(RuleChange(7, "prague"))
+    assert (prague.history_since, prague.changed(RuleChange(9, "osaka")).history_since) == (7, 7)
+
+
+def test_an_earlier_change_lasts_through_a_later_one():
+    late, soon = RuleChange(100, "prague"), RuleChange(10, gas_limit=40 * M)
+    assert with_change(CANCUN, [late], soon) == (soon, late)
+    assert CANCUN.changed(soon).changed(late)[:3] == (100, "prague", 40 * M)
+
+
+def test_changes_for_one_block_are_joined_and_the_old_value_withdraws_one():
+    both = with_change(CANCUN, [RuleChange(9, "prague")], RuleChange(9, coinbase=OTHER))
+    assert both == (RuleChange(9, "prague", coinbase=OTHER),)
+    one = with_change(CANCUN, both, RuleChange(9, "cancun"))
+    assert one == (RuleChange(9, coinbase=OTHER),)
+    assert with_change(CANCUN, one, RuleChange(9, coinbase=bytes(20))) == ()
+
+
+@pytest.mark.parametrize(
+    ("upcoming", "change", "words"),
+    [
+        ([], RuleChange(5, gas_limit=M), "between 21000 and gas_limit, but block 5"),
+        ([], RuleChange(5, transaction_gas_limit=20_999), "between 21000 and gas_limit"),
+        ([], RuleChange(5, gas_limit=10**9), "gas_limit must be at most"),
+        ([], RuleChange(5, "osaka"), "EIP-7825"),
+        ([RuleChange(4, "prague")], RuleChange(5, "cancun"), "can't go back from prague"),
+        (
+            [RuleChange(9, gas_limit=30 * M + 1)],
+            RuleChange(5, None, 50 * M, 50 * M),
+            "but block 9 would have",
+        ),
+    ],
+)
+def test_a_change_is_refused_if_any_block_would_have_invalid_rules(upcoming, change, words):
+    with pytest.raises(Rejected, match=words):
+        with_change(CANCUN, upcoming, change)
+
+
+def test_only_so_many_changes_can_wait():
+    upcoming = ()
+    for number in range(UPCOMING_CHANGES_MAX):
+        upcoming = with_change(CANCUN, upcoming, RuleChange(10 + number, None, 31 * M + number))
+    with pytest.raises(Rejected, match="at most 16 changes"):
+        with_change(CANCUN, upcoming, RuleChange(5, coinbase=OTHER))

@@ -1,0 +1,94 @@
+"""`change-rules` on a running chain: what it shows, what it refuses, and what clients see before and after."""
+
+import pytest
+
+from quarkparsec.chain.rules import TRANSACTION_GAS_MIN
+from tests.processes.operator import Operator
+from tests.processes.running_cluster import RunningCluster
+from tests.processes.test_reshard import archive_without_heartbeats
+from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, send
+
+pytestmark = pytest.mark.processes
+
+PAYEE = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed"
+TELLS_GAS_LIMIT = "0x455f5260205fa060205ff3"
+"""Init code that logs GASLIMIT, and returns it."""
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("rules")
+    genesis = str(archive_without_heartbeats(folder))
+    with RunningCluster(folder / "data", "--shards", "2", "--genesis", genesis) as running:
+        yield running
+
+
+@pytest.mark.parametrize(
+    ("arguments", "status", "words"),
+    [
+        ((), 2, "name a new --gas-limit"),
+        (("--gas-limit", "lots"), 2, "'lots' is not a whole number"),
+        (("--coinbase", PAYEE.replace("aA", "AA")), 2, "wrong checksum"),
+        (("--fork", "Prague"), 1, "can't go back from osaka to prague"),
+        (("--gas-limit", "0x5208"), 1, "transaction_gas_limit must be between"),
+        (("--gas-limit", "50,000,000", "--at-block", "1"), 1, "block 1 is too soon"),
+        (("--gas-limit", "50_000_000", "--dry-run"), 0, "→ 50,000,000\nNothing was changed"),
+    ],
+)
+def test_bad_changes_and_dry_runs_change_nothing(cluster, arguments, status, words):
+    head = cluster.rpc("eth_blockNumber")
+    found, said = Operator(cluster).run_script("change_rules", *arguments)
+    assert (found, words in said) == (status, True), said
+    assert cluster.rpc("eth_blockNumber") == head
+
+
+def seen_by_a_contract(w3):
+    receipt = send(w3, ALICE, data=TELLS_GAS_LIMIT, gas=100_000, **FEES)
+    block = w3.eth.get_block(receipt["blockNumber"])
+    assert int.from_bytes(receipt["logs"][0]["data"]) == block["gasLimit"]
+    assert (
+        int.from_bytes(w3.eth.call({"data": TELLS_GAS_LIMIT}, block["number"]))
+        == block["gasLimit"]
+    )
+    return receipt, block
+
+
+def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp_path):
+    genesis = str(archive_without_heartbeats(tmp_path))
+    with RunningCluster(tmp_path / "data", "--shards", "2", "--genesis", genesis) as cluster:
+        w3, operator = cluster.web3(), Operator(cluster)
+        old, before = seen_by_a_contract(w3)
+        too_large = {"chainId": 20803, "nonce": 1, "to": BOB.address, "gas": 900_000, **FEES}
+        waiting = w3.eth.send_raw_transaction(CAROL.sign_transaction(too_large).raw_transaction)
+        flags = "--gas-limit", "40000000", "--transaction-gas-limit", "800000"
+        status, said = operator.run_script("change_rules", *flags, "--coinbase", PAYEE)
+        assert status == 0, said
+        assert "gas limit of a shard        30,000,000 → 40,000,000" in said
+        assert f"→ {PAYEE}\nRecorded: the new rules hold from block 3 on" in said
+        _, after = seen_by_a_contract(w3)
+        assert (before["gasLimit"], after["gasLimit"]) == (60_000_000, 80_000_000)
+        assert (after["number"], after["miner"]) == (3, PAYEE)
+        assert w3.eth.get_balance(PAYEE) == after["gasUsed"] * FEES["maxPriorityFeePerGas"]
+        dropped = cluster.rpc("qp_getTransactionStatus", waiting.to_0x_hex())
+        assert "since the rules have changed" in dropped["reason"]
+        with pytest.raises(Exception, match=r"gas limit too high \(cap: 800000"):
+            send(w3, BOB, to=BOB.address, gas=900_000, **FEES)
+        operator.request("admin_changeRules", {"gasLimit": 20_000_000, "atBlock": "0x6"})
+        assert "from block 3 on, the rules have changed" in _master_log(cluster)
+        assert operator.run_script("backup", "--output", str(tmp_path / "backup"))[0] == 0
+    restored = RunningCluster(tmp_path / "restored")
+    status, said = Operator(restored).run_script("restore", str(tmp_path / "backup"))
+    assert status == 0, said
+    with restored:
+        w3 = restored.web3()
+        assert [seen_by_a_contract(w3)[1]["gasLimit"] for _ in "56"] == [80_000_000, 40_000_000]
+        options = {"tracer": "callTracer"}
+        trace = restored.rpc("debug_traceTransaction", old["transactionHash"].to_0x_hex(), options)
+        assert int(trace["output"], 16) == 60_000_000
+        send(w3, BOB, to=ALICE.address, gas=TRANSACTION_GAS_MIN, **FEES)
+    status, said = Operator(restored).run_script("audit", "--replay")
+    assert status == 0, said
+
+
+def _master_log(cluster):
+    return "".join(path.read_text() for path in cluster.data_dir.rglob("master-0.log"))

@@ -1,0 +1,154 @@
+"""When the master switches to true blocks, and how it records changes of rules."""
+
+import pytest
+
+from quarkparsec.chain.block import ShardSummary
+from quarkparsec.chain.rules import RuleChange, decode_rules
+from quarkparsec.codec import rlp
+from quarkparsec.errors import Rejected
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.genesis import open_root_chain
+from quarkparsec.root.states import AllUpgraded
+from quarkparsec.root.store import term_batch
+from quarkparsec.store import MemoryStore
+from quarkparsec.types import Address, home_key
+from quarkparsec.versions import FORMAT_ROW
+from quarkparsec.wire import epoch as wire
+from tests.root.two_shards import GENESIS, HOME, OTHER, SLAVES, Driven
+
+PAYEE = b"\xc1" * 19 + b"\x01"
+MORE_GAS = RuleChange(0, gas_limit=2 * GENESIS.gas_limit)
+
+
+def joined(store=None):
+    driven = Driven(store)
+    driven.join_all()
+    return driven
+
+
+def of_an_older_release():
+    store = MemoryStore()
+    open_root_chain(store, GENESIS, SLAVES)
+    store.write(term_batch(1), sync=True)
+    return joined(store)
+
+
+def open_orders(driven):
+    """The orders of the epoch that is open, or of a new one."""
+    if driven.state_name() == "Between":
+        driven.work(HOME, after_ms=1_000)
+    now = driven.machine.state.plan.round
+    return [each for each in driven.said if isinstance(each, wire.Open) and each.round == now]
+
+
+def block(driven, created=()):
+    """Make the next block."""
+    orders = open_orders(driven)
+    for order in orders:
+        driven.lane_ended(order)
+    for order in orders:
+        sealed = driven.sealed(order)
+        summary = ShardSummary.from_item(rlp.decode(sealed.summary))._replace(created=created)
+        driven.give(wire.Sealed(order.shard_id, order.round, summary.encode(), sealed.list_parts))
+    for shard_id in (HOME, OTHER):
+        driven.catch_up(shard_id)
+    return driven.machine.head
+
+
+def change(driven, wanted):
+    driven.carry_out(driven.machine.change_rules(driven.now_ms, wanted))
+
+
+def test_a_new_chain_begins_with_true_blocks():
+    driven = joined()
+    assert driven.store.get(FORMAT_ROW) == b"6"
+    assert block(driven).rules == GENESIS.rules._replace(since=1, history_since=1)
+
+
+def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
+    driven = of_an_older_release()
+    assert (block(driven).rules, driven.store.get(FORMAT_ROW)) == (None, b"5")
+    with pytest.raises(Rejected, match="switching to true blocks"):
+        change(driven, MORE_GAS)
+    open_orders(driven)
+    driven.give(AllUpgraded())
+    with pytest.raises(Rejected, match="switching to true blocks"):
+        change(driven, MORE_GAS)
+    assert block(driven).rules is None
+    assert block(joined(driven.store)).rules.since == 3
+
+
+def test_a_change_opens_an_epoch_and_holds_from_the_next_one():
+    driven = joined()
+    change(driven, MORE_GAS)
+    assert driven.state_name() == "AwaitingLane"
+    recording = block(driven)
+    assert recording.upcoming == (MORE_GAS._replace(block=2),)
+    assert recording.header.gas_limit == 2 * GENESIS.gas_limit
+    commits = [each for each in driven.said if isinstance(each, wire.Commit)]
+    assert {decode_rules(each.rules).gas_limit for each in commits} == {MORE_GAS.gas_limit}
+    changed = block(driven)
+    assert (changed.header.gas_limit, changed.upcoming) == (4 * GENESIS.gas_limit, ())
+
+
+def test_a_change_waits_for_its_block_through_restarts():
+    driven = joined()
+    change(driven, RuleChange(4, coinbase=PAYEE))
+    coinbases = []
+    for _ in range(4):
+        coinbases.append(block(driven).header.coinbase)
+        driven = joined(driven.store)
+    assert coinbases == [GENESIS.coinbase] * 3 + [PAYEE]
+    assert driven.machine.head.participants == (HOME, OTHER)  # its home has to take the tips
+
+
+def test_a_block_that_is_being_written_cant_record_a_change():
+    driven = joined()
+    driven.holding = True
+    block(driven)
+    assert driven.state_name() == "WritingRootBlock"
+    outlook = driven.machine.check_change(MORE_GAS)
+    assert (outlook.recorded_by, outlook.block) == (2, 3)
+
+
+@pytest.mark.parametrize(
+    ("wanted", "words"),
+    [
+        (MORE_GAS._replace(block=1), "too soon: block 1 records the change"),
+        (RuleChange(0, "prague"), "block 2 has these rules already"),
+        (RuleChange(0, "cancun"), "can't go back"),
+    ],
+)
+def test_a_refused_change_leaves_no_trace(wanted, words):
+    driven = joined()
+    with pytest.raises(Rejected, match=words):
+        change(driven, wanted)
+    assert block(driven).upcoming == ()
+
+
+def test_one_change_is_recorded_at_a_time():
+    driven = joined()
+    change(driven, MORE_GAS)
+    with pytest.raises(Rejected, match="another change"):
+        change(driven, RuleChange(0, "osaka"))
+
+
+def test_a_contract_away_from_its_home_never_becomes_the_coinbase():
+    driven = joined()
+    change(driven, RuleChange(9, "osaka", coinbase=PAYEE))
+    assert block(driven, (Address(PAYEE, home_key(PAYEE)),)).upcoming[0].coinbase == PAYEE
+    taken = block(driven, (Address(PAYEE, 2),))
+    assert taken.upcoming == (RuleChange(9, "osaka"),)
+    for _ in ("in the last block", "in the directory"):
+        with pytest.raises(Rejected, match="doesn't live at its home key"):
+            change(driven, RuleChange(0, coinbase=PAYEE))
+        driven.store.write(Directory(driven.store, GENESIS).take(taken), sync=False)
+        block(driven)
+
+
+def test_a_block_with_another_outline_than_was_announced_excludes_its_shard():
+    driven = joined()
+    (order,) = open_orders(driven)
+    driven.give(wire.LaneEnded(HOME, order.round, 1, b"", (), ()))
+    driven.give(driven.sealed(order))
+    assert "hasn't the outline" in driven.excluded[-1].reason

@@ -1,0 +1,63 @@
+"""An operator who changes the rules of a simulated chain, whatever else happens at the time.
+
+The chain may begin as one of an older release. Then it has to switch to true blocks first.
+"""
+
+from contextlib import suppress
+
+from quarkparsec.chain.rules import RuleChange
+from quarkparsec.errors import Rejected
+from quarkparsec.root.states import AllUpgraded
+from quarkparsec.root.store import term_batch
+from tests.simulation.scenery import GAS_LIMIT
+
+CHANGES = 3
+"""So many must have been recorded before a run is over."""
+
+
+class RuleChanger:
+    """The changes of one run."""
+
+    def __init__(self, world, random):
+        self._world = world
+        self._random = random
+        self._is_old = random.random() < 0.5
+        self._interval_ms = random.choice((20, 200, 1_000))
+
+    def first_disk(self, store):
+        """A new root chain, or one that a master of an older release has run."""
+        store = store.snapshot()
+        if self._is_old:
+            store.write(term_batch(1), sync=True)
+        return store
+
+    def load(self):
+        """Schedule the first request."""
+        self._world.at(self._world.now_ms + self._random.randint(1, 1_500), self._ask)
+
+    @property
+    def is_done(self):
+        roots = self._world.checker.roots
+        return len({change for root in roots for change in root.upcoming}) >= CHANGES
+
+    def _ask(self):
+        world = self._world
+        if self.is_done:
+            return
+        world.at(world.now_ms + self._interval_ms, self._ask)
+        with suppress(Rejected):
+            world.master.do(self._change)
+
+    def _change(self, machine):
+        if not machine.is_upgraded:
+            return machine.step(self._world.now_ms, AllUpgraded())
+        random = self._random
+        block = random.choice((0, 0, machine.head.number + random.randint(1, 6)))
+        values = {
+            "gas_limit": random.randint(GAS_LIMIT, 3 * GAS_LIMIT),
+            "coinbase": b"\xc1" * 16 + random.randbytes(4),
+            "fork": "osaka",
+        }
+        chosen = random.sample(sorted(values), random.randint(1, 2))
+        change = RuleChange(block, **{name: values[name] for name in chosen})
+        return machine.change_rules(self._world.now_ms, change)

@@ -1,0 +1,98 @@
+"""Rules change in the middle of crashes, splits and failovers, and the checkers notice bugs in true blocks.
+
+The runs of test_simulation.py and test_replicas.py change rules, too, with every other seed.
+"""
+
+import pytest
+
+from quarkparsec.chain import block_order, commitments
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.root import rule_changes
+from quarkparsec.types import Lane
+from tests.plants import Symptom, expect
+from tests.simulation.replicas.world import ReplicatedWorld
+from tests.simulation.world import Machines, World
+
+SEEDS = range(0, 80, 2)
+
+
+def run(seed):
+    world = World(seed, Machines())
+    world.run()
+    return world
+
+
+def test_the_runs_switch_to_true_blocks_and_change_rules_around_splits_and_crashes():
+    seen = set()
+    for seed in SEEDS:
+        world = run(seed)
+        roots = world.checker.roots
+        facts = {
+            "switch": roots[1].rules is None and roots[-1].rules is not None,
+            "fork": roots[-1].rules.fork == "osaka",
+            "coinbase": roots[-1].header.coinbase != roots[0].header.coinbase,
+            "split": any(a.upcoming and a.shard_count < roots[-1].shard_count for a in roots),
+            "crash": world.crashes > 0,
+            "interleaved": any(len(a.order.runs) > 2 * len(a.order.shards) for a in roots),
+        }
+        seen |= {name for name, holds in facts.items() if holds}
+        if seen == facts.keys():
+            return
+    pytest.fail(f"the runs have only {seen}")
+
+
+def test_rules_change_while_masters_and_shard_leaders_fail():
+    for seed in SEEDS:
+        world = ReplicatedWorld(seed)
+        world.run()
+        assert any(root.upcoming for root in world.checker.roots)
+        if world.appointments and world.depositions:
+            return
+    pytest.fail("no run has both kinds of failover")
+
+
+def lists_by_shard(monkeypatch):
+    real = block_order._stretch
+    monkeypatch.setattr(
+        block_order,
+        "_stretch",
+        lambda _lane, _position, _ticket, some: real(Lane.IN_SHARD, 0, 0, some),
+    )
+    monkeypatch.setattr(block_order, "sorted", list, raising=False)
+
+
+def counts_gas_by_shard(monkeypatch):
+    real = Receipt.encode
+    monkeypatch.setattr(Receipt, "encode", lambda receipt, _gas_before=0: real(receipt))
+
+
+def hashes_other_transactions(monkeypatch):
+    real = commitments.hash_parts
+    monkeypatch.setattr(
+        commitments, "hash_parts", lambda count, own: real(count, dict.fromkeys(own, b"other"))
+    )
+
+
+def ignores_recorded_changes(monkeypatch):
+    monkeypatch.setattr(RootBlock, "next_rules", property(lambda block: block.rules))
+
+
+def forgets_upcoming_changes(monkeypatch):
+    monkeypatch.setattr(rule_changes, "still_upcoming", lambda _: ())
+
+
+@pytest.mark.parametrize(
+    ("plant", "words"),
+    [
+        (lists_by_shard, "in another order than they ran"),
+        (counts_gas_by_shard, "another receipts root"),
+        (hashes_other_transactions, "another transactions root"),
+        (ignores_recorded_changes, "other rules than were recorded"),
+        (forgets_upcoming_changes, "a recorded change is forgotten"),
+    ],
+    ids=lambda each: getattr(each, "__name__", ""),
+)
+def test_a_planted_bug_is_found(plant, words, monkeypatch):
+    plant(monkeypatch)
+    expect(Symptom(words), run, SEEDS)
