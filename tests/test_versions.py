@@ -15,7 +15,7 @@ from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.shard.failure import judge
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 from tests.cluster.one_loop import make_identity
 from tests.root.two_shards import GENESIS, SLAVES
 
@@ -25,7 +25,7 @@ def test_a_root_chain_of_the_first_release_gets_its_mark() -> None:
     head = open_root_chain(store, GENESIS, SLAVES).head()
     store.write({FORMAT_ROW: None}, sync=True)
     assert open_root_chain(store, GENESIS, SLAVES).head().hash == head.hash
-    assert store.get(FORMAT_ROW) == FORMAT_MARK
+    assert store.get(FORMAT_ROW) == FIRST_MARK
 
 
 def test_a_newer_configuration_is_refused_for_its_format_and_not_for_its_fields(

@@ -115,9 +115,7 @@ class Master:
     ) -> None:
         """`credentials` are those of its port. `store` has a root chain.
 
-        `left_ms` says for how long this master surely leads.
-
-        `health`: who is there. A single master begins a new one.
+        `left_ms` says for how long this master surely leads. `health`: who is there, unless it is the only master.
         """
         name = credentials.me.name
         self._folder: Final = identity.folder / name

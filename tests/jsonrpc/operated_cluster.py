@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from quarkparsec.chain.rules import RuleChange, check_change
 from quarkparsec.jsonrpc.node import ShardLoad
 from quarkparsec.moving.mover import Mover
 from quarkparsec.moving.states import SlaveUp
@@ -20,6 +21,7 @@ from quarkparsec.wire.operations import (
     MoveShard,
     Operation,
     RemoveSlave,
+    RulesChanged,
 )
 from tests.jsonrpc.cluster import MemoryCluster
 from tests.jsonrpc.headers import SHARD_COUNT
@@ -43,12 +45,21 @@ class OperatedCluster(MemoryCluster):
             self.mover.step(NOW_MS, SlaveUp(name))
         self.asked: list[Operation] = []
         """The operations that were accepted."""
+        self.changes: list[RuleChange] = []
         self.told: Moves | None = None
         """The moves to report, instead of the real ones."""
 
     async def reshard(self, shard_count: int) -> Epoch:
         check_split(self.head(), shard_count)
         return self._next_epoch()
+
+    async def change_rules(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
+        change = change._replace(block=change.block or self._next_epoch() + 1)
+        check_change(self.first_rules, change)
+        self.changes += [] if is_dry_run else [change]
+        return RulesChanged(
+            change.block, self.first_rules.encode(), self.first_rules.changed(change).encode()
+        )
 
     async def operate(self, operation: Operation) -> Moves:
         match operation:

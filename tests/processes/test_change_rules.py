@@ -64,24 +64,27 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
         status, said = operator.run_script("change_rules", *flags, "--coinbase", PAYEE)
         assert status == 0, said
         assert "gas limit of a shard        30,000,000 → 40,000,000" in said
-        assert f"→ {PAYEE}\nRecorded: the new rules hold from block 3 on" in said
+        first = w3.eth.block_number + 1
+        assert f"→ {PAYEE}\nRecorded: the new rules hold from block {first} on" in said
         _, after = seen_by_a_contract(w3)
         assert (before["gasLimit"], after["gasLimit"]) == (60_000_000, 80_000_000)
-        assert (after["number"], after["miner"]) == (3, PAYEE)
+        assert after["miner"] == w3.eth.get_block(first)["miner"] == PAYEE
         assert w3.eth.get_balance(PAYEE) == after["gasUsed"] * FEES["maxPriorityFeePerGas"]
         dropped = cluster.rpc("qp_getTransactionStatus", waiting.to_0x_hex())
         assert "since the rules have changed" in dropped["reason"]
         with pytest.raises(Exception, match=r"gas limit too high \(cap: 800000"):
             send(w3, BOB, to=BOB.address, gas=900_000, **FEES)
-        operator.request("admin_changeRules", {"gasLimit": 20_000_000, "atBlock": "0x6"})
-        assert "from block 3 on, the rules have changed" in _master_log(cluster)
+        operator.request("admin_changeRules", {"gasLimit": 20_000_000, "atBlock": hex(first + 9)})
+        assert f"from block {first} on, the rules have changed" in _master_log(cluster)
         assert operator.run_script("backup", "--output", str(tmp_path / "backup"))[0] == 0
     restored = RunningCluster(tmp_path / "restored")
     status, said = Operator(restored).run_script("restore", str(tmp_path / "backup"))
     assert status == 0, said
     with restored:
         w3 = restored.web3()
-        assert [seen_by_a_contract(w3)[1]["gasLimit"] for _ in "56"] == [80_000_000, 40_000_000]
+        while (block := seen_by_a_contract(w3)[1])["number"] < first + 9:
+            assert block["gasLimit"] == 80_000_000
+        assert block["gasLimit"] == 40_000_000
         options = {"tracer": "callTracer"}
         trace = restored.rpc("debug_traceTransaction", old["transactionHash"].to_0x_hex(), options)
         assert int(trace["output"], 16) == 60_000_000

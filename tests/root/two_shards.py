@@ -173,7 +173,7 @@ class Driven:
             Wei(burned),
             (),
             sweep,
-            outline=OUTLINE,
+            outline=outline,
         )
         order = BlockOrder(dict.fromkeys(self._participants(opened), outline))
         parts = list_parts(order, opened.shard_id, [ENTRY], [RECEIPT])

@@ -309,7 +309,7 @@ def test_a_call_that_lacked_too_much_is_dry_run_once_its_block_is_committed() ->
     (committed,) = driven.commit(summary_of(sealed).block_hash)
     assert committed == wire.Committed(HERE, TERM, Epoch(1), wire.Work.STUCK)
     (dry_run,) = driven.dry_runs
-    assert dry_run.header == driven.announced[0].block.header
+    assert dry_run.block == driven.announced[0].block
     transaction = dry_run.candidate.transaction
     assert transaction == call().transaction
     before = len(driven.said)

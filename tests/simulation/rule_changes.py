@@ -4,6 +4,7 @@ The chain may begin as one of an older release. Then it has to switch to true bl
 """
 
 from contextlib import suppress
+from random import Random
 
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Rejected
@@ -18,10 +19,12 @@ CHANGES = 3
 class RuleChanger:
     """The changes of one run."""
 
-    def __init__(self, world, random):
+    def __init__(self, world, seed, is_allowed):
+        """If it is allowed to, it acts in the runs with even seeds."""
         self._world = world
-        self._random = random
-        self._is_old = random.random() < 0.5
+        self._random = random = Random(f"rules {seed}")
+        self._wanted = CHANGES if is_allowed and seed % 2 == 0 else 0
+        self._is_old = self._wanted > 0 and random.random() < 0.5
         self._interval_ms = random.choice((20, 200, 1_000))
 
     def first_disk(self, store):
@@ -33,12 +36,13 @@ class RuleChanger:
 
     def load(self):
         """Schedule the first request."""
-        self._world.at(self._world.now_ms + self._random.randint(1, 1_500), self._ask)
+        if self._wanted:
+            self._world.at(self._world.now_ms + self._random.randint(1, 1_500), self._ask)
 
     @property
     def is_done(self):
         roots = self._world.checker.roots
-        return len({change for root in roots for change in root.upcoming}) >= CHANGES
+        return len({change for root in roots for change in root.upcoming}) >= self._wanted
 
     def _ask(self):
         world = self._world

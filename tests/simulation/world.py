@@ -25,7 +25,6 @@ from quarkparsec.shard import events as shard_events
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import InDoubt, Settling, Splitting, Storing
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from tests.serializability.audit import Audit
 from tests.serializability.violation import Violation, require
@@ -109,14 +108,12 @@ class World:
         shuffle: Shuffle | None = None,
         *,
         insists: bool = True,
-        changes_rules: bool | None = None,
+        may_change_rules: bool = False,
     ) -> None:
-        """Arguments that are missing are drawn. `crashes`: (process, step) pairs at which a process crashes for
-        certain.
+        """Missing arguments are drawn. Every other seed shuffles lane 1, and with drawn traffic changes rules.
 
-        `shuffle`: the order of lane 1; by default, every other seed shuffles it. `insists`: whether the operator asks
-        again if a restarted master has forgotten a split. `changes_rules`: by default with every other seed, if the
-        traffic is drawn.
+        `crashes`: (process, step) pairs at which a process crashes for certain. `insists`: whether the operator asks
+        again if a restarted master has forgotten a split.
         """
         self.random: Final = Random(seed)
         self.faults = faults or draw_faults(self.random)
@@ -130,11 +127,7 @@ class World:
         self._sequence = 0
         self._trace: Final = blake2b(digest_size=8)
         greed = Random(f"greed {seed}")
-        if changes_rules is None:
-            changes_rules = traffic is None and seed % 2 == 0
-        self._changer: Final = (
-            RuleChanger(self, Random(f"rules {seed}")) if changes_rules else None
-        )
+        self._changer: Final = RuleChanger(self, seed, may_change_rules or traffic is None)
         is_free = traffic is None and greed.random() < FREE_CHAINS
         if traffic is None:
             drawn = draw_traffic(self.random, splits=draw_splits(seed))
@@ -175,7 +168,10 @@ class World:
             has_hogs=traffic.has_hogs,
         )
         self.master = Process(
-            self, MASTER, Disk(self._first_disk(master)), lambda disk: machines.root(genesis, disk)
+            self,
+            MASTER,
+            Disk(self._changer.first_disk(master)),
+            lambda disk: machines.root(genesis, disk),
         )
         self._disks: dict[ShardId, Disk] = {}
         self.shards: dict[ShardId, Process] = {}
@@ -188,9 +184,6 @@ class World:
         self._applied: dict[str, tuple[Any, int]] = {}
         """Process → its machine, and the last root block that this has applied."""
         self._waits = Waits()
-
-    def _first_disk(self, master: MemoryStore) -> MemoryStore:
-        return master if self._changer is None else self._changer.first_disk(master)
 
     def _put(self, shard_id: ShardId, disk: Disk) -> Process:
         boot = partial(_boot_shard, self._machines, self.genesis, shard_id)
@@ -214,8 +207,7 @@ class World:
         self._start()
         self.at(self.now_ms, self.clients.load)
         self._operator.load()
-        if self._changer is not None:
-            self._changer.load()
+        self._changer.load()
         self._clock.load()
         if self.has_lookups:
             self._lookups.load()
@@ -374,7 +366,7 @@ class World:
         head."""
         if len(self.checker.acknowledged) < self.clients.wanted or not self._operator.is_done:
             return False
-        if self._changer is not None and not self._changer.is_done:
+        if not self._changer.is_done:
             return False
         last = self.checker.roots[-1]
         machines = [process.machine for process in self.shards.values()]

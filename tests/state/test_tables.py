@@ -28,7 +28,9 @@ META_KEYS = [FORMAT_ROW, GENESIS_KEY, HEAD_KEY, OLDEST_KEY]
 
 def test_no_table_or_meta_key_is_a_prefix_of_another() -> None:
     block_tables = [
-        value for value in vars(block_rows).values() if isinstance(value, bytes) and value
+        value
+        for name, value in vars(block_rows).items()
+        if isinstance(value, bytes) and value and not name.startswith("FORMAT_")
     ]
     assert len(block_tables) > 3
     starts = [*STATE_TABLES, *META_KEYS, *block_tables]

@@ -93,11 +93,16 @@ def hello_of(release: bytes, protocol: int, protocol_min: int, data_format: int)
     ],
     ids=["the last", "the next", "too old", "too new", "other data", "the first", "a forged line"],
 )
-def test_only_neighbouring_releases_are_accepted(
-    hello: bytes, words: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("quarkparsec.wire.session.OUR_VERSIONS", Versions("2.0", 20, 19, 7))
-    session = responder()
+def test_only_neighbouring_releases_are_accepted(hello: bytes, words: str) -> None:
+    ours = Versions("2.0", 20, 19, 7)
+    session = Session(
+        MASTER,
+        secret=SECRET,
+        genesis_hash=GENESIS,
+        nonce=b"r" * 32,
+        initiator=False,
+        versions=ours,
+    )
     if words:
         with pytest.raises(HandshakeRefused, match=words):
             session.receive(hello)

@@ -77,6 +77,19 @@ def test_a_split_is_answered_with_the_block_that_does_it(
     assert door.request("admin_reshard", "0x8") == {"epoch": "0x2", "shardCount": "0x8"}
 
 
+def test_a_change_of_rules_is_answered_with_the_rules_before_and_after(door, cluster) -> None:
+    wanted = {"fork": "Osaka", "gasLimit": 2**24, "atBlock": "0x9"}
+    planned = door.request("admin_changeRules", {**wanted, "dryRun": True})
+    assert cluster.changes == []
+    after = {**planned["before"], "fork": "osaka", "gasLimit": "0x1000000"}
+    assert door.request("admin_changeRules", wanted) == {
+        **planned,
+        "atBlock": "0x9",
+        "after": after,
+    }
+    assert cluster.changes == [(9, "osaka", 2**24, None, None)]
+
+
 def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:
     begun = {
         "moves": [

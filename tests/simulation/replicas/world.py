@@ -90,12 +90,12 @@ class ReplicatedWorld(World):
         self.is_etcd_down = False
         self.depositions = self.appointments = self.copies = 0
         """What has happened, for those who wonder whether a run was hard enough."""
-        changes_rules = splits is None and seed % 2 == 0
+        is_drawn = splits is None
         splits = splits or self.chance.choice((NO_SPLITS, NO_SPLITS, Splits(1, 1), Splits(2, 1)))
         drawn = faults or _softened(draw_faults(self.chance))
         self.disasters: Final = Disasters(self, self.chance)
         super().__init__(
-            seed, self.machines, drawn, _short(seed, splits), changes_rules=changes_rules
+            seed, self.machines, drawn, _short(seed, splits), may_change_rules=is_drawn
         )
         self._safety_events = SAFETY_EVENTS * (1 + splits.times)
 
@@ -104,7 +104,7 @@ class ReplicatedWorld(World):
         beginnings = {ShardId(index): store for index, store in enumerate(contents)}
         chain = MemoryStore()
         chain.write(first_batch(self.genesis, SLAVES, REPLICAS), sync=True)
-        chain = self._first_disk(chain)
+        chain = self._changer.first_disk(chain)
         self.agreed = Agreed(chain.snapshot())
         self._members = Members(lambda: self.now_ms, self._log_written)
         reader = EtcdLog(Link(self, self._members, NOBODY), self.genesis.hash)
