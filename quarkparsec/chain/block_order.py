@@ -54,18 +54,19 @@ class Run(NamedTuple):
 class BlockOrder:
     """The merged outlines of one block."""
 
-    def __init__(self, outlines: Mapping[ShardId, bytes]) -> None:
-        """Raises InvalidInput."""
+    def __init__(self, outlines: Mapping[ShardId, bytes], only: ShardId | None = None) -> None:
+        """A shard needs `only` its own runs, which is much quicker. Raises InvalidInput."""
         self.runs: Final[list[Run]] = []
         """In the order of the block."""
         self._of_shard: Final[dict[ShardId, list[Run]]] = {each: [] for each in outlines}
         own = dict.fromkeys(outlines, (0, 0, 0))
         count = logs = gas = 0
-        for *_, shard_id, more, more_logs, more_gas in sorted(_stretches(outlines)):
-            first, own_logs, own_gas = own[shard_id]
-            shift = Offsets(count - first, logs - own_logs, gas - own_gas)
-            self._add(Run(shard_id, range(first, first + more), shift))
-            own[shard_id] = first + more, own_logs + more_logs, own_gas + more_gas
+        for _, _, _, shard_id, more, more_logs, more_gas in sorted(_stretches(outlines)):
+            if only is None or shard_id == only:
+                first, own_logs, own_gas = own[shard_id]
+                shift = Offsets(count - first, logs - own_logs, gas - own_gas)
+                self._add(Run(shard_id, range(first, first + more), shift))
+                own[shard_id] = first + more, own_logs + more_logs, own_gas + more_gas
             count, logs, gas = count + more, logs + more_logs, gas + more_gas
         self.total: Final = Offsets(count, logs, gas)
 
@@ -96,7 +97,7 @@ class BlockOrder:
 
     def _add(self, run: Run) -> None:
         own = self._of_shard[run.shard_id]
-        if self.runs and self.runs[-1].shard_id == run.shard_id:
+        if own and own[-1].shift == run.shift:
             positions = range(own[-1].positions.start, run.positions.stop)
             self.runs[-1] = own[-1] = run._replace(positions=positions)
         else:

@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from quarkparsec.chain.block import BodyEntry, ShardSummary, encode_schedule
+from quarkparsec.chain.block import BodyEntry, ShardBlock, ShardSummary, encode_schedule
 from quarkparsec.chain.block_order import BlockOrder
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
@@ -33,7 +33,7 @@ from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.trie.lists import Part, hash_parts, join_parts
-from quarkparsec.trie.nodes import NodeCache
+from quarkparsec.trie.nodes import NodeCache, hash_reference
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import SHARD_KEY_BYTES, Hash32, ShardId, Wei
 
@@ -101,6 +101,14 @@ def list_parts(
     count = order.total.transactions
     parts = hash_parts(count, raws), hash_parts(count, encoded)
     return msgspec.msgpack.encode(parts) if raws else b""
+
+
+def whole_lists(block: ShardBlock) -> bytes:
+    """The same for the only shard with transactions. Its own header has the roots already."""
+    roots = block.header.transactions_root, block.header.receipts_root
+    return msgspec.msgpack.encode(
+        [[(0, len(block.entries), hash_reference(root))] for root in roots]
+    )
 
 
 def list_roots(parts_of_shards: Iterable[bytes]) -> ListRoots:

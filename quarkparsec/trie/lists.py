@@ -12,7 +12,7 @@ that index 0 has the key 0x80, and so comes after index 127. Every node is above
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Final
 
@@ -55,15 +55,22 @@ def hash_parts(count: int, own: Mapping[int, bytes]) -> list[Part]:
     """The subtrees over some items of a list with `count` items. `own` has them by index."""
     trie = _ListTrie(count)
     ranks = sorted(map(trie.rank, own))
-    parts, todo = [], [(0, count, 0)] if own else []
-    while todo:
-        start, stop, depth = todo.pop()
-        here = bisect_left(ranks, stop) - bisect_left(ranks, start)
-        if here == stop - start:
+    parts: list[Part] = []
+
+    def descend(start: int, stop: int, depth: int, first: int, last: int) -> None:
+        """`ranks[first:last]` are the own leaves below this node."""
+        if last - first == stop - start:
             parts.append((start, stop, trie.hash(own, start, stop, depth)))
-        elif here:
-            fork = trie.fork(start, stop, depth)
-            todo += [(first, end, fork + 1) for _, first, end in trie.children(start, stop, fork)]
+            return
+        fork = trie.fork(start, stop, depth)
+        while first < last:
+            begin, end = trie.child(ranks[first], start, stop, fork)
+            after = bisect_left(ranks, end, first, last)
+            descend(begin, end, fork + 1, first, after)
+            first = after
+
+    if own:
+        descend(0, count, 0, 0, len(ranks))
     return parts
 
 
@@ -105,27 +112,27 @@ class _ListTrie:
         """The depth of the branch above two or more leaves."""
         return depth + shared_length(_path(self.index(start)), _path(self.index(stop - 1)), depth)
 
-    def children(self, start: int, stop: int, fork: int) -> Iterator[tuple[int, int, int]]:
-        """The nibble and the ranks of each child of that branch."""
-        last_nibble = _path(self.index(stop - 1))[fork]
-        while start < stop:
-            index = self.index(start)
-            path = _path(index)
-            end = stop
-            if path[fork] != last_nibble:
-                # Keys that begin alike end with every value of their other nibbles.
-                free = (1 << 4 * (len(path) - fork - 1)) - 1
-                end = min(start + (index | free) - index + 1, stop)
-                end = min(end, self._rank_of_0) if start < self._rank_of_0 else end
-            yield path[fork], start, end
-            start = end
+    def child(self, rank: int, start: int, stop: int, fork: int) -> tuple[int, int]:
+        """The ranks below that child of the branch which leads to a leaf."""
+        if not fork:  # the keys of index 0 and of all from 128 on begin with the same nibble
+            if rank >= self._rank_of_0:
+                return self._rank_of_0, stop
+            stop = self._rank_of_0
+        index = self.index(rank)
+        if index >= _ONE_BYTE_KEYS:  # the first byte of its key tells the length of the index
+            start = max(start, _ONE_BYTE_KEYS, 1 << (index.bit_length() - 1 & ~7))
+        free = (1 << 4 * (len(_path(index)) - fork - 1)) - 1
+        return max(start, rank - (index & free)), min(stop, rank + (~index & free) + 1)
 
     def branch(self, start: int, stop: int, depth: int, subtree: _Subtree) -> Reference:
         """The node above two or more leaves: a branch, or an extension that leads to one."""
         fork = self.fork(start, stop, depth)
         children = [EMPTY] * BRANCH_WIDTH
-        for nibble, first, end in self.children(start, stop, fork):
-            children[nibble] = subtree(first, end, fork + 1)
+        first = start
+        while first < stop:
+            _, end = self.child(first, start, stop, fork)
+            children[_path(self.index(first))[fork]] = subtree(first, end, fork + 1)
+            first = end
         branch = _reference(b"".join(children))
         if fork == depth:
             return branch
@@ -139,7 +146,9 @@ class _ListTrie:
         index = self.index(start)
         rest = _path(index)[depth:]
         if stop - start == 1:
-            return _reference(leaf_path(rest) + rlp.encode_bytes(items[index]))
+            return _reference(
+                (leaf_path(rest) if rest else _NO_PATH) + rlp.encode_bytes(items[index])
+            )
         if len(rest) == 1 and index:  # nearly all leaves: a branch has them without any path
             indexes = range(index, index + stop - start)
             leaves = [_reference(_NO_PATH + rlp.encode_bytes(items[each])) for each in indexes]

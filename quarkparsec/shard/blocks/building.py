@@ -12,7 +12,7 @@ from typing import NamedTuple
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock, ShardSummary
 from quarkparsec.chain.block_order import BlockOrder
-from quarkparsec.chain.commitments import list_parts
+from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.chain.log import EMPTY_BLOOM, union
@@ -93,7 +93,10 @@ def seal_block(state: ShardState, draft: BlockDraft, opening: Opening, order: Se
     built = build_block(state, draft, from_amount(order.fees), opening)
     if not built.summary.outline:
         return built
-    parts = list_parts(BlockOrder(order.outlines), state.shard_id, draft.entries, draft.receipts)
+    if len(order.outlines) == 1:
+        return built._replace(list_parts=whole_lists(built.block))
+    own = BlockOrder(order.outlines, only=state.shard_id)
+    parts = list_parts(own, state.shard_id, draft.entries, draft.receipts)
     return built._replace(list_parts=parts)
 
 
