@@ -111,15 +111,15 @@ def whole_lists(block: ShardBlock) -> bytes:
     )
 
 
-def list_roots(parts_of_shards: Iterable[bytes]) -> ListRoots:
-    """Join the parts of all shards. Raises InvalidInput."""
+def list_roots(count: int, parts_of_shards: Iterable[bytes]) -> ListRoots:
+    """Join the parts of all shards, which have `count` transactions. Raises InvalidInput."""
     try:
         pairs = [_PARTS.decode(each) for each in parts_of_shards if each]
     except MALFORMED as error:
         raise InvalidInput(f"the parts of a block's roots are malformed: {error}") from error
     return ListRoots(
-        join_parts(part for parts, _ in pairs for part in parts),
-        join_parts(part for _, parts in pairs for part in parts),
+        join_parts(count, [part for parts, _ in pairs for part in parts]),
+        join_parts(count, [part for _, parts in pairs for part in parts]),
     )
 
 

@@ -164,9 +164,8 @@ class RootMachine:
         """The first step, before any event."""
         self._now_ms = now_ms
         self._tickets.reserve(len(self._members))
-        if self._term == 1 and not self._head.number:
-            self._rule_changes.upgrade()
-        token = self._effects.persist(rows.term_batch(self._term), sync=True)
+        is_new = self._term == 1 and not self._head.number
+        token = self._rule_changes.begin_term(rows.term_batch(self._term), is_new_chain=is_new)
         self._state = Starting(token)
         return self._end_step()
 
@@ -467,16 +466,17 @@ class RootMachine:
         tips, outline = now.tips[member.shard_id], now.outlines.get(member.shard_id, b"")
         try:
             summary = read_summary(event, now.plan, self._head, tips, outline)
+            now.summaries[member.shard_id] = summary
+            now.list_parts[member.shard_id] = event.list_parts
+            return self._store_if_sealed(now)
         except InvalidInput as fault:
             return self._exclude(now, member, str(fault))
-        now.summaries[member.shard_id] = summary
-        now.list_parts[member.shard_id] = event.list_parts
-        return self._store_if_sealed(now)
 
     def _store_if_sealed(self, now: AwaitingSeals) -> State:
         if len(now.summaries) < len(now.plan.participants):
             return now
         fees, splits = Wei(sum(now.fees.values())), self._rearrangement.splits
+        count = sum(each.transaction_count for each in now.summaries.values() if each.outline)
         block = build_root_block(
             self._head,
             now.plan,
@@ -484,7 +484,7 @@ class RootMachine:
             fees,
             demand=now.demand,
             splits=splits,
-            roots=list_roots(now.list_parts.values()),
+            roots=list_roots(count, now.list_parts.values()),
             upcoming=self._rule_changes.record(self._head, now.plan.rules, now.summaries.values()),
         )
         return WritingRootBlock(block, self._write(block, splits=splits))

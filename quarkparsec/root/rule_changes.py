@@ -23,7 +23,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import RootStore, upgrade_batch
-from quarkparsec.store import Reader
+from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, Recipient, home_key
 
 
@@ -57,6 +57,13 @@ class RuleChanges:
         """Let the chain have true blocks."""
         if not self.is_upgraded and self._marking is None:
             self._marking = self._effects.persist(upgrade_batch(), sync=True)
+
+    def begin_term(self, batch: Batch, *, is_new_chain: bool) -> int:
+        """Write the batch that begins a term, for a new chain with the mark. Returns its token."""
+        if not is_new_chain:
+            return self._effects.persist(batch, sync=True)
+        self._marking = self._effects.persist(batch | upgrade_batch(), sync=True)
+        return self._marking
 
     def written(self, token: int) -> None:
         """A batch is durable."""

@@ -74,12 +74,11 @@ def hash_parts(count: int, own: Mapping[int, bytes]) -> list[Part]:
     return parts
 
 
-def join_parts(parts: Iterable[Part]) -> Hash32:
-    """The root of a list, from the parts of all its items. Raises InvalidInput if some are missing."""
-    known = {(start, stop): reference for start, stop, reference in parts}
-    if not known:
+def join_parts(count: int, parts: Iterable[Part]) -> Hash32:
+    """The root of a list, from the parts of its `count` items. Raises InvalidInput if some are missing."""
+    if not count:
         return EMPTY_TRIE_ROOT
-    count = max(stop for _, stop in known)
+    known = {(start, stop): reference for start, stop, reference in parts}
     trie = _ListTrie(count)
 
     def subtree(start: int, stop: int, depth: int) -> Reference:

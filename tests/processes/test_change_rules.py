@@ -76,7 +76,7 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
             send(w3, BOB, to=BOB.address, gas=900_000, **FEES)
         operator.request("admin_changeRules", {"gasLimit": 20_000_000, "atBlock": hex(first + 9)})
         assert f"from block {first} on, the rules have changed" in _master_log(cluster)
-        assert operator.run_script("backup", "--output", str(tmp_path / "backup"))[0] == 0
+        assert operator.run_script("backup", str(tmp_path / "backup"))[0] == 0
     restored = RunningCluster(tmp_path / "restored")
     status, said = Operator(restored).run_script("restore", str(tmp_path / "backup"))
     assert status == 0, said
@@ -89,7 +89,7 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
         trace = restored.rpc("debug_traceTransaction", old["transactionHash"].to_0x_hex(), options)
         assert int(trace["output"], 16) == 60_000_000
         send(w3, BOB, to=ALICE.address, gas=TRANSACTION_GAS_MIN, **FEES)
-    status, said = Operator(restored).run_script("audit", "--replay")
+    status, said = Operator(restored).run_script("audit", "--all")
     assert status == 0, said
 
 

@@ -151,7 +151,7 @@ def test_all_shards_get_ticket_numbers_of_the_same_age() -> None:
 
 def test_an_epoch_waits_until_its_tickets_are_durably_reserved() -> None:
     driven = Driven(holding=True)
-    reservation, _mark, term = driven.held
+    reservation, term = driven.held
     driven.held = [term]
     driven.persist()
     driven.join_all()

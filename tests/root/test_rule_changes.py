@@ -146,6 +146,16 @@ def test_a_contract_away_from_its_home_never_becomes_the_coinbase():
         block(driven)
 
 
+def test_an_epoch_whose_parts_give_no_roots_is_aborted():
+    driven = joined()
+    (order,) = open_orders(driven)
+    driven.lane_ended(order)
+    sealed = driven.sealed(order)
+    said = driven.give(wire.Sealed(HOME, order.round, sealed.summary, b"\x92\x90\x90"))
+    assert driven.excluded[-1].reason == "no part has item 0 of the list"
+    assert wire.Abort(HOME, order.round) in said
+
+
 def test_a_block_with_another_outline_than_was_announced_excludes_its_shard():
     driven = joined()
     (order,) = open_orders(driven)

@@ -13,7 +13,7 @@ from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.shard import machine as shard_machine
 from quarkparsec.shard import states as shard_states
-from quarkparsec.shard.blocks.building import BuiltBlock, build_block
+from quarkparsec.shard.blocks.building import BuiltBlock, seal_block
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import Candidate
@@ -162,7 +162,7 @@ def _sweeps_half(draft: BlockDraft, state: ShardState) -> None:
 
 
 def _hides_the_cursor(*arguments: Any) -> BuiltBlock:
-    built = build_block(*arguments)
+    built = seal_block(*arguments)
     return built._replace(summary=built.summary._replace(sweep=SWEPT))
 
 
@@ -210,7 +210,7 @@ SPLIT_PATCHES: Final[dict[str, Patch]] = {
     "loses the other half": Patch(Pool, "take_other_half", _loses_other_half),
     "keeps the other half": Patch(Pool, "take_other_half", _keeps_other_half),
     "sweeps half": Patch(lane_run, "sweep", _sweeps_half),
-    "hides the cursor": Patch(shard_machine, "build_block", _hides_the_cursor),
+    "hides the cursor": Patch(shard_machine, "seal_block", _hides_the_cursor),
     "forgets its place": Patch(ShardChain, "split_batch", _forgets_its_place),
     "splits at once": Patch(Rearrangement, "reshard", _splits_at_once),
 }

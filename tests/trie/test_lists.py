@@ -53,7 +53,7 @@ def shared(count, owners, seed):
 
 
 def joined(count, owned):
-    return join_parts(part for own in owned for part in hash_parts(count, own))
+    return join_parts(count, [part for own in owned for part in hash_parts(count, own)])
 
 
 def test_the_parts_of_all_owners_give_the_root_at_every_length():
@@ -77,4 +77,4 @@ def test_a_range_has_few_parts_however_long_it_is():
 def test_a_missing_part_is_named():
     parts = hash_parts(20, dict.fromkeys(set(range(20)) - {7}, b"item"))
     with pytest.raises(InvalidInput, match="no part has item 7"):
-        join_parts(parts)
+        join_parts(20, parts)

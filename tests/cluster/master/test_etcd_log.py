@@ -25,9 +25,9 @@ from quarkparsec.root.root_log import (
     position_batch,
     read_position,
 )
-from quarkparsec.root.store import term_batch, tickets_batch
+from quarkparsec.root.store import term_batch, tickets_batch, upgrade_batch
 from quarkparsec.types import Hash32
-from quarkparsec.versions import FORMAT_MARK
+from quarkparsec.versions import FIRST_MARK, FORMAT_MARK
 from tests.cluster.running_etcd import RunningEtcd
 from tests.root.two_shards import GENESIS, SLAVES
 
@@ -211,7 +211,10 @@ def test_a_log_without_a_mark_gets_one_and_a_newer_log_is_refused(scene: Scene) 
     scene.etcd.commit([], [delete(key, key + "~")], [], 5_000)
     assert scene.log.state().last is not None
     scene.store.write(term_batch(2), sync=True)
-    assert scene.etcd.read([get(key)], 5_000)[0][0].value == FORMAT_MARK
+    assert scene.etcd.read([get(key)], 5_000)[0][0].value == FIRST_MARK
+    for batch in (upgrade_batch(), term_batch(3)):
+        scene.store.write(batch, sync=True)
+        assert scene.etcd.read([get(key)], 5_000)[0][0].value == FORMAT_MARK
     scene.etcd.commit([], [put(key, b"99")], [], 5_000)
     with pytest.raises(Incompatible, match="the root log in etcd has data format 99"):
         scene.log.state()
