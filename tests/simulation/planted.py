@@ -104,6 +104,7 @@ PLANTED: Final[dict[str, Planted]] = {
 FOUND_BY: Final = {
     "welcomes too early": 131,
     "skips replay": 16,
+    "forgets positions": 4,
     "accepts old welcomes": 8,
     "accepts other rounds": 58,
     "always waits": 3,

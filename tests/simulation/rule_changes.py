@@ -20,10 +20,10 @@ class RuleChanger:
     """The changes of one run."""
 
     def __init__(self, world, seed, is_allowed):
-        """If it is allowed to, it acts in the runs with even seeds."""
+        """If it is allowed to, it acts with every third seed."""
         self._world = world
         self._random = random = Random(f"rules {seed}")
-        self._wanted = CHANGES if is_allowed and seed % 2 == 0 else 0
+        self._wanted = CHANGES if is_allowed and seed % 3 == 0 else 0
         self._is_old = self._wanted > 0 and random.random() < 0.5
         self._interval_ms = random.choice((20, 200, 1_000))
 

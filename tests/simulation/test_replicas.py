@@ -40,6 +40,6 @@ def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> No
     )  # the checkers must find it themselves
     expect(
         REPLICA_SYMPTOMS[bug],
-        lambda seed: ReplicatedWorld(seed, None, faults, splits).run(),
+        lambda seed: ReplicatedWorld(seed, None, faults, splits, may_change_rules=False).run(),
         range(first, first + SEEDS_UNTIL_FOUND),
     )

@@ -1,6 +1,6 @@
 """Rules change in the middle of crashes, splits and failovers, and the checkers notice bugs in true blocks.
 
-The runs of test_simulation.py and test_replicas.py change rules, too, with every other seed.
+The runs of test_simulation.py and test_replicas.py change rules, too, with every third seed.
 """
 
 import pytest
@@ -14,7 +14,7 @@ from tests.plants import Symptom, expect
 from tests.simulation.replicas.world import ReplicatedWorld
 from tests.simulation.world import Machines, World
 
-SEEDS = range(0, 80, 2)
+SEEDS = range(0, 120, 3)
 
 
 def run(seed):

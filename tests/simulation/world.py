@@ -110,7 +110,7 @@ class World:
         insists: bool = True,
         may_change_rules: bool = False,
     ) -> None:
-        """Missing arguments are drawn. Every other seed shuffles lane 1, and with drawn traffic changes rules.
+        """Missing arguments are drawn. Every other seed shuffles lane 1. With drawn traffic, rules may change.
 
         `crashes`: (process, step) pairs at which a process crashes for certain. `insists`: whether the operator asks
         again if a restarted master has forgotten a split.

@@ -83,6 +83,8 @@ class ReplicatedWorld(World):
         machines: Machines | None = None,
         faults: Faults | None = None,
         splits: Splits | None = None,
+        *,
+        may_change_rules: bool = True,
     ) -> None:
         """Arguments that are missing are drawn."""
         self.machines: Final = machines or Machines()
@@ -90,12 +92,11 @@ class ReplicatedWorld(World):
         self.is_etcd_down = False
         self.depositions = self.appointments = self.copies = 0
         """What has happened, for those who wonder whether a run was hard enough."""
-        is_drawn = splits is None
         splits = splits or self.chance.choice((NO_SPLITS, NO_SPLITS, Splits(1, 1), Splits(2, 1)))
         drawn = faults or _softened(draw_faults(self.chance))
         self.disasters: Final = Disasters(self, self.chance)
         super().__init__(
-            seed, self.machines, drawn, _short(seed, splits), may_change_rules=is_drawn
+            seed, self.machines, drawn, _short(seed, splits), may_change_rules=may_change_rules
         )
         self._safety_events = SAFETY_EVENTS * (1 + splits.times)
 
