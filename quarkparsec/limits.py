@@ -14,6 +14,13 @@ from typing import Final
 BLOCK_HASH_WINDOW: Final = 256
 """BLOCKHASH can return the hashes of this many blocks (Yellow Paper, section H)."""
 
+HISTORY_WINDOW: Final = 8_191
+"""The history contract has the hashes of this many blocks (EIP-2935)."""
+
+ROOT_HASHES_KEPT: Final = 2 * HISTORY_WINDOW
+"""A shard keeps the hashes of this many root blocks, about 700 KB. With twice what contracts can ask for, a
+development chain can go back some thousand blocks, and its shards lack none."""
+
 SHARDS_MAX: Final = 256
 """With this many shards, a root block's headers take 200 KB, and lane 2 may involve all of them. Measured up to
 64."""

@@ -35,6 +35,7 @@ from quarkparsec.errors import (
     InvalidInput,
     Unavailable,
 )
+from quarkparsec.gateway.history_account import with_history
 from quarkparsec.jsonrpc.arguments.block import is_committed
 from quarkparsec.jsonrpc.node import (
     ClusterView,
@@ -355,10 +356,12 @@ class ClusterNode:
         self, queries: Sequence[Query[Any, Result]], answers: Sequence[bytes]
     ) -> Sequence[Result]:
         """Decode answers; large ones in a thread."""
-        return await self._workbench.do(
+        results = await self._workbench.do(
             lambda: [read_response(*each) for each in zip(queries, answers, strict=True)],
             is_large=sum(map(len, answers)) > LARGE_PIECE_BYTES,
         )
+        head, pairs = self.last_seen_head(), zip(queries, results, strict=True)
+        return [await with_history(*each, head, self._root_block) for each in pairs]
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)

@@ -38,5 +38,4 @@ def _read_block(chain: RootStore, query: ReadRootBlock) -> Message:
 
 def _read_hashes(chain: RootStore, query: ReadRootHashes) -> RootHashes:
     last = min(query.last, query.first + BLOCK_HASH_WINDOW, chain.head().number)
-    blocks = (chain.block(Epoch(epoch)) for epoch in range(query.first, last + 1))
-    return RootHashes([block.hash for block in blocks if block is not None])
+    return RootHashes(list(chain.hashes(max(0, query.first), last)))

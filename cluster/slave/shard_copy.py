@@ -189,12 +189,15 @@ class ShardCopy:
         return answer.are_all
 
     async def _root_hashes(self, follower: BlockFollower, epoch: Epoch) -> list[Hash32]:
-        """The hashes of the root blocks that the copy lacks up to `epoch`, as far as BLOCKHASH can ask for them."""
+        """The hashes of the root blocks that the copy lacks up to `epoch`, as far as contracts can ask for them."""
         first = follower.first_missing(epoch)
-        answer = await self._ask_master(ReadRootHashes(first, epoch))
-        if not isinstance(answer, RootHashes) or len(answer.hashes) != epoch - first + 1:
-            raise Corrupt(f"root block {epoch} isn't on the root chain")
-        return list(map(Hash32, answer.hashes))
+        hashes: list[Hash32] = []
+        while first + len(hashes) <= epoch:
+            answer = await self._ask_master(ReadRootHashes(first + len(hashes), epoch))
+            if not isinstance(answer, RootHashes) or not answer.hashes:
+                raise Corrupt(f"root block {epoch} isn't on the root chain")
+            hashes += map(Hash32, answer.hashes)
+        return hashes
 
     async def _fetch_pool(self) -> None:
         self.pool = []

@@ -22,7 +22,6 @@ from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
@@ -50,7 +49,7 @@ def replay_block(
     header = block.header
 
     def block_hash(number: int) -> Hash32 | None:
-        if not max(0, header.number - BLOCK_HASH_WINDOW) <= number < header.number:
+        if not 0 <= number < header.number:
             return None
         root = chain.block(Epoch(number))
         return None if root is None else root.hash

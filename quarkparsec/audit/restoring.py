@@ -20,7 +20,6 @@ from quarkparsec.audit.tables import TableAudit
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.progress import Track
 from quarkparsec.root.blocks import coinbase_home, undivided
 from quarkparsec.root.store import RootStore
@@ -71,7 +70,7 @@ class Restoration:
                 follower = self._follower()
         if follower.header.hash != head.summaries[self._shard_id].block_hash:
             raise Corrupt("the restored shard isn't the one that the root chain names")
-        hashes = self._chain.hashes(max(0, head.number - BLOCK_HASH_WINDOW), head.number)
+        hashes = self._chain.hashes_seen_after(head.number)
         self._store.write(root_batch(self._store, head.number, hashes), sync=True)
         return head.number
 
@@ -102,7 +101,7 @@ class Restoration:
         for number in range(born + 1 if born else 0, first.number + 1):
             if (block := blocks.block(Epoch(number))) is not None:
                 store.write(body_batch(block, blocks.receipts(block.number)), sync=False)
-        hashes = self._chain.hashes(max(0, first.number - BLOCK_HASH_WINDOW), first.number)
+        hashes = self._chain.hashes_seen_after(first.number)
         marks = {BORN: encode_epoch(born) if born else None, JOINED_KEY: source.get(JOINED_KEY)}
         store.write(root_batch(store, first.number, hashes) | marks, sync=False)
 

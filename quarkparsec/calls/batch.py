@@ -79,6 +79,7 @@ class _Scene:
         self._state: Final = ClusterState(view_of(reader, query, self._epoch), self._epoch, ask)
         self._journal: Final = _HashingJournal(self._state)
         self._block: Final = block_of(chain, reader, query.environment)
+        self._journal.history = self._block.history_contract()
         self._out_of_time: Final = out_of_time
 
     def run(self, alike: Sequence[CallMessage]) -> Iterator[CallResult]:

@@ -35,6 +35,7 @@ def dry_run(
     state = ClusterState(StateView(reader, epoch), epoch, ask, transaction.named)
     journal = Journal(state, EVERYWHERE)
     block = block_of(chain, reader, query.environment)
+    journal.history = block.history_contract()
     key, trial = ShardKey(query.frame_key), Trial(Gas(0), out_of_time)
     execute_ticketed(journal, transaction, key, block, block.gas_limit, (), trial)
     touches = journal.touches(())

@@ -78,8 +78,10 @@ def scene_of(
     transaction = wanted.unsigned()
     view, lend = shards_of(reader, ask, query, transaction.named)
     block = block_of(chain, reader, query.environment)
-    check_target(Journal(view, view.place), transaction, block.fork)
+    here = Journal(view, view.place)
     journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
+    here.history = journal.history = block.history_contract()
+    check_target(here, transaction, block.fork)
     return journal, wanted, override(journal, block, query.overrides, transaction.named)
 
 

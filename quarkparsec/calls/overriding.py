@@ -51,7 +51,7 @@ def _override_account(journal: Journal, address: Address, wanted: AccountOverrid
     if wanted.balance is not None:
         journal.set_balance(recipient, min(from_amount(wanted.balance), BALANCE_MAX))
     if wanted.code is not None:
-        journal.set_code(recipient, wanted.code)
+        journal.assume_code(recipient, wanted.code)
     if wanted.storage is not None:
         words = {slot: int.from_bytes(word, "big") for slot, word in wanted.storage.items()}
         journal.assume_storage(recipient, words, is_all=wanted.replaces_storage)

@@ -3,7 +3,7 @@
 *In the sandbox*, `RemoteReader` asks for rows, and `RemoteShards` for accounts of other shards. Each query costs
 messages, and takes time that slaves need for their blocks. So values that can't have changed are cached: code under
 its hash, accounts and storage words while the shard has the same head, and what other shards had after an epoch.
-A shard keeps only the block hashes that its next block can ask for, so those for earlier blocks come from the master.
+A shard keeps only the hashes of the last root blocks, so older ones come from the master.
 
 *In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
 share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because

@@ -48,6 +48,7 @@ from quarkparsec.runners.validity import (
     NonceTooLow,
     check_nonce,
 )
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.journal import Journal
 from quarkparsec.store import Reader
 from quarkparsec.trie.lists import ordered_root
@@ -169,6 +170,7 @@ class _Simulation:
         self._block = committed._replace(
             block_hash=lambda number: self._hashes.get(number) or committed.block_hash(number)
         )
+        self.journal.history = self._block.history_contract()
         self._base_fee = from_amount(query.base_fee)
         """That of the next block, if gas isn't free."""
         self._gas_left = CALL_GAS_MAX
@@ -183,6 +185,8 @@ class _Simulation:
             precompiles=None,
         )
         block = override(self.journal, block, planned.overrides)
+        if self.journal.history:
+            self.journal.history.advance(block.number)
         calls: list[SimulatedCall] = []
         gas_used = 0
         for each in planned.calls:
@@ -233,7 +237,12 @@ class _Simulation:
     def _frame_key(self, call: CallMessage, block: BlockContext) -> ShardKey:
         """The key of the contract that is called, which the simulation itself may have created."""
         to = call.to
-        if to is None or to in block.everywhere or not self.journal.has_code(to):
+        if (
+            to is None
+            or to in block.everywhere
+            or to == HISTORY_ADDRESS
+            or not self.journal.has_code(to)
+        ):
             return call.frame_key
         return self.journal.key_of_code(to)
 

@@ -31,6 +31,7 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.limits import DEPENDENCIES_MAX, LOCATION_CACHE_MAX, SUBMITTED_CACHE_MAX
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location
@@ -130,8 +131,10 @@ class Placement:
         if block.number != self._head + 1:
             self._locations = Cache(LOCATION_CACHE_MAX)
         self._head = block.number
-        fork = (block.next_rules or self._genesis).fork
-        self._everywhere = self._genesis.everywhere | PRECOMPILES[fork]
+        rules = block.next_rules or self._genesis.rules
+        self._everywhere = self._genesis.everywhere | PRECOMPILES[rules.fork]
+        if rules.history_since:
+            self._everywhere |= {HISTORY_ADDRESS}
         for summary in block.summaries:
             for address in summary.created:
                 self._locations.pop(address.recipient)

@@ -22,6 +22,7 @@ from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.limits import FAST_PATH_INPUT_BYTES_MAX
 from quarkparsec.queries.accounts import AccountInfo
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Recipient
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import SimpleCall
@@ -42,10 +43,12 @@ async def balances(node: Node, requests: Requests) -> list[str | None]:
 
 
 async def nonces(node: Node, requests: Requests) -> list[str | None]:
-    """The results of eth_getTransactionCount that the read cache has."""
+    """The results of eth_getTransactionCount that the read cache has. No shard stores the history contract's."""
     return [
-        None if each is None else quantity(each.nonce)
-        for each in await _account_infos(node, requests)
+        None if each is None or recipient == HISTORY_ADDRESS else quantity(each.nonce)
+        for (recipient, _), each in zip(
+            requests, await _account_infos(node, requests), strict=True
+        )
     ]
 
 

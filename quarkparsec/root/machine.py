@@ -23,7 +23,6 @@ anything changes, or is under way when the call returns: see `rearrangement`, an
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, get_args
 
@@ -33,7 +32,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
-from quarkparsec.limits import BLOCK_HASH_WINDOW, RESEND_MS
+from quarkparsec.limits import RESEND_MS
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block, coinbase_home, read_summary
@@ -49,6 +48,7 @@ from quarkparsec.root.orders import (
     welcome_order,
 )
 from quarkparsec.root.rearrangement import Rearrangement
+from quarkparsec.root.recent_hashes import RecentHashes
 from quarkparsec.root.rule_changes import Outlook, RuleChanges
 from quarkparsec.root.schedule import Schedule, TicketSupply
 from quarkparsec.root.states import (
@@ -110,7 +110,7 @@ class RootMachine:
         """Read the root chain. Nothing else counts of what was known in earlier terms."""
         chain = RootStore(self._store)
         self._head = chain.head()
-        self._hashes = deque(chain.last_hashes(BLOCK_HASH_WINDOW), BLOCK_HASH_WINDOW)
+        self._hashes = RecentHashes(chain)
         self._members = Membership(self._head.shard_count, self._term, self._effects)
         self._rearrangement = Rearrangement(chain.topology(), self._members, self._effects)
         self._schedule = Schedule(
@@ -365,7 +365,7 @@ class RootMachine:
             member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
         if sealed is None or not is_undecided(now, sealed):
-            self._welcome(member)
+            self._welcome(member, event)
         return now
 
     def _check_complete(self, event: Join) -> None:
@@ -384,9 +384,10 @@ class RootMachine:
             return self._count_sealed(now, member, sealed)
         return self._abort(now)
 
-    def _welcome(self, member: Member) -> None:
+    def _welcome(self, member: Member, join: Join) -> None:
         self._members.include(member)
-        self._ask(welcome_order(self._head, self._hashes, self._term, member))
+        hashes = self._hashes.since(join.hashes_since)
+        self._ask(welcome_order(self._head, hashes, self._term, member))
 
     def _exclude(self, now: State, member: Member, reason: str) -> State:
         """Continue without a shard until it joins again; rule 2."""
@@ -505,7 +506,7 @@ class RootMachine:
         self._schedule.committed(self._now_ms, self._head)
         if self._miner is not None:
             self._miner.committed()
-        self._hashes.append(self._head.hash)
+        self._hashes.follow(self._head)
         for shard_id in self._members.present:
             self._ask(commit_order(self._head, self._term, shard_id))
         self._members.grow(self._head.shard_count)

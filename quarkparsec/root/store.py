@@ -24,6 +24,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.limits import HISTORY_WINDOW
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, MemoryStore, Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
@@ -119,6 +120,10 @@ class RootStore:
         """The hashes of the last `count` root blocks, in ascending order. Raises Corrupt if one is missing."""
         head = self.head().number
         return self.hashes(max(0, head - count + 1), head)
+
+    def hashes_seen_after(self, epoch: int) -> list[Hash32]:
+        """The hashes that contracts can ask for once this root block is the head, and its own. Raises Corrupt."""
+        return self.hashes(max(0, epoch - HISTORY_WINDOW), epoch)
 
     def hashes(self, first: int, last: int) -> list[Hash32]:
         """The hashes of the root blocks from `first` to `last`. Raises Corrupt if one is missing."""

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.history_contract import HistoryContract
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 STUB: Final = bytes.fromhex("600080fd")
@@ -53,3 +54,9 @@ class BlockContext(NamedTuple):
     def header_gas_limit(self) -> Gas:
         """What GASLIMIT gives."""
         return self.cluster_gas_limit or self.gas_limit
+
+    def history_contract(self) -> HistoryContract | None:
+        """The history contract, for the journal on which this block runs; None if the block doesn't have it."""
+        if not self.history_since:
+            return None
+        return HistoryContract(self.history_since, self.number, self.block_hash)

@@ -2,6 +2,9 @@
 
 A Welcome answers exactly one attempt. It names the shard's last committed block. So the
 shard learns whether its sealed block was committed: if it isn't the one named, it never will be.
+
+It also has the hashes of the last 256 root blocks. The history contract needs more, which a shard usually has. If it
+doesn't, it treats the Welcome as lost, and repeats its Join with the first block whose hash it lacks.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.shard_chain import ShardChain
 from quarkparsec.shard.states import Joining
-from quarkparsec.types import Hash32, ShardId
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
 
 
@@ -47,11 +50,23 @@ class JoinAttempts:
         head, block_hash = self._chain.state.head, self._chain.block_hash
         self._effects.send(
             wire.Join(
-                self._shard_id, joining.join_attempt, self._genesis_hash, head, block_hash, sealed
+                self._shard_id,
+                joining.join_attempt,
+                self._genesis_hash,
+                head,
+                block_hash,
+                sealed,
+                joining.hashes_since,
             )
         )
         self._effects.wake_at(now_ms + RESEND_MS)
         return joining
+
+    def ask_for_hashes(self, now_ms: int, joining: Joining, since: Epoch) -> Joining:
+        """Ask for a Welcome with the hashes of the root blocks from `since` on, unless that has been done."""
+        if joining.hashes_since is not None and joining.hashes_since <= since:
+            return joining
+        return self.request(now_ms, joining._replace(hashes_since=since))
 
     def committed(self, joining: Joining, welcome: wire.Welcome) -> SealedRecord | None:
         """The sealed block, if it was committed. Raises Corrupt if the last committed block is missing here."""

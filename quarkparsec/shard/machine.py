@@ -157,7 +157,7 @@ class ShardMachine:
             raise Rejected(f"the account 0x{sender.hex()} is in another shard")
         if transaction.to_key is not None:
             check_admissible(transaction, self.pool.rules)  # a wrong chain id is the better reason
-            check_target(self.shard_state.journal(), transaction, self.pool.rules.fork)
+            check_target(self._chain.journal(), transaction, self.pool.rules.fork)
         epoch = self.root_head.next_epoch
         self.pool.add(candidate, self.shard_state.account(sender), now_ms, epoch)
         self.pool.refusals.forget(transaction.hash)
@@ -207,6 +207,8 @@ class ShardMachine:
         if event.join_attempt != joining.join_attempt or event.term < self._term:
             return joining
         self._term = event.term
+        if (lacking := self._chain.first_lacking(event)) is not None:
+            return self._join_attempts.ask_for_hashes(self._now_ms, joining, lacking)
         if self._genesis.development and self._chain.has_more_than(event):
             job_id = self._effects.run(lambda _: self._chain.rewind(event))
             return Rewinding(RootHead.of(event), job_id)

@@ -26,6 +26,8 @@ from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.open_round import OpenRound, begin_round
 from quarkparsec.shard.lanes.opening import open_block, open_block_again
 from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
+from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Batch, Reader, Store
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
@@ -99,6 +101,14 @@ class ShardChain:
         patience = DEVELOPMENT_PATIENCE if self._genesis.development else 1
         return begin_round(event, opening, self.state, pool, self._predictor, patience)
 
+    def journal(self) -> Journal:
+        """The accounts as the next block finds them."""
+        journal, head = self.state.journal(), self.root_head
+        if head.rules is not None and head.rules.history_since:
+            since = head.rules.history_since
+            journal.history = HistoryContract(since, head.next_epoch, self.blocks.root_hash)
+        return journal
+
     def replay(self, block: ShardBlock) -> BuiltBlock:
         """Execute the block after the last one again. Raises Corrupt."""
         root_hash = self.blocks.root_hash
@@ -122,6 +132,23 @@ class ShardChain:
                 f"the root chain has {head.shard_count} shards, this shard's database {count}"
             )
         return head
+
+    def first_lacking(self, message: Welcome) -> Epoch | None:
+        """From which root block on the history contract needs hashes that neither the shard nor the Welcome has."""
+        rules = decode_rules(message.rules)
+        if rules is None or not rules.history_since:
+            return None
+        oldest = Epoch(oldest_in_history(rules.history_since, message.epoch + 1))
+        first = message.epoch + 1 - len(message.root_hashes)
+        if first <= oldest:
+            return None
+        if self.blocks.root_hash(oldest) is None:
+            return oldest
+        if self.blocks.root_hash(first) == message.root_hashes[0]:
+            return None
+        # Its last hash comes again, which shows whether a development chain has gone another way since.
+        last, _ = self.blocks.last_root() or (oldest, None)
+        return last if last < first else oldest
 
     def has_more_than(self, message: Welcome) -> bool:
         """Whether the root chain has gone back since this shard followed it."""

@@ -40,7 +40,7 @@ from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.run import LaneRun
 from quarkparsec.shard.shard_chain import RootHead
-from quarkparsec.types import Hash32, ShardId
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
 
 
@@ -54,6 +54,8 @@ class Joining(NamedTuple):
     """The sealed block that may have been committed."""
     built: BuiltBlock | None
     """The same block with its state, unless a crash has lost that."""
+    hashes_since: Epoch | None = None
+    """The first root block whose hash it has asked for, because a Welcome had too few."""
 
 
 class Replaying(NamedTuple):

@@ -9,6 +9,7 @@ entry             the working copy of an account during an epoch, and what the e
 journal           all working copies of an epoch, with an undo log: transactions run on it
 visible_accounts  its half that only reads: which accounts a transaction sees
 borrowed_accounts  those that the journal has for one transaction only
+history_contract  the account that every shard derives from the hashes of the root blocks
 missing           what the running transaction needs of other shards
 sealing           from those changes to the new root and the rows to write
 shard_state       the committed state, and how an epoch becomes part of it

@@ -25,6 +25,7 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvariantBroken, invariant
 from quarkparsec.state.account import Account, is_portable
 from quarkparsec.state.entry import Entry, EntryChange
+from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_NONCE
 from quarkparsec.state.place import Place
 from quarkparsec.state.visible_accounts import StateSource, VisibleAccounts
 from quarkparsec.types import (
@@ -133,8 +134,15 @@ class Journal(VisibleAccounts):
         found = self.entries.get(recipient)
         return self._find(recipient) if found is None else found
 
+    def nonce(self, recipient: Recipient) -> int:
+        """The nonce of an account. Raises KeysNeeded."""
+        nonce = self.entry(recipient).nonce
+        return nonce or HISTORY_NONCE if recipient == HISTORY_ADDRESS and self.history else nonce
+
     def is_dead(self, recipient: Recipient) -> bool:
         """Whether an account doesn't exist or is empty (EIP-161). Raises KeysNeeded."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return False
         entry = self._known(recipient)
         return not entry.exists or entry.is_empty
 
@@ -143,6 +151,8 @@ class Journal(VisibleAccounts):
 
         An account that the transaction names with a key away from its home says nothing about that.
         """
+        if recipient == HISTORY_ADDRESS and self.history:
+            return False
         entry = self._known(recipient)
         return not (entry.is_taken or recipient in self._borrowed.named)
 
@@ -171,6 +181,8 @@ class Journal(VisibleAccounts):
 
     def touch(self, recipient: Recipient) -> None:
         """Count a payment of nothing as a change, so that an empty account is deleted (EIP-161)."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return
         entry = self._known(recipient)
         if entry.exists and entry.is_blank:
             self.add_balance(recipient, 0)
@@ -224,6 +236,13 @@ class Journal(VisibleAccounts):
         if code:
             self.codes[entry.code_hash] = code
 
+    def assume_code(self, recipient: Recipient, code: bytes) -> None:
+        """Take this code for the one that the account had when the epoch began."""
+        self.set_code(recipient, code)
+        if recipient == HISTORY_ADDRESS and self.history:
+            self.history.code, self.history.code_hash = code, keccak(code)
+            self.set_nonce(recipient, self.nonce(recipient))  # the new code may create contracts
+
     def create_contract(self, recipient: Recipient) -> None:
         """Turn an account without code into a new contract of this shard, with the frames' key.
 
@@ -260,11 +279,16 @@ class Journal(VisibleAccounts):
 
     def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
         old = self.storage(recipient, slot)
+        self.originals.setdefault(recipient + slot, old)
+        if recipient == HISTORY_ADDRESS and self.history:
+            written = self.history.written
+            self.undo.append((written, slot, written.get(slot)))
+            written[slot] = value
+            return
         entry = self.entries[recipient]
         if not entry.exists:
             self._written(recipient)
         self.dirty.add(recipient)
-        self.originals.setdefault(recipient + slot, old)
         self.undo.append((entry.storage, slot, old))
         entry.storage[slot] = value
 
@@ -272,6 +296,9 @@ class Journal(VisibleAccounts):
         self, recipient: Recipient, words: Mapping[Slot, int], *, is_all: bool
     ) -> None:
         """Take these words for those that the account had when the epoch began. If they are all, it had no others."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            self.history.assume(words, is_all=is_all)
+            return
         entry = self.entry(recipient)
         if is_all:
             entry.storage_root = EMPTY_TRIE_ROOT

@@ -8,6 +8,7 @@ This is the half of the journal that only reads. A transaction sees each account
   transaction with an explicit shard key can see, because their home is elsewhere.
 - Anything else raises KeysNeeded, which says what to borrow, and where. Only the code of a contract needs no loan if
   this shard has a *reference* to it (`visibility`).
+- The history contract is in every shard (`history_contract`). Only its balance is in an account, at its home.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of, is_portable
 from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
+from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.missing import Missing
 from quarkparsec.state.place import Place
 from quarkparsec.state.residence import Residence
@@ -53,6 +55,8 @@ class VisibleAccounts:
         """Codes that this epoch deployed or borrowed."""
         self.missing: Final = Missing()
         """What the running transaction has needed of other shards."""
+        self.history: HistoryContract | None = None
+        """None in a block that doesn't have it."""
         self._residence: Final = Residence(place)
         self._others: Final[dict[Recipient, Entry]] = {}
         """This shard's entries of accounts that aren't residents."""
@@ -62,6 +66,8 @@ class VisibleAccounts:
 
     def code(self, recipient: Recipient) -> bytes:
         """The code of an account; b"" if it has none. Raises KeysNeeded."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return self.history.code
         entry = self._known(recipient)
         code_hash = entry.code_hash
         if code_hash == EMPTY_HASH:
@@ -82,10 +88,14 @@ class VisibleAccounts:
 
     def code_hash(self, recipient: Recipient) -> Hash32:
         """The hash of `code`."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return self.history.code_hash
         return self._known(recipient).code_hash
 
     def has_code(self, recipient: Recipient) -> bool:
         """Whether an account has code."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return bool(self.history.code)
         return self._known(recipient).has_code
 
     def key_of_code(self, recipient: Recipient) -> ShardKey:
@@ -94,6 +104,8 @@ class VisibleAccounts:
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         """The current word in a slot. Raises KeysNeeded."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return self.history.word(slot)
         entry = self.entries.get(recipient)
         if entry is None:
             entry = self._find(recipient, slot)
@@ -162,6 +174,8 @@ class VisibleAccounts:
 
     def runs_code(self, recipient: Recipient) -> bool:
         """Whether a payment to this shard's entry of a recipient runs code."""
+        if recipient == HISTORY_ADDRESS and self.history:
+            return True
         return self._row(recipient).has_code
 
     def _row(self, recipient: Recipient) -> Entry:

@@ -14,7 +14,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.errors import Corrupt, invariant
-from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.limits import HISTORY_WINDOW
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.rows import incarnation_batch, root_batch
@@ -66,7 +66,7 @@ class BlockFollower:
 
     def first_missing(self, epoch: Epoch) -> Epoch:
         """The first root block whose hash is needed to follow the shard to `epoch`."""
-        oldest = epoch - BLOCK_HASH_WINDOW
+        oldest = epoch - HISTORY_WINDOW
         following = 0 if self._root == BEFORE_ALL else self._root.epoch + 1
         return Epoch(max(following, oldest))
 

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterable
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.store import Batch, Store, prefix_stop
@@ -44,9 +43,9 @@ def detach(store: Store, chain: RootStore, epoch: Epoch) -> None:
     """Make a copy that has its blocks up to root block `epoch` forget the replica that it was taken from.
 
     That replica may have sealed a later block, and its place in a leader's stream means nothing elsewhere. The hashes
-    that BLOCKHASH sees are taken from `chain`. Raises Corrupt.
+    that contracts see are taken from `chain`. Raises Corrupt.
     """
     batch: Batch = dict.fromkeys((rows.SEALED, rows.FOLLOWED, rows.INCARNATION))
     batch |= {key: None for key, _ in store.scan(rows.ROOT, prefix_stop(rows.ROOT))}
-    batch |= rows.root_batch(store, epoch, chain.hashes(max(0, epoch - BLOCK_HASH_WINDOW), epoch))
+    batch |= rows.root_batch(store, epoch, chain.hashes_seen_after(epoch))
     store.write(batch, sync=False)

@@ -91,7 +91,7 @@ class ReadRootHashes(BusMessage, frozen=True):
 
 
 class RootHashes(BusMessage, frozen=True):
-    """The hashes in order; fewer if the root chain ends earlier."""
+    """The hashes in order; fewer if the root chain ends earlier, and at most 257."""
 
     hashes: list[bytes]
 

@@ -97,6 +97,9 @@ class Join(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     block_hash: HashField
     sealed: Sealed | None
 
+    hashes_since: Epoch | None = None
+    """The first root block whose hash it lacks, if the last 256 aren't enough."""
+
 
 class HasWork(Struct, frozen=True, tag=True):
     """The shard has work for an epoch."""
@@ -168,7 +171,8 @@ class Welcome(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     epoch: Epoch
     """The head of the root chain."""
     root_hashes: tuple[HashField, ...]
-    """The hashes of the last root blocks in ascending order, up to the head, for BLOCKHASH."""
+    """The hashes of the last root blocks in ascending order, up to the head: 256 for BLOCKHASH, and those that
+    the Join has asked for."""
     block_hash: HashField
     """The hash of the shard's last committed block."""
     block_number: Epoch

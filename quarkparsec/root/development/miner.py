@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.effects import Effects
 from quarkparsec.errors import InvariantBroken, Rejected
 from quarkparsec.limits import (
@@ -34,6 +35,7 @@ from quarkparsec.limits import (
 from quarkparsec.root.development import jumps
 from quarkparsec.root.development.record import Record, Snapshot, read_record
 from quarkparsec.root.states import Ordered
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, ShardId, home_key, shard_of
 from quarkparsec.wire.development import (
@@ -121,6 +123,7 @@ class DevMiner:
         match order:
             case ChangeAccount():
                 self._check_supply(head, order.change)
+                _check_is_stored(head.next_rules or self._genesis.rules, order.change)
                 self._tasks.append(_Changing(number, order.change))
             case Mine():
                 if order.count > MINED_BLOCKS_MAX:
@@ -299,6 +302,13 @@ class DevMiner:
     def _mining(self) -> _Mining | None:
         task = self._tasks[0] if self._tasks else None
         return task if isinstance(task, _Mining) else None
+
+
+def _check_is_stored(rules: ChainRules, change: AccountChange) -> None:
+    """Raise Rejected if nobody would see the change, because shards derive what it names."""
+    is_derived = change.code is not None or change.nonce is not None or change.words
+    if change.recipient == HISTORY_ADDRESS and rules.fork != "cancun" and is_derived:
+        raise Rejected("only the balance of the history contract (EIP-2935) can be changed")
 
 
 def _balance(change: AccountChange) -> int:

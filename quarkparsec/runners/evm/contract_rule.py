@@ -9,7 +9,7 @@ Contracts with the same key always share a shard, and contracts with different k
 keys and not shards, so a program runs the same before and after a split. A delegation (EIP-7702) is a pointer and not
 code, so it can be followed from anywhere; the rule applies to the code that it leads to.
 
-Contracts without state can be listed in the genesis file; they run under any key.
+Contracts without state can be listed in the genesis file; they run under any key. So does the history contract.
 
 By default (`any_key`), there is no such rule: any contract may call any other.
 """
@@ -19,6 +19,7 @@ from __future__ import annotations
 from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.runners.evm.world import World
 from quarkparsec.state.account import delegate_of
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Hash32, Recipient
 
 
@@ -38,7 +39,7 @@ def visible_code_hash(world: World, recipient: Recipient) -> Hash32:
 
 def _is_barred(world: World, recipient: Recipient) -> bool:
     journal = world.journal
-    if recipient in world.block.everywhere:
+    if recipient in world.block.everywhere or (recipient == HISTORY_ADDRESS and journal.history):
         return False
     if not journal.has_code(recipient) or journal.key_of_code(recipient) == journal.frame_key:
         return False

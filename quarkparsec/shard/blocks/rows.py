@@ -4,7 +4,7 @@
     ENTRY   epoch, position → rlp([earlier logs in the block, entry, receipt])
     INDEX   transaction     → epoch, position
     BLOOM   epoch           → the header's bloom filter, for blocks that have logs
-    ROOT    epoch           → hash of the root block, for as long as BLOCKHASH can ask for it
+    ROOT    epoch           → hash of the root block, for the last ROOT_HASHES_KEPT of them
     RULES                   → those of the next block, for the pool until the master has named them
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
@@ -35,7 +35,7 @@ from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.store import Batch, Reader
@@ -227,16 +227,29 @@ def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
 
 
 def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> Batch:
-    """Store the hashes of the root blocks up to `head`, and delete those that are too old for BLOCKHASH."""
+    """Store the hashes of the root blocks up to `head`, and delete those that are too old.
+
+    Older ones that don't lead to these are deleted, too. So a shard has all hashes between any two that it has.
+    """
     first = head - len(hashes) + 1
-    oldest = max(0, head - BLOCK_HASH_WINDOW)
-    # LevelDB is slow to skip deleted rows. With the block before, all but one of them were deleted.
-    start = oldest - 1 if oldest and reader.get(epoch_key(ROOT, head - 1)) else 0
+    oldest, start = max(0, head - ROOT_HASHES_KEPT), 0
+    if hashes and not _leads_to(reader, first, hashes[0]):
+        oldest = first
+    elif oldest and reader.get(epoch_key(ROOT, head - 1)):
+        # LevelDB is slow to skip deleted rows. With the block before, all but one of them were deleted.
+        start = oldest - 1
     old = reader.scan(epoch_key(ROOT, start), epoch_key(ROOT, oldest))
     batch: Batch = {key: None for key, _ in old}
     for index, root_hash in enumerate(hashes):
         batch[epoch_key(ROOT, first + index)] = root_hash
     return batch
+
+
+def _leads_to(reader: Reader, epoch: int, root_hash: Hash32) -> bool:
+    """Whether the stored hashes go on with this one. On a development chain, they may be of forgotten blocks."""
+    if epoch and reader.get(epoch_key(ROOT, epoch - 1)) is None:
+        return False
+    return reader.get(epoch_key(ROOT, epoch)) in (None, root_hash)
 
 
 def born_batch(reader: Reader, epoch: Epoch) -> Batch:

@@ -32,7 +32,7 @@ def half_batch(copy: Reader, born: Epoch) -> Batch:
 
     They also forget the root blocks that the old shard has applied. A replica may make its half long after the
     others, from a shard that has followed the root chain meanwhile. The half hasn't, so it must not attach where it
-    would miss the others' first blocks. Its Welcome, or its leader, brings all hashes that BLOCKHASH can ask for.
+    would miss the others' first blocks. Its Welcome, or its leader, brings all hashes that contracts can ask for.
     """
     last = rows.epoch_key(rows.ROOT, 2 ** (8 * rows.EPOCH_BYTES) - 1)
     forgotten: Batch = {key: None for key, _ in copy.scan(rows.epoch_key(rows.ROOT, 0), last)}

@@ -131,21 +131,22 @@ class BlockStore:
         return None if row is None else rows.decode_entry_row(row)
 
     def root_hash(self, epoch: int) -> Hash32 | None:
-        """The hash of a root block, if BLOCKHASH can still ask for it."""
+        """The hash of a root block, if it is still kept."""
         root_hash = self._reader.get(rows.epoch_key(rows.ROOT, epoch)) if epoch >= 0 else None
         return None if root_hash is None else Hash32(root_hash)
 
     def last_root(self) -> tuple[Epoch, Hash32] | None:
         """The last root block that has been applied here, and its hash."""
-        last = None
-        for key, root_hash in self._reader.scan(rows.ROOT, prefix_stop(rows.ROOT)):
-            last = rows.epoch_of(key, rows.ROOT), Hash32(root_hash)
+        # A store only scans forwards, so a galloping search finds the last of the thousands of rows.
+        last, step = self._first_root(0), 1
+        while last is not None and step:
+            later = self._first_root(last[0] + step)
+            last, step = (last, step // 2) if later is None else (later, 2 * step)
         return last
 
     def knows_root_after(self, epoch: Epoch) -> bool:
         """Whether a later root block than this one has been applied here."""
-        start = rows.epoch_key(rows.ROOT, epoch + 1)
-        return any(True for _ in self._reader.scan(start, prefix_stop(rows.ROOT)))
+        return self._first_root(epoch + 1) is not None
 
     def epochs_after(self, epoch: Epoch) -> Iterator[Epoch]:
         """The later epochs for which the shard has blocks, in ascending order."""
@@ -165,6 +166,13 @@ class BlockStore:
     def incarnation(self) -> int:
         """The number of the shard's last start; 0 before the first."""
         return int.from_bytes(self._reader.get(rows.INCARNATION) or b"", "big")
+
+    def _first_root(self, epoch: int) -> tuple[Epoch, Hash32] | None:
+        """The first root block from this one on whose hash is kept."""
+        start = rows.epoch_key(rows.ROOT, epoch)
+        for key, root_hash in self._reader.scan(start, prefix_stop(rows.ROOT)):
+            return rows.epoch_of(key, rows.ROOT), Hash32(root_hash)
+        return None
 
     def _stored_header(self, epoch: Epoch) -> StoredHeader | None:
         row = self._header_row(epoch)

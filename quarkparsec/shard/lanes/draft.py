@@ -44,6 +44,7 @@ class BlockDraft:
     def __init__(self, journal: Journal, context: BlockContext) -> None:
         self.journal = journal
         self.context = context
+        journal.history = context.history_contract()
         self.swept: Piece | None = None
         """The entries that lane 0 has swept; None if there was nothing to sweep."""
         self.entries: list[BodyEntry] = []

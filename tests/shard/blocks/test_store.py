@@ -8,7 +8,7 @@ from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.shard.blocks import log_search, rows
 from quarkparsec.shard.blocks.log_search import LogPlace, MatchingLog, find_logs
 from quarkparsec.shard.blocks.rows import TransactionPlace
@@ -120,17 +120,34 @@ def test_a_search_continues_after_a_full_page(
     assert [log for page in pages for log in page.logs] == find(store, 0, 9)
 
 
-def test_root_hashes_are_kept_as_long_as_blockhash_needs_them() -> None:
-    store = MemoryStore()
-    for epoch in range(BLOCK_HASH_WINDOW + 10):
-        batch = rows.root_batch(store, Epoch(epoch), (keccak(b"%d" % epoch),))
-        store.write(batch, sync=False)
+def follow_roots(store: MemoryStore, epochs: range, salt: bytes = b"") -> None:
+    hashes = [keccak(salt + b"%d" % epoch) for epoch in epochs]
+    store.write(rows.root_batch(store, Epoch(epochs[-1]), hashes), sync=False)
+
+
+def test_only_the_last_root_hashes_are_kept() -> None:
+    store, last = MemoryStore(), ROOT_HASHES_KEPT + 9
+    follow_roots(store, range(last - 20))
+    for epoch in range(last - 20, last + 1):
+        follow_roots(store, range(epoch, epoch + 1))
+        assert BlockStore(store).last_root() == (epoch, keccak(b"%d" % epoch))
     blocks = BlockStore(store)
-    last = BLOCK_HASH_WINDOW + 9
-    assert blocks.root_hash(last) == keccak(b"%d" % last)
-    assert blocks.root_hash(last + 1 - BLOCK_HASH_WINDOW) is not None
-    assert blocks.root_hash(last - 1 - BLOCK_HASH_WINDOW) is None
-    assert blocks.root_hash(-1) is None
+    assert [epoch for epoch in range(-1, last + 9) if blocks.root_hash(epoch)] == [
+        *range(9, last + 1)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("first", "salt", "oldest"), [(10, b"", 0), (7, b"", 0), (11, b"", 11), (7, b"other", 7)]
+)
+def test_root_hashes_are_dropped_unless_they_lead_to_the_new_ones(
+    first: int, salt: bytes, oldest: int
+) -> None:
+    store = MemoryStore()
+    follow_roots(store, range(10))
+    follow_roots(store, range(first, 20), salt)
+    kept = [epoch for epoch in range(30) if BlockStore(store).root_hash(epoch)]
+    assert kept == [*range(oldest, 20)]
 
 
 def test_undecodable_bytes_are_corrupt() -> None:

@@ -1,0 +1,37 @@
+"""A cache of the hashes of the last root blocks, which the master sends to shards that join."""
+
+from __future__ import annotations
+
+from collections import deque
+from itertools import islice
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.limits import BLOCK_HASH_WINDOW, HISTORY_WINDOW
+from quarkparsec.root.store import RootStore
+from quarkparsec.types import Epoch, Hash32
+
+
+class RecentHashes:
+    """The end of the root chain. Older hashes are read once a shard lacks them, and kept for the other shards."""
+
+    def __init__(self, chain: RootStore) -> None:
+        """Raises Corrupt."""
+        self._chain: Final = chain
+        self._head = chain.head().number
+        self._hashes: Final = deque(chain.last_hashes(BLOCK_HASH_WINDOW), HISTORY_WINDOW + 1)
+
+    def follow(self, head: RootBlock) -> None:
+        """Add the next root block."""
+        self._head = head.number
+        self._hashes.append(head.hash)
+
+    def since(self, wanted: Epoch | None) -> list[Hash32]:
+        """Those that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order. Raises Corrupt."""
+        usual = self._head + 1 - BLOCK_HASH_WINDOW
+        first = max(
+            0, self._head - HISTORY_WINDOW, usual if wanted is None else min(usual, wanted)
+        )
+        known = self._head + 1 - len(self._hashes)
+        self._hashes.extendleft(reversed(self._chain.hashes(first, known - 1)))
+        return list(islice(self._hashes, max(0, first - known), None))

@@ -1,0 +1,44 @@
+"""The slots of the history contract are those of a ring into which every block has written its parent's hash."""
+
+from __future__ import annotations
+
+import pytest
+
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Corrupt
+from quarkparsec.state.history_contract import HISTORY_CODE_HASH, HistoryContract, block_in_slot
+from quarkparsec.types import Slot
+
+RING = 8191
+
+
+def slot(index: int) -> Slot:
+    return Slot(index.to_bytes(32, "big"))
+
+
+def test_the_code_is_that_of_ethereum() -> None:
+    expected = "6e49e66782037c0555897870e29fa5e552daf4719552131a0abce779daec0a5d"
+    assert HISTORY_CODE_HASH.hex() == expected
+
+
+@pytest.mark.parametrize(
+    ("since", "number"),
+    [(1, 1), (5, 5), (5, 300), (1, RING), (1, RING + 1), (9, RING + 3), (9000, 30_000)],
+)
+def test_a_slot_has_what_was_written_last(since: int, number: int) -> None:
+    ring = {(block - 1) % RING: block - 1 for block in range(since, number + 1)}
+    for index in (*range(RING + 2), 2**256 - 1):
+        assert block_in_slot(since, number, slot(index)) == ring.get(index)
+
+
+def test_a_missing_hash_is_never_read_as_zero() -> None:
+    with pytest.raises(Corrupt, match="root block 7 is missing"):
+        HistoryContract(1, 20, lambda _: None).word(slot(7))
+
+
+def test_a_simulated_block_writes_over_what_was_assumed() -> None:
+    contract = HistoryContract(1, 20, lambda number: keccak(bytes([number])))
+    contract.assume({slot(3): 33, slot(20): 44}, is_all=True)
+    contract.advance(21)
+    parent = int.from_bytes(keccak(bytes([20])), "big")
+    assert [contract.word(slot(index)) for index in (3, 19, 20)] == [33, 0, parent]
