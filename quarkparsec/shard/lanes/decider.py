@@ -24,6 +24,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.broker.lock_table import Verdict
+from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.runners.outcome import Done, Failed, Outcome
@@ -310,8 +311,10 @@ class Decider:
 
     def _accessed_by(self, transaction: Transaction) -> Mapping[bytes, LockType]:
         """Everything that the run has read or written, even in frames that failed."""
-        coinbase = self._draft.context.coinbase
-        return self._draft.journal.touches((coinbase, *transaction.warm_from_start))
+        context, journal = self._draft.context, self._draft.journal
+        # Precompiled contracts are always warm, too. Nobody has read the balance of one that isn't loaded.
+        loaded = [each for each in PRECOMPILES[context.fork] if each in journal.entries]
+        return journal.touches((context.coinbase, *sorted(loaded), *transaction.warm_from_start))
 
     def _refuse(
         self, source: ShardId, item: lanes.Execute, reason: str = "", *, is_stuck: bool = False

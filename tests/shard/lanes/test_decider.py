@@ -390,3 +390,11 @@ def test_a_fault_of_the_replica_does_not_fail_the_transaction(
     shard.scene.contract(POISONOUS, assemble("0 0 0 0 0 4 GAS CALL STOP"))
     with pytest.raises(Corrupt):
         shard.execute(POISONOUS)
+
+
+def test_the_balance_of_a_precompiled_contract_is_read_under_the_locks() -> None:
+    """It is warm from the start, so reading it makes nothing warm."""
+    shard, watcher = Shard(), contract_at(0, 9)
+    shard.scene.contract(watcher, watching(IDENTITY))
+    shard.hold(TICKET - 1, IDENTITY, prepared=True)
+    assert shard.execute(watcher) == [(FROM, lanes.Retry(TICKET, 1))]
