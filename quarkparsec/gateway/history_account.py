@@ -7,11 +7,11 @@ any epoch.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce, ReadStorage
-from quarkparsec.queries.query import KeyQuery, Query, Result
+from quarkparsec.queries.query import KeyQuery, Query
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.history_contract import (
     HISTORY_ADDRESS,
@@ -21,6 +21,8 @@ from quarkparsec.state.history_contract import (
     block_in_slot,
 )
 from quarkparsec.types import Epoch, Wei, home_key
+
+Result = TypeVar("Result")
 
 ReadRoot = Callable[[Epoch], Awaitable[RootBlock]]
 """Reads a root block. Raises Unavailable."""

@@ -99,7 +99,7 @@ class Prestate(Tracer):
         entry = journal.entry(recipient)
         code = b"" if self.options.disable_code else journal.code(recipient)
         self.room.take(_ACCOUNT_BYTES + 2 * len(code) + _SLOT_BYTES * len(words))
-        return Seen(entry.balance, entry.nonce, code, words)
+        return Seen(entry.balance, journal.nonce(recipient), code, words)
 
     def _view(self, seen: Seen) -> dict[str, Any]:
         view: dict[str, Any] = {"balance": quantity(seen.balance)}
