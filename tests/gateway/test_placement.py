@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 import pytest
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.gateway.placement import Placement
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Address, Epoch, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location
 from tests.calls.cluster_in_memory import genesis_with
@@ -89,3 +91,13 @@ def test_a_named_key_only_counts_for_a_contract_under_the_contract_rule(
     to_contract = (CONTRACT, ShardKey(1), BOB.recipient, ())
     assert placement.key_of_call(*to_contract, contract) == key
     assert placement.key_of_call(*to_contract, user) == 1
+
+
+@pytest.mark.parametrize(("fork", "stays"), [("cancun", False), ("prague", True)])
+def test_a_call_of_the_history_contract_stays_in_its_senders_shard(fork: str, stays: bool) -> None:
+    genesis = genesis_with({}, 2, fork=fork)
+    placement, block = Placement(genesis), root_block(1, summary(0), summary(1))
+    placement.take(replace(block, rules=genesis.rules.made_true(Epoch(1))))
+    known = {HISTORY_ADDRESS: Location(home_key(HISTORY_ADDRESS), is_contract=False)}
+    key = placement.key_of_call(HISTORY_ADDRESS, None, ALICE.recipient, (), known)
+    assert key == home_key(ALICE.recipient if stays else HISTORY_ADDRESS)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any, Final
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_CODE
 from tests.cluster.local.test_layout import DEVNET
 from tests.patience import wait_for
+from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.runners.assembler import assemble
 
@@ -39,7 +41,7 @@ BLS_ADD, P256 = f"0x{0x0B:040x}", f"0x{0x100:040x}"
 
 
 @pytest.fixture
-def cluster(tmp_path: Any) -> Iterator[RunningCluster]:
+def cluster(tmp_path: Path) -> Iterator[RunningCluster]:
     genesis = json.loads(DEVNET.read_bytes()) | {"fork": "cancun", "shard_count": 2}
     witness = assemble(" ".join(f"{each} 0 0 LOG1" for each in HEADER_FIELDS))
     for at, code in (dict.fromkeys(ASKERS, ASKER) | {WITNESS: witness}).items():
@@ -110,7 +112,7 @@ def change_fork(cluster: RunningCluster, fork: str, *targets: str) -> tuple[int,
         fields = {"from": sender, "nonce": hex(nonces[sender]), "value": "0x1"}
         waiting.append(submit(cluster, to, **fields))
     since = head(cluster) + 5
-    cluster.admin("admin_changeRules", {"fork": fork, "atBlock": hex(since)})
+    Operator(cluster).request("admin_changeRules", {"fork": fork, "atBlock": hex(since)})
     cluster.rpc("hardhat_mine", "0x6")
     for sender, nonce in gaps.items():
         send(cluster, sender, **{"from": sender, "nonce": hex(nonce)})
@@ -166,5 +168,12 @@ def test_the_history_outlasts_forks_jumps_and_a_split(cluster: RunningCluster) -
     check_blocks(cluster, RING)
     assert cluster.rpc("evm_revert", snapshot) is True
     check_blocks(cluster, RING)
-    cluster.admin("admin_reshard", 4)
+    operator = Operator(cluster)
+    operator.reshard(4)
+    operator.wait_until_swept()
+    holders = operator.holders()
+    operator.move(3, next(each for each in holders if each != holders[3]))
+    assert operator.holders()[3] != holders[3]
     check_blocks(cluster, RING)
+    code, said = operator.run_script("audit", "--all")
+    assert code == 0, said

@@ -6,8 +6,18 @@ import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
-from quarkparsec.state.history_contract import HISTORY_CODE_HASH, HistoryContract, block_in_slot
-from quarkparsec.types import Slot
+from quarkparsec.state.history_contract import (
+    HISTORY_ADDRESS,
+    HISTORY_CODE,
+    HISTORY_CODE_HASH,
+    HistoryContract,
+    block_in_slot,
+)
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.place import Place
+from quarkparsec.types import ShardId, Slot
+from tests.runners.dict_state import DictState
 
 RING = 8191
 
@@ -42,3 +52,24 @@ def test_a_simulated_block_writes_over_what_was_assumed() -> None:
     contract.advance(21)
     parent = int.from_bytes(keccak(bytes([20])), "big")
     assert [contract.word(slot(index)) for index in (3, 19, 20)] == [33, 0, parent]
+
+
+def test_a_shard_needs_no_other_one_for_anything_but_the_balance() -> None:
+    journal = Journal(DictState(), Place(ShardId(0), 4))
+    journal.history = HistoryContract(1, 20, lambda number: keccak(bytes([number])))
+    journal.touch(HISTORY_ADDRESS)
+    assert journal.code(HISTORY_ADDRESS) == HISTORY_CODE
+    assert journal.storage(HISTORY_ADDRESS, slot(7)) == int.from_bytes(keccak(b"\x07"), "big")
+    assert not journal.is_dead(HISTORY_ADDRESS)
+    assert not journal.is_free(HISTORY_ADDRESS)
+    with pytest.raises(KeysNeeded):
+        journal.entry(HISTORY_ADDRESS)
+
+
+def test_a_write_can_be_undone_and_is_never_stored() -> None:
+    journal = Journal(DictState(), Place(ShardId(0), 1))
+    journal.history = HistoryContract(20, 20, lambda _: None)
+    journal.set_storage(HISTORY_ADDRESS, slot(7), 5)
+    assert (journal.storage(HISTORY_ADDRESS, slot(7)), journal.changes()) == (5, {})
+    journal.rollback(0)
+    assert journal.storage(HISTORY_ADDRESS, slot(7)) == 0

@@ -1,0 +1,54 @@
+"""The master gives shards and their copies the hashes that they ask for, however long the root chain is."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from cluster.master.root_reads import read_root
+from cluster.slave.shard_copy import ShardCopy
+from quarkparsec.root.development.jumps import ahead
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.recent_hashes import RecentHashes
+from quarkparsec.root.store import RootStore
+from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.rows import root_batch
+from quarkparsec.store import MemoryStore
+from quarkparsec.sync.block_follower import BlockFollower
+from quarkparsec.types import Epoch
+from quarkparsec.wire.envelope import Message
+from tests.root.two_shards import GENESIS, HOME, Driven
+
+HEAD = 8_300
+
+
+@pytest.fixture(scope="module")
+def store() -> MemoryStore:
+    driven = Driven()
+    _, batch = ahead(driven.machine.head, 1, HEAD, 1)
+    return MemoryStore(dict(driven.store.scan(b"", b"\xff")) | batch)
+
+
+def test_a_shard_gets_256_hashes_unless_it_asks_for_more(store: MemoryStore) -> None:
+    chain = RootStore(store)
+    recent, everything = RecentHashes(chain), chain.hashes(0, HEAD)
+    for wanted, count in ((None, 256), (8_000, 301), (0, 8_192), (8_299, 256), (None, 256)):
+        assert recent.since(wanted) == everything[-count:]
+    following, _ = ahead(chain.head(), 1, 1, 1)
+    recent.follow(following)
+    assert recent.since(Epoch(0)) == [*everything[-8_191:], following.hash]
+
+
+def test_a_copy_far_behind_gets_the_whole_history(store: MemoryStore, tmp_path: Path) -> None:
+    chain, behind = RootStore(store), MemoryStore()
+    open_shard(behind, GENESIS, HOME)
+    behind.write(root_batch(behind, Epoch(0), chain.hashes(0, 0)), sync=False)
+
+    async def ask(query: Message) -> Message:
+        return read_root(store, chain, Directory(store, GENESIS), query)
+
+    copy = ShardCopy(GENESIS, HOME, None, tmp_path, ask, ask)
+    hashes = asyncio.run(copy._root_hashes(BlockFollower(GENESIS, HOME, behind), Epoch(HEAD)))
+    assert hashes == chain.hashes(HEAD - 8_191, HEAD)
