@@ -135,10 +135,15 @@ def _check_block(
     return gas_terms(transaction, block)
 
 
+def check_type(transaction: Transaction, fork: Fork) -> None:
+    """Raise UnsupportedType if the fork has no such transactions."""
+    if transaction.type == SET_CODE and fork == "cancun":
+        raise UnsupportedType("transaction type not supported")
+
+
 def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
     """What a transaction has to pay, whatever the state. Raises Rejected."""
-    if transaction.type == SET_CODE and block.fork == "cancun":
-        raise UnsupportedType("transaction type not supported")
+    check_type(transaction, block.fork)
     intrinsic = intrinsic_gas(transaction, block.fork)
     if transaction.gas_limit < intrinsic:
         raise Rejected(f"intrinsic gas too low: have {transaction.gas_limit}, want {intrinsic}")

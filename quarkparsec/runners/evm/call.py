@@ -22,7 +22,7 @@ from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.outermost import gas_after_refund, make_warm, run_outermost
 from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.validity import GasTerms, insufficient_funds, is_meant
+from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_meant
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Gas, Recipient, ShardKey, Wei
 
@@ -123,6 +123,7 @@ def _terms(journal: Journal, call: CallMessage, block: BlockContext) -> GasTerms
     """What the call pays. Raises Rejected if the sender can't, or if the gas limit is too low."""
     _check_funds(journal, call)
     transaction = call.unsigned()
+    check_type(transaction, block.fork)
     intrinsic = intrinsic_gas(transaction, block.fork)
     floor = floor_gas(transaction, block.fork)
     if call.gas_limit < max(intrinsic, floor):

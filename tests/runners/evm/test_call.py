@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.transaction import Authorization
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult, GasTooLow, call
@@ -132,3 +133,10 @@ def test_a_call_that_takes_too_long_is_stopped(program: str) -> None:
         call(stage.journal, wanted, stage.block, lambda: next(looks) == 40)
     assert stage.journal.undo == []
     assert stage.journal.changes() == {}
+
+
+def test_a_call_with_authorizations_is_refused_under_cancun() -> None:
+    """An estimate must not promise a transaction that no block can include."""
+    stage = Scene(fork="cancun")
+    with pytest.raises(Rejected, match="transaction type not supported"):
+        run(stage, authorizations=(Authorization(0, CONTRACT, 0, 0, 1, 1),))
