@@ -110,7 +110,7 @@ FOUND_BY: Final = {
     "always waits": 3,
     "returns only the leader's writes": 8,
     "shares stale copies": 3,
-    "commits without locks": 61,
+    "commits without locks": 119,
     "knows contracts too early": 18,
     "prepares too early": 40,
     "ignores wounds": 9,

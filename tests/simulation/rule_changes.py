@@ -54,7 +54,7 @@ class RuleChanger:
 
     def _change(self, machine):
         if not machine.is_upgraded:
-            return machine.step(self._world.now_ms, AllUpgraded())
+            return machine.step(self._world.now_ms, AllUpgraded()) if machine.head.number else []
         random = self._random
         block = random.choice((0, 0, machine.head.number + random.randint(1, 6)))
         values = {

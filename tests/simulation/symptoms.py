@@ -46,7 +46,7 @@ SYMPTOMS: Final = {
     "locks only for reading": GIVEN_UP,
     "returns only the leader's writes": OTHER_WRITES,
     "shares stale copies": STALE_COPY,
-    "commits without locks": OTHER_REPLAY,
+    "commits without locks": STALE_COPY,
     "knows contracts too early": STALE_COPY,
     "releases when prepared": STALE_COPY,
     "grants every lock": STALE_COPY,
