@@ -11,13 +11,13 @@ import asyncio
 import contextlib
 import os
 import platform
-import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from cluster.driver import now_ms
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
+from cluster.gateway.chain_clock import timestamp_after
 from cluster.gateway.read_cache import ReadCache
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.remote_traces import RemoteTraces
@@ -133,6 +133,9 @@ class ClusterNode:
 
     def last_seen_head(self) -> RootBlock:
         return self._router.root.head()
+
+    async def next_timestamp(self) -> int:
+        return await timestamp_after(self._router, self.head())
 
     async def until_head_changed(self) -> None:
         """Wait until the head, or anything else, has changed."""
@@ -299,10 +302,6 @@ class ClusterNode:
 
     async def settings(self) -> Settings:
         return await self._order(ReadSettings(), Settings)
-
-    async def next_timestamp(self) -> int:
-        settings, clock_ms = await self.settings(), int(1_000 * time.time())
-        return settings.next_time_ms(clock_ms, self.head().header.timestamp) // 1_000
 
     async def until_mined(self, transaction_hash: Hash32) -> None:
         if not (await self.settings()).at_once:

@@ -5,18 +5,16 @@ That shard finds all other accounts itself (quarkparsec/calls/cluster_state.py).
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
-import msgspec
-
+from cluster.gateway.chain_clock import timestamp_after
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.fees import base_fee_after
-from quarkparsec.chain.rules import encode_rules
+from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.next_block import plan_after
 from quarkparsec.jsonrpc.node import (
     Accesses,
     CallFailed,
@@ -26,9 +24,10 @@ from quarkparsec.jsonrpc.node import (
     SimulationBlock,
     SimulationRefused,
 )
+from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.runners.call_message import CallMessage, encode_call
-from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, shard_of
-from quarkparsec.wire.amounts import to_amount
+from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Wei, shard_of
+from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.queries import (
     AccessesResponse,
     BlockEnvironment,
@@ -57,33 +56,35 @@ class RemoteCalls:
     def __init__(self, router: Router) -> None:
         self._router: Final = router
 
-    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
-        environment = await self._environment(epoch)
+        environment = await self._environment(epoch, is_next=is_next)
         return (await self._run(ReadOnlyCall, request, environment)).output
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         """The lowest gas limit with which a call succeeds. Raises the same errors as `Node.call`."""
-        environment = _in_next_second(await self._environment(epoch))
+        environment = await self._environment(epoch, is_next=True)
         return Gas((await self._run(EstimateGas, request, environment)).gas_used)
 
     async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         """What a call accesses. Raises the same errors as `Node.list_accesses`."""
-        environment = await self._environment(epoch)
+        environment = await self._environment(epoch, is_next=True)
         answer, _ = await self._ask(ListAccesses, AccessesResponse, request, environment)
         return Accesses(answer.access_list, answer.gas_used, answer.error)
 
-    async def trace(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def trace(
+        self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
+    ) -> Trace:
         """Run a call under the eyes of a tracer. Raises Rejected, Unavailable."""
-        environment = await self._environment(epoch)
+        environment = await self._environment(epoch, is_next=is_next)
         kind = partial(TraceCall, options=options)
         answer, _ = await self._ask(kind, Traces, request, environment)
         return answer.traces[0]
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         """Run a simulation in the shard of its first call. Raises the same errors as `Node.simulate`."""
-        environment, parent = await self._environment(epoch), await self._root_block(epoch)
-        base_fee = to_amount(base_fee_after(parent))
+        parent = await self._root_block(epoch)
+        environment = await self._environment(epoch, is_next=True)
         requests = [call.request for block in wanted.blocks for call in block.calls]
 
         async def attempt() -> Simulated:
@@ -97,9 +98,10 @@ class RemoteCalls:
                 environment,
                 wanted.client,
                 parent.header.encode(),
-                base_fee,
+                Amount(environment.base_fee),
                 wanted.validates,
                 wanted.traces_transfers,
+                tuple([change.encode() for change in still_upcoming(parent)]),
             )
             return await self._router.slaves.request_replica(shard_id, query, Simulated)
 
@@ -140,8 +142,18 @@ class RemoteCalls:
 
         return await self._router.settled(attempt)
 
-    async def _environment(self, epoch: Epoch) -> BlockEnvironment:
-        return environment_of(await self._root_block(epoch))
+    async def _environment(self, epoch: Epoch, *, is_next: bool) -> BlockEnvironment:
+        """What a call on the state after an epoch sees: that block, or the next one."""
+        block = await self._root_block(epoch)
+        if not is_next:
+            return environment_of(block)
+        if epoch < self._router.root.head().number:
+            child = await self._root_block(Epoch(epoch + 1))
+            header = child.header
+            return _after(block, header.timestamp, header.base_fee, header.prevrandao, child.rules)
+        timestamp = await timestamp_after(self._router, block)
+        plan = plan_after(block, self._router.genesis.rules, timestamp)
+        return _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)
@@ -166,6 +178,23 @@ def environment_of(block: RootBlock) -> BlockEnvironment:
     )
 
 
+def _after(
+    parent: RootBlock, timestamp: int, base_fee: Wei, seed: Hash32, rules: ChainRules | None
+) -> BlockEnvironment:
+    """What a call can read of the block after `parent`, which has these values."""
+    return BlockEnvironment(
+        parent.number,
+        timestamp,
+        to_amount(base_fee),
+        seed,
+        parent.hash,
+        parent.shard_count,
+        encode_rules(rules),
+        parent.header.gas_limit if rules is None else rules.gas_limit * parent.shard_count,
+        is_next=True,
+    )
+
+
 def _planned(
     blocks: Sequence[SimulationBlock], keys: Iterator[ShardKey]
 ) -> tuple[PlannedBlock, ...]:
@@ -183,18 +212,6 @@ def _planned(
             )
             for block in blocks
         ]
-    )
-
-
-def _in_next_second(environment: BlockEnvironment) -> BlockEnvironment:
-    """The same state, but with the timestamp of a later block, as the transaction will see it.
-
-    Many blocks have the same timestamp. Some contracts do something once per second, such as storing a price. If the
-    latest block has already done that, an estimate with its timestamp would be too low, and the transaction would run
-    out of gas in the next second.
-    """
-    return msgspec.structs.replace(
-        environment, timestamp=max(environment.timestamp + 1, int(time.time()))
     )
 
 

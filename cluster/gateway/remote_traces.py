@@ -59,9 +59,11 @@ class RemoteTraces:
             ):  # an error refers to this frame, so the list would keep their traces alive
                 parts.pop().cancel()
 
-    async def of_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
+    async def of_call(
+        self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
+    ) -> Trace:
         """The trace of a call. Raises Rejected, Unavailable."""
-        return await self._calls.trace(request, epoch, options)
+        return await self._calls.trace(request, epoch, options, is_next=is_next)
 
     async def _ask(
         self,

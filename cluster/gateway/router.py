@@ -59,7 +59,7 @@ class Router:
             masters, credentials, self._take_block, self._rearrange, self._return, self._go_back
         )
         self.slaves: Final = Slaves(credentials)
-        self._genesis: Final = identity.genesis
+        self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()
         self.on_new_pools: Callable[[Sequence[ShardId]], None] = lambda _: None
@@ -169,8 +169,8 @@ class Router:
         A contract is in one place, whatever key is named with it. Before its creation, its address was a user's.
         """
         recipient, key = place if isinstance(place, Address) else (place, home_key(place))
-        is_old = epoch is not None and epoch < self._genesis.first_block
-        if is_old and recipient in self._genesis.well_known:
+        is_old = epoch is not None and epoch < self.genesis.first_block
+        if is_old and recipient in self.genesis.well_known:
             return key  # before the migration, it had a state under every key
         location = (await self.locate([recipient]))[recipient]
         if location.is_contract and location.shard_key != key:

@@ -38,6 +38,7 @@ from quarkparsec.limits import (
     SCANNED_ROWS_MIN,
 )
 from quarkparsec.queries.accounts import Lend
+from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
@@ -159,7 +160,10 @@ class RemoteShards:
             if not isinstance(answer, Response):
                 raise InvalidInput(f"a query was answered with {type(answer).__name__}")
             value = answer.value
-            cache.put(self._block_hash + encoded, value)
+            if not isinstance(
+                query, ReadBlock
+            ):  # the cache counts entries, and a block may have megabytes
+                cache.put(self._block_hash + encoded, value)
         return read_response(query, value)
 
 

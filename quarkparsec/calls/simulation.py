@@ -3,7 +3,8 @@
 The rules, defaults and limits are geth's (internal/ethapi/simulate), because tools rely on them:
 
 - Numbers and times of blocks ascend. Gaps between numbers are filled with empty blocks, 12 seconds apart.
-- A block inherits coinbase and gas limit from the one before it. Its overrides apply before its first call.
+- A block inherits coinbase and gas limit from the one before it. A change of rules that the chain has recorded for
+  its number applies first, then its overrides, before its first call.
 - Without validation, nonces don't matter, and gas is free unless a call names a price. With it, calls keep the rules
   of transactions. But any account may send, even a contract.
 - All calls together may use as much gas as one eth_call.
@@ -29,8 +30,10 @@ from quarkparsec.chain.fees import next_base_fee
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import Log, bloom, union
 from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signer import encode_without_signature
 from quarkparsec.chain.transaction import InitcodeTooLarge, Transaction, decode_transaction
+from quarkparsec.codec import rlp
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
     CALL_GAS_MAX,
@@ -160,7 +163,7 @@ class _Simulation:
         query: Simulate,
         out_of_time: Callable[[], bool],
     ) -> None:
-        """`committed`: the block before the first one."""
+        """`committed`: what the first block inherits."""
         self.journal: Final = Journal(state, EVERYWHERE)
         self._query: Final = query
         self._out_of_time: Final = out_of_time
@@ -173,6 +176,10 @@ class _Simulation:
         self.journal.history = self._block.history_contract()
         self._base_fee = from_amount(query.base_fee)
         """That of the next block, if gas isn't free."""
+        changes = [RuleChange.from_item(rlp.decode(each)) for each in query.upcoming]
+        self._upcoming: Final[dict[int | None, RuleChange]] = {
+            each.block: each for each in changes
+        }
         self._gas_left = CALL_GAS_MAX
         self._bytes_left = SIMULATED_BYTES_MAX
 
@@ -184,6 +191,7 @@ class _Simulation:
             blob_base_fee=BLOB_BASE_FEE_MIN,
             precompiles=None,
         )
+        block = self._with_due_change(block, planned.overrides.block.number)
         block = override(self.journal, block, planned.overrides)
         if self.journal.history:
             self.journal.history.advance(block.number)
@@ -197,6 +205,23 @@ class _Simulation:
         self._hashes[block.number] = header.hash
         self._base_fee = next_base_fee(block.base_fee, header.gas_used, block.header_gas_limit)
         return SimulatedBlock(header.encode(), tuple(calls))
+
+    def _with_due_change(self, block: BlockContext, number: int | None) -> BlockContext:
+        """Apply the change of rules that is recorded for a block number, if there is one."""
+        change = self._upcoming.get(number)
+        if change is None:
+            return block
+        fork = change.fork or block.fork
+        shard_count = self._query.environment.shard_count or self._query.shard_count
+        return block._replace(
+            fork=fork,
+            gas_limit=change.gas_limit or block.gas_limit,
+            cluster_gas_limit=Gas(
+                shard_count * (change.gas_limit or 0) or block.cluster_gas_limit
+            ),
+            coinbase=change.coinbase or block.coinbase,
+            history_since=block.history_since or (0 if fork == "cancun" else change.block),
+        )
 
     def _call(self, planned: PlannedCall, block: BlockContext, gas_left: int) -> SimulatedCall:
         """Run a call, and keep its effects. Raises Refused."""

@@ -6,7 +6,8 @@ on its state before the block. The transaction that is wanted runs under the eye
 result as in its receipt. If the shard has been split since, the other half has a part of that state (`past_shard`).
 
 Only a transfer to another shard leaves something open: the block doesn't know the recipient, because the money
-arrived there later. Its home is asked what it was before the block.
+arrived there later. A tracer that shows accounts gets it from `transfer_parties`. For the others, and in a block that
+isn't a true one, its home is asked what it was before the block.
 
 A call is traced as if it were a transaction with the next nonce.
 """
@@ -23,6 +24,7 @@ from quarkparsec.calls.messages import ChainParameters, environment_in
 from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced
+from quarkparsec.calls.transfer_parties import TransferParties
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
@@ -41,7 +43,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.journal import Journal
 from quarkparsec.store import Reader
-from quarkparsec.types import Epoch, Gas, Hash32, Lane, Nonce, Recipient
+from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.traces import Trace, TraceCall, Traces, TraceTransactions
 
@@ -140,6 +142,12 @@ class _Replay:
         environment = environment_in(block, query.environment.shard_count)
         context = block_of(chain, reader, environment)
         self._draft: Final = BlockDraft(Journal(view, view.place), context)
+        self._parties: TransferParties | None = None
+        if block.rules and block.transfers and tracer_for(query.options).shows_accounts:
+            after = PastShards(
+                view_of(reader, query, epoch), epoch, query.environment.shard_count, ask
+            )
+            self._parties = TransferParties(block, context.fork, after, ask)
 
     def run(self) -> Iterator[Due]:
         """Run all transactions. Stops before each one."""
@@ -147,11 +155,15 @@ class _Replay:
             if self._out_of_time():
                 raise OutOfTime(TIMED_OUT)
             yield due
+            if self._parties and due.lane is Lane.TRANSFERS:
+                self._parties.pass_by(due.signed.transaction, due.signed.frame_key)
 
     def trace(self, position: int, due: Due) -> Trace:
-        """Trace the transaction that runs next. Leaves the state as it is."""
+        """Trace the transaction that runs next. Its own changes are undone."""
         transaction, frame_key, trial = due.signed
         journal, context = self._draft.journal, self._draft.context
+        if self._parties and due.lane is Lane.TRANSFERS:
+            self._parties.catch_up(journal, transaction)
         journal.begin_transaction(frame_key, transaction.named, self._borrowed(due))
         terms = check(journal, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
@@ -179,6 +191,8 @@ class _Replay:
         to = transaction.to
         if due.lane is not Lane.TRANSFERS or to is None or self._draft.journal.owns(frame_key):
             return due.borrowed
+        if self._parties:
+            return (self._parties.recipient(Address(to, frame_key)),)
         copy = self._shards.lend(Lend(to, frame_key, self._before))
         return (EntryCopy(to, b"") if copy.is_reference else copy,)
 

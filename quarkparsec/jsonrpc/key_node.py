@@ -83,8 +83,8 @@ class KeyNode:
         outcomes = iter(await self._cluster.submit(ours))
         return [next(outcomes) if refusal is None else refusal for refusal in refusals]
 
-    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
-        return await self._cluster.call(self._own(request), epoch)
+    async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
+        return await self._cluster.call(self._own(request), epoch, is_next=is_next)
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         return await self._cluster.estimate_gas(self._own(request), epoch)
@@ -103,8 +103,10 @@ class KeyNode:
         ]
         return await self._cluster.simulate(wanted._replace(blocks=tuple(blocks)), epoch)
 
-    async def trace_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
-        return await self._cluster.trace_call(self._own(request), epoch, options)
+    async def trace_call(
+        self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
+    ) -> Trace:
+        return await self._cluster.trace_call(self._own(request), epoch, options, is_next=is_next)
 
     # --- within
 

@@ -275,6 +275,9 @@ class Node(Protocol):
     def last_seen_head(self) -> RootBlock:
         """The last root block that the node has heard of. It is committed, but there may be later ones."""
 
+    async def next_timestamp(self) -> int:
+        """The time that the next block is expected to have. It is later than the head's."""
+
     def cluster_view(self) -> ClusterView:
         """The shards and slaves, as far as the node knows them now."""
 
@@ -342,14 +345,17 @@ class Node(Protocol):
 
     # --- execution
 
-    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
-        """The return data of a call. Raises ExecutionReverted, CallFailed or Rejected."""
+    async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
+        """The return data of a call. Raises ExecutionReverted, CallFailed or Rejected.
+
+        It runs on the state after the epoch, and sees that block, or with `is_next` the one after it.
+        """
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
-        """The lowest gas limit with which the call succeeds. Raises the same errors as `call`."""
+        """The lowest gas limit with which the call succeeds in the next block. Raises the same errors as `call`."""
 
     async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
-        """What a call accesses. Raises Rejected if it can't start."""
+        """What a call accesses in the next block. Raises Rejected if it can't start."""
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         """Run a simulation on the state after an epoch. Raises Rejected, often SimulationRefused."""
@@ -368,8 +374,10 @@ class Node(Protocol):
         Each shard's part is reported to `results` as it arrives. If that raises an error, the other shards stop.
         """
 
-    async def trace_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
-        """The trace of a call. Raises Rejected if it can't begin."""
+    async def trace_call(
+        self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
+    ) -> Trace:
+        """The trace of a call, which runs as in `call`. Raises Rejected if it can't begin."""
 
 
 class Operator(Node, Protocol):
@@ -394,9 +402,6 @@ class DevApi(Node, Protocol):
     @property
     def turn_to_sign(self) -> AbstractAsyncContextManager[None]:
         """Held from the choice of a nonce until the pool has the transaction, so that no nonce is chosen twice."""
-
-    async def next_timestamp(self) -> int:
-        """The time that a block would have if it were made now."""
 
     async def order(self, order: Order) -> int:
         """Let the master carry out an order, and return its result. Raises Rejected."""

@@ -42,6 +42,8 @@ class Simulate(AtKey, frozen=True, rename={"environment": "upon"}):
     """Whether nonces and fees must be right, as in a transaction."""
     traces_transfers: bool
     """Whether there is a log for each payment."""
+    upcoming: tuple[bytes, ...] = ()
+    """The encoded changes of rules that are recorded for blocks after the first one."""
 
 
 class SimulatedCall(msgspec.Struct, frozen=True, array_like=True):

@@ -6,11 +6,16 @@ passes it on without reading it.
 
 from __future__ import annotations
 
+from typing import Final
+
 import msgspec
 
 from quarkparsec.limits import TRACE_TIME_MS_MAX
 from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import AtKey, BlockEnvironment, BusMessage, UnsignedCall
+
+REPLAY_PARTS: Final = ("trace", "stateDiff", "vmTrace")
+"""What trace_replayTransaction can show, by Parity's names."""
 
 
 class CallFilter(msgspec.Struct, frozen=True):
@@ -49,6 +54,8 @@ class TraceOptions(msgspec.Struct, frozen=True):
     time_ms: int = TRACE_TIME_MS_MAX
     calls: CallFilter = CallFilter()
     """What a search looks for. Other calls never leave the sandbox."""
+    parts: frozenset[str] = frozenset()
+    """What a replay shows: some of REPLAY_PARTS."""
 
 
 class PastBlock(msgspec.Struct, frozen=True, array_like=True):

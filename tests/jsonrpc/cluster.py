@@ -7,7 +7,7 @@ cumulative gas, summaries, lookups) is computed from that by the code of the cha
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext
 from typing import Any, NamedTuple
 
@@ -23,7 +23,7 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
+from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
@@ -53,18 +53,14 @@ from quarkparsec.queries.table import (
 )
 from quarkparsec.root.health import NOBODY
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.state.account import Account
-from quarkparsec.state.place import Place
-from quarkparsec.state.proof import Proof
 from quarkparsec.types import (
     Address,
     Epoch,
     Fingerprint,
     Gas,
     Hash32,
-    Nonce,
     Recipient,
     ShardId,
     ShardKey,
@@ -78,7 +74,7 @@ from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 from tests.jsonrpc.headers import GWEI, SHARD_COUNT, root_block, shard_header
-from tests.state.words import new_account
+from tests.jsonrpc.memory_shard import MemoryShard
 
 CHAIN_ID = 20803
 ALICE = Wallet.from_key(keccak(b"alice"))
@@ -121,6 +117,7 @@ class MemoryCluster:
     client_version = "QuarkParsec/v0.1.0/test"
     first_rules = ChainRules(0, "prague", 30_000_000, 2**24, bytes(20))
     member_status = NOBODY
+    was_next = False
 
     def __init__(self) -> None:
         summaries = [
@@ -237,6 +234,9 @@ class MemoryCluster:
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
 
+    async def next_timestamp(self) -> int:
+        return self.head().header.timestamp + 1
+
     def cluster_view(self) -> ClusterView:
         shards = [
             ShardStatus(
@@ -254,7 +254,7 @@ class MemoryCluster:
         return ClusterView(tuple(shards), slaves, "master-0", self.member_status, 1, self.trouble)
 
     async def request(self, query: Query[Any, Result]) -> Result:
-        shard: Any = _Shard(self, getattr(query, "shard_id", None))
+        shard: Any = MemoryShard(self, getattr(query, "shard_id", None))
         asked = decode_query(encode_query(query))
         return read_response(query, encode_response(asked, shard))
 
@@ -352,8 +352,9 @@ class MemoryCluster:
         account = self.accounts.get(recipient)
         return Address(recipient, account.shard_key if account else home_key(recipient))
 
-    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
+    async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         self.calls.append((request, epoch))
+        self.was_next = is_next
         if isinstance(self.outcome, Exception):
             raise self.outcome
         return self.outcome
@@ -388,139 +389,12 @@ class MemoryCluster:
         results.add(len(mined) * len(orjson.dumps(self.trace)))
         return [Trace(transaction_hash, orjson.dumps(self.trace)) for transaction_hash, _ in mined]
 
-    async def trace_call(self, request: CallMessage, epoch: Epoch, options: TraceOptions) -> Trace:
-        await self.call(request, epoch)
+    async def trace_call(
+        self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
+    ) -> Trace:
+        await self.call(request, epoch, is_next=is_next)
         self.traced.append(options)
         return Trace(b"", orjson.dumps(self.trace))
-
-
-class _Shard:
-    """What a MemoryCluster's dicts have for a query; as `queries.shard.Shard`."""
-
-    def __init__(self, cluster: MemoryCluster, shard_id: ShardId | None) -> None:
-        self._cluster = cluster
-        self._shard_id = shard_id
-
-    def view(self, epoch: Epoch | None = None) -> _State:
-        return _State(self._cluster)
-
-    def blocks(self) -> _Blocks:
-        assert self._shard_id is not None
-        return _Blocks(self._cluster, self._shard_id)
-
-    def shows_code_to_all(self, _: Recipient) -> bool:
-        return self._cluster.any_key
-
-    def oldest_state(self) -> int:
-        return self._cluster.oldest_state
-
-    def pending_nonce(self, sender: Recipient) -> Nonce:
-        account = self._cluster.accounts.get(sender)
-        waiting = [entry for entry in self._cluster.waiting.values() if entry.sender == sender]
-        return Nonce((account.nonce if account else 0) + len(waiting))
-
-    def pool(self) -> _Pool:
-        return _Pool(self._cluster, self._shard_id)
-
-    def prove(self, recipient: Recipient, slots: Sequence[Slot], epoch: Epoch | None) -> Proof:
-        if epoch is not None and epoch < self._cluster.oldest_state:
-            raise PrunedHistory(f"the state of block {epoch} is no longer kept")
-        words = [(self._cluster.slots.get((recipient, slot), 0), [b"\xc0"]) for slot in slots]
-        return Proof(self._cluster.accounts.get(recipient), [b"\xc1\x80"], words)
-
-
-class _Pool:
-    """As `shard.txpool.pool.Pool`. Transactions after a gap in the nonces are queued."""
-
-    def __init__(self, cluster: MemoryCluster, shard_id: ShardId | None) -> None:
-        self._cluster = cluster
-        waiting = (decode_transaction(entry.raw) for entry in cluster.waiting.values())
-        self._waiting = [
-            Waiting(each)
-            for each in waiting
-            if shard_of(home_key(each.sender), SHARD_COUNT) == shard_id
-        ]
-
-    def __len__(self) -> int:
-        return len(self._waiting)
-
-    def __iter__(self) -> Iterator[Waiting]:
-        return iter(self._waiting)
-
-    def count_queued(self) -> int:
-        return sum(map(self.is_queued, self))
-
-    def is_queued(self, item: Waiting) -> bool:
-        nonces = {each.transaction.nonce for each in self._waiting}
-        account = self._cluster.accounts.get(item.transaction.sender)
-        first = account.nonce if account else 0
-        return not nonces.issuperset(range(first, item.transaction.nonce))
-
-
-class Waiting(NamedTuple):
-    """As `shard.txpool.pooled.Pooled`."""
-
-    transaction: Transaction
-
-
-class _State:
-    """As `state.view.StateView`."""
-
-    place = Place(ShardId(0), SHARD_COUNT)
-
-    def __init__(self, cluster: MemoryCluster) -> None:
-        self._cluster = cluster
-
-    def holder(self, recipient: Recipient, _: ShardKey | None) -> Recipient:
-        return recipient
-
-    def account(self, recipient: Recipient, _: ShardKey | None = None) -> Account | None:
-        account, code = self._cluster.accounts.get(recipient), self._cluster.codes.get(recipient)
-        if code is None:
-            return account
-        contract = account or new_account(home_key(recipient), Wei(0))
-        return contract._replace(code_hash=keccak(code), storage_root=Hash32(bytes(32)))
-
-    def code(self, code_hash: Hash32) -> bytes:
-        return next(code for code in self._cluster.codes.values() if keccak(code) == code_hash)
-
-    def storage(self, recipient: Recipient, slot: Slot) -> int:
-        return self._cluster.slots.get((recipient, slot), 0)
-
-    def changes(self, _: Recipient, epochs: range, count: int, *, newest: bool) -> list[int]:
-        """Every epoch changes every account."""
-        return list(epochs[-count:] if newest else epochs[:count])
-
-
-class _Blocks:
-    """As `shard.blocks.store.BlockStore`."""
-
-    def __init__(self, cluster: MemoryCluster, shard_id: ShardId) -> None:
-        self._cluster = cluster
-        self._shard_id = shard_id
-
-    def block(self, epoch: Epoch) -> ShardBlock:
-        return self._cluster.blocks[BlockId(self._shard_id, epoch)]
-
-    def entries(self, epoch: Epoch) -> list[BodyEntry]:
-        return list(self.block(epoch).entries)
-
-    def transactions(self, epoch: Epoch) -> list[StoredTransaction]:
-        return [
-            StoredTransaction(one.entry, one.receipt.encode_stored(), one.first_log_index)
-            for one in self._cluster.mined.values()
-            if one.block == (self._shard_id, epoch)
-        ]
-
-    def place_of(self, fingerprint: Fingerprint) -> TransactionPlace | None:
-        order = self.block(fingerprint.epoch).serial_order
-        for position, _ in enumerate(self.transactions(fingerprint.epoch)):
-            if order.turn(position).fingerprint == fingerprint:
-                return TransactionPlace(fingerprint.epoch, position)
-        return None
-
-    def transaction(self, place: TransactionPlace) -> StoredTransaction:
-        return self.transactions(place.epoch)[place.position]
 
 
 class Door:

@@ -34,9 +34,6 @@ class OwnedCluster(MemoryCluster):
     async def settings(self) -> Settings:
         return self.present
 
-    async def next_timestamp(self) -> int:
-        return self.head().header.timestamp + 1
-
     async def until_mined(self, transaction_hash: Hash32) -> None:
         self.awaited.append(transaction_hash)
 

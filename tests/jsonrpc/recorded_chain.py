@@ -56,8 +56,8 @@ class _Chain(MemoryCluster):
                 store.write({epoch_key(ROOT, number): keccak(header)}, sync=False)
         self._calls = RemoteCalls(router)  # type: ignore[arg-type]
 
-    async def call(self, request: CallMessage, epoch: Epoch) -> bytes:
-        return await self._calls.call(request, epoch)
+    async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
+        return await self._calls.call(request, epoch, is_next=is_next)
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         return await self._calls.estimate_gas(request, epoch)
@@ -78,7 +78,11 @@ class _Router:
         self.root = self.slaves = self
         self.cluster: Final = ClusterInMemory(genesis, first_stores(genesis))
         self._blocks: Final = {block.number: block for block in blocks}
-        self._genesis: Final = genesis
+        self.genesis: Final = genesis
+
+    @property
+    def number(self) -> Epoch:
+        return max(self._blocks)
 
     def head(self) -> _Router:
         return self
@@ -90,7 +94,7 @@ class _Router:
         return await attempt()
 
     async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
-        placement = Placement(self._genesis)
+        placement = Placement(self.genesis)
         return [
             placement.key_of_call(
                 call.to,
@@ -111,7 +115,7 @@ class _Router:
         return answer
 
     def _locate(self, recipient: Recipient) -> Location:
-        key = self._genesis.key_of_contract(recipient)
+        key = self.genesis.key_of_contract(recipient)
         return Location(home_key(recipient) if key is None else key, key is not None)
 
 

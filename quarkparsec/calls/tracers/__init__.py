@@ -12,5 +12,6 @@ call_tree       the calls of an execution. Several tracers only differ in how th
   otterscan       the answers of ots_*
 prestate        prestateTracer: the accounts that were used, and what has changed
 steps           the struct logger: every instruction; opcode_names
+replay          the answer of trace_replayTransaction: calls, changes, and instructions (vm_trace)
 table           the tracers by name
 """

@@ -84,6 +84,13 @@ class ParityCalls(FlatCalls):
             yield view
 
 
+class UnplacedCalls(ParityCalls):
+    """The same without the block and the transaction, as a replay shows them."""
+
+    def result(self, traced: Traced, before: Journal) -> Any:
+        return list(self._views(self.root(traced), []))
+
+
 def _view(call: CallNode) -> dict[str, Any]:
     if call.kind == SELFDESTRUCT:
         action = {

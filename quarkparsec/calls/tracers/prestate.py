@@ -54,6 +54,8 @@ class Seen(NamedTuple):
 class Prestate(Tracer):
     """Shows accounts before and after the transaction."""
 
+    shows_accounts = True
+
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(options)
         self._accesses = SeenKeys(set())
@@ -129,6 +131,33 @@ class Prestate(Tracer):
                 if name == "storage" or getattr(new, name) != getattr(old, name)
             }
         return {"post": after, "pre": before}
+
+
+class StateDiff(Prestate):
+    """Shows what the transaction has changed, as Parity does: "+" is new, "-" gone, "*" changed and "=" the same."""
+
+    def result(self, traced: Traced, before: Journal) -> Any:
+        pairs = ((who, old, self._after.get(who, old)) for who, old in self._seen(before).items())
+        return {data(who): _account_diff(old, new) for who, old, new in pairs if old != new}
+
+
+def _account_diff(old: Seen, new: Seen) -> dict[str, Any]:
+    def delta(was: str, now: str) -> Any:
+        if old.is_empty:
+            return {"+": now}
+        if new.is_empty:
+            return {"-": was}
+        return "=" if was == now else {"*": {"from": was, "to": now}}
+
+    before, after = _words_view(old.storage), _words_view(new.storage)
+    return {
+        "balance": delta(quantity(old.balance), quantity(new.balance)),
+        "nonce": delta(quantity(old.nonce), quantity(new.nonce)),
+        "code": delta(data(old.code), data(new.code)),
+        "storage": {
+            slot: delta(word, after[slot]) for slot, word in before.items() if word != after[slot]
+        },
+    }
 
 
 def _tolerate_missing(journal: Journal) -> None:

@@ -9,6 +9,7 @@ from quarkparsec.calls.tracers.call_tracer import CallTracer
 from quarkparsec.calls.tracers.flat_calls import FlatCalls, ParityCalls
 from quarkparsec.calls.tracers.otterscan import CallList, HasCall, Operations, RevertData
 from quarkparsec.calls.tracers.prestate import Prestate
+from quarkparsec.calls.tracers.replay import Replay
 from quarkparsec.calls.tracers.selectors import Selectors
 from quarkparsec.calls.tracers.steps import Steps
 from quarkparsec.calls.tracers.tracer import Tracer
@@ -23,6 +24,7 @@ TRACERS: Final[Mapping[str, type[Tracer]]] = {
     "4byteTracer": Selectors,
     "noopTracer": Tracer,
     "parityCalls": ParityCalls,
+    "parityReplay": Replay,
     "otsCalls": CallList,
     "otsHasCall": HasCall,
     "otsOperations": Operations,

@@ -34,6 +34,8 @@ class Tracer:
     """Watches a transaction, and then shows it. This one is noopTracer: it takes no interest in anything."""
 
     sees_steps = False
+    shows_accounts = False
+    """Whether it shows balances and nonces. Some of them take extra work (`calls.transfer_parties`)."""
 
     def __init__(self, options: TraceOptions) -> None:
         self.options: Final = options

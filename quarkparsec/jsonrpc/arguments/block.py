@@ -1,7 +1,8 @@
 """References to blocks: a tag, a number, a hash, or an object with a number or a hash (EIP-1898).
 
-Every committed block is final, so `latest`, `safe` and `finalized` are the same block. `pending` is that block, too,
-except for the next nonce of a sender, which comes from the pool. `earliest` is the genesis block.
+Every committed block is final, so `latest`, `safe` and `finalized` are the same block. `earliest` is the genesis
+block. `pending` is the next block (`next_block`). It is empty, so its state is that of the latest one; only the next
+nonce of a sender comes from the pool.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
+from quarkparsec.jsonrpc.next_block import block_after
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.types import Epoch, Hash32
@@ -68,7 +70,7 @@ BLOCK: Final = Argument("block", parse_block, Tag.LATEST)
 
 
 async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
-    """The epoch of a block. Raises RpcError with geth's message if the block doesn't exist."""
+    """The committed epoch with a block's state. Raises RpcError with geth's message if there is no such block."""
     if type(block) is int:
         if not is_committed(node, block):
             raise RpcError(SERVER_ERROR, "header not found")
@@ -83,6 +85,9 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
 
 async def find_block(node: Node, block: BlockReference) -> RootBlock | None:
     """The block, or None if it doesn't exist."""
+    if block is Tag.PENDING:
+        timestamp = await node.next_timestamp()
+        return block_after(node.head(), node.first_rules, timestamp)
     if isinstance(block, Tag):
         return node.head()
     if isinstance(block, bytes):

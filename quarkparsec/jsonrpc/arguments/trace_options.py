@@ -17,7 +17,7 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.limits import TRACE_TIME_MS_MAX
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
-from quarkparsec.wire.traces import TraceOptions
+from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 
 TRACERS: Final = (
     "callTracer",
@@ -132,3 +132,10 @@ def _time_ms(duration: object) -> int:
     parts = _PART.findall(str(duration))
     time_ms = sum(float(count) * _UNITS_MS[unit] for count, unit in parts)
     return int(min(time_ms, TRACE_TIME_MS_MAX))
+
+
+def parse_replay_parts(value: object) -> TraceOptions:
+    """Read the list of what a replay shows. Raises InvalidInput."""
+    if type(value) is not list or not all(each in REPLAY_PARTS for each in value):
+        raise InvalidInput(f"expected a list with some of {', '.join(REPLAY_PARTS)}")
+    return TraceOptions(tracer="parityReplay", parts=frozenset(value))

@@ -17,6 +17,7 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BLOCK,
     BlockReference,
+    Tag,
     find_block,
     parse_height,
     resolve_epoch,
@@ -56,7 +57,8 @@ async def trace_call(
 ) -> orjson.Fragment:
     """The same for a call in the state after a block."""
     request = check_call(node, client, wanted, options.accounts, options.block)
-    trace = await node.trace_call(request, await resolve_epoch(node, block), options.trace)
+    epoch = await resolve_epoch(node, block)
+    trace = await node.trace_call(request, epoch, options.trace, is_next=block is Tag.PENDING)
     return orjson.Fragment(trace.json)
 
 

@@ -37,6 +37,7 @@ from quarkparsec.jsonrpc.views.cluster import (
     shard_block_view,
     shard_key_view,
 )
+from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.queries.blocks import MinedTransaction, ReadBlock
@@ -60,6 +61,12 @@ async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str
         return None
     shard_block = await node.request(ReadBlock(ShardId(shard_id), block.number))
     return shard_block_view(ShardId(shard_id), shard_block)
+
+
+async def get_rules(node: Node, which: BlockReference) -> dict[str, Any] | None:
+    """The fork, gas limits and coinbase of a block, and their upcoming changes; null if there is no such block."""
+    block = await find_block(node, which)
+    return None if block is None else rules_view(block, node.first_rules)
 
 
 async def get_balance(node: Node, address: Address, block: BlockReference) -> str:
@@ -130,6 +137,7 @@ METHODS: Final = (
         (Argument("shard id", parse_count), Argument("epoch", parse_height, Tag.LATEST)),
         Cost.BLOCK,
     ),
+    Method("qp_getRules", get_rules, (BLOCK,), Cost.LOOKUP),
     Method("qp_getBalance", get_balance, (_ADDRESS, BLOCK), Cost.LOOKUP),
     Method("qp_getTransactionCount", get_transaction_count, (_ADDRESS, BLOCK), Cost.LOOKUP),
     Method("qp_getAddress", get_address, (Argument("recipient", parse_recipient),), Cost.LOOKUP),

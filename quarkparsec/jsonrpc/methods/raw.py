@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.receipt import in_one_block
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
@@ -13,6 +13,7 @@ from quarkparsec.jsonrpc.arguments.block import BlockReference, find_block, pars
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
 from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.methods.eth.transactions import get_raw_transaction_by_hash
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.jsonrpc.views.raw import raw_block
@@ -47,10 +48,7 @@ async def get_raw_receipts(node: Node, which: BlockReference) -> list[str]:
 
 async def get_raw_transaction(node: Node, wanted: Hash32) -> str:
     """A signed transaction as it was sent, committed or still in the pool; "0x" if it is unknown."""
-    found = await node.find_transaction(wanted)
-    if found is None:
-        return "0x"
-    return data(found.raw if isinstance(found, BodyEntry) else found.entry.raw)
+    return await get_raw_transaction_by_hash(node, wanted) or "0x"
 
 
 async def _block(node: Node, which: BlockReference) -> RootBlock:

@@ -12,6 +12,7 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BlockReference, find_block, parse_block
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
 from quarkparsec.jsonrpc.arguments.trace_filter import TraceFilter, parse_trace_filter
+from quarkparsec.jsonrpc.arguments.trace_options import parse_replay_parts
 from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
@@ -22,6 +23,7 @@ from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import Trace, TraceOptions
 
 _CALLS: Final = TraceOptions(tracer="parityCalls")
+_PARTS: Final = Argument("trace types", parse_replay_parts)
 
 _OPENING: Final = b'{"action":'
 """Each call begins like this, and nothing else does. So calls can be counted without parsing them."""
@@ -66,6 +68,33 @@ async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> orjso
     return _listed(found[wanted.after : stop])
 
 
+async def replay_transaction(
+    node: Node, client: Client, wanted: Hash32, options: TraceOptions
+) -> orjson.Fragment | None:
+    """A transaction's output, and its calls, changes or steps; null if it is unknown."""
+    trace = await find_trace(node, client, wanted, options)
+    return None if trace is None else orjson.Fragment(trace.json)
+
+
+async def replay_block(
+    node: Node, client: Client, which: BlockReference, options: TraceOptions
+) -> orjson.Fragment | None:
+    """The same for all transactions in a block, each with its hash; null if there is no such block."""
+    block = await find_block(node, which)
+    if block is None:
+        return None
+    traces = await traces_of_block(node, client, block, options)
+    return _listed(list(map(_with_hash, traces)))
+
+
+def _with_hash(trace: Trace) -> bytes:
+    """A trace that is an object, with one more member."""
+    return b'{"transactionHash":"0x%b",%b' % (
+        trace.transaction_hash.hex().encode(),
+        trace.json[1:],
+    )
+
+
 def _calls(trace: Trace) -> list[bytes]:
     """The calls of a trace, each without the comma or bracket after it."""
     return [_OPENING + rest[:-1] for rest in trace.json.split(_OPENING)[1:]]
@@ -94,6 +123,20 @@ METHODS: Final = (
         "trace_filter",
         trace_filter,
         (Argument("filter", parse_trace_filter),),
+        Cost.TRACE,
+        sees_client=True,
+    ),
+    Method(
+        "trace_replayTransaction",
+        replay_transaction,
+        (Argument("transaction hash", parse_hash), _PARTS),
+        Cost.TRACE,
+        sees_client=True,
+    ),
+    Method(
+        "trace_replayBlockTransactions",
+        replay_block,
+        (Argument("block", parse_block), _PARTS),
         Cost.TRACE,
         sees_client=True,
     ),

@@ -38,6 +38,7 @@ from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
 from quarkparsec.jsonrpc.arguments.trace_options import (
     TRACERS,
     parse_call_trace_options,
+    parse_replay_parts,
     parse_trace_options,
 )
 from quarkparsec.jsonrpc.schemas.notation import (
@@ -62,6 +63,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     record,
     word,
 )
+from quarkparsec.wire.traces import REPLAY_PARTS
 
 _COUNT: Final = any_of(QUANTITY, {"type": "integer", "minimum": 0})
 _HEIGHT: Final = component("BlockNumberOrTag")
@@ -192,6 +194,7 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
             stateOverrides=component("StateOverrides"),
             blockOverrides=component("BlockOverrides"),
         ),
+        parse_replay_parts: list_of(word(*REPLAY_PARTS)),
         parse_text: TEXT,
         parse_json: ANYTHING,
     }

@@ -144,6 +144,8 @@ _LOG: Final = record(
     }
 )
 
+_SHARD_STEPS: Final = {"shardId": QUANTITY, "shardProof": list_of(DATA), "shardHeader": DATA}
+
 _PROOF: Final = record(
     {
         "address": RECIPIENT,
@@ -155,7 +157,15 @@ _PROOF: Final = record(
         "storageProof": list_of(
             record({"key": any_of(QUANTITY, HASH), "value": QUANTITY, "proof": list_of(DATA)})
         ),
-    }
+    },
+    {
+        "blockNumber": QUANTITY,
+        "blockHash": HASH,
+        "shardCount": QUANTITY,
+        "shardCountProof": list_of(list_of(DATA)),
+        **_SHARD_STEPS,
+        "home": or_null(record({**_SHARD_STEPS, "accountProof": list_of(DATA)})),
+    },
 )
 
 _FEE_HISTORY: Final = record(

@@ -16,6 +16,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     RECIPIENT,
     TEXT,
     list_of,
+    map_of,
     or_null,
     record,
 )
@@ -28,6 +29,18 @@ BLOCK_TRACES: Final = list_of(record({"txHash": HASH, "result": TRACE}))
 FLAT_CALLS: Final = list_of(
     {"type": "object", "required": ["type", "action", "subtraces", "traceAddress"]}
 )
+
+_REPLAYED: Final = {
+    "output": DATA,
+    "trace": FLAT_CALLS,
+    "stateDiff": or_null(
+        map_of({"type": "object", "required": ["balance", "nonce", "code", "storage"]})
+    ),
+    "vmTrace": or_null(record({"code": DATA, "ops": list_of({"type": "object"})})),
+}
+
+REPLAY: Final = record(_REPLAYED)
+BLOCK_REPLAYS: Final = list_of(record({**_REPLAYED, "transactionHash": HASH}))
 
 _PARTIES: Final = {"from": RECIPIENT, "to": RECIPIENT}
 

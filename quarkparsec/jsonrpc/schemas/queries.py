@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from typing import Final
 
+from quarkparsec.chain.fork import FORKS
 from quarkparsec.jsonrpc.schemas.chain import ACCESS_LIST, BLOCK_MEMBERS, LOG, TRANSACTION
 from quarkparsec.jsonrpc.schemas.notation import (
     BOOLEAN,
     DATA,
     HASH,
     INTEGER,
-    NULL,
     QUANTITY,
     RECIPIENT,
     TEXT,
     Schema,
     list_of,
     map_of,
+    or_null,
     record,
     word,
 )
@@ -36,7 +37,7 @@ _CALL: Final = record(
 
 SIMULATED_BLOCK: Final = record({**BLOCK_MEMBERS, "calls": list_of(_CALL)})
 
-_RULES: Final = record(
+_FORK: Final = record(
     {
         "activationTime": INTEGER,
         "blobSchedule": record(
@@ -49,7 +50,23 @@ _RULES: Final = record(
     }
 )
 
-CONFIG: Final = record({"current": _RULES, "next": NULL, "last": NULL})
+CONFIG: Final = record({"current": _FORK, "next": or_null(_FORK), "last": or_null(_FORK)})
+
+_VALUES: Final = {
+    "fork": word(*FORKS),
+    "gasLimit": QUANTITY,
+    "transactionGasLimit": QUANTITY,
+    "coinbase": RECIPIENT,
+}
+
+RULES: Final = record(
+    {
+        "since": QUANTITY,
+        "trueBlocks": BOOLEAN,
+        **_VALUES,
+        "upcoming": list_of(record({"atBlock": QUANTITY}, _VALUES)),
+    }
+)
 
 _KEPT: Final = record(
     {"disabled": BOOLEAN, "oldestBlock": QUANTITY},

@@ -33,6 +33,7 @@ async def node_info(dev_api: DevApi) -> dict[str, Any]:
     """The latest block, and what the next one will be like."""
     head = dev_api.head()
     header, base_fee = head.header, quantity(base_fee_after(head))
+    rules = head.next_rules or dev_api.first_rules
     return {
         "currentBlockNumber": quantity(head.number),
         "currentBlockTimestamp": header.timestamp,
@@ -41,7 +42,7 @@ async def node_info(dev_api: DevApi) -> dict[str, Any]:
         "environment": {
             "baseFee": base_fee,
             "chainId": dev_api.chain_id,
-            "gasLimit": quantity(header.gas_limit),
+            "gasLimit": quantity(rules.gas_limit * head.shard_count),
             "gasPrice": base_fee,
         },
         "forkConfig": {"forkUrl": None, "forkBlockNumber": None, "forkRetryBackoff": None},

@@ -29,7 +29,6 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
     parse_sending,
     parse_typed_data,
 )
-from quarkparsec.jsonrpc.methods.development.pending import in_next_block
 from quarkparsec.jsonrpc.methods.eth import transactions
 from quarkparsec.jsonrpc.node import CallFailed, DevApi
 from quarkparsec.queries.accounts import ReadCode, ReadPendingNonce
@@ -37,7 +36,6 @@ from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Hash32, Recipient, Wei
 from quarkparsec.wire.development import Impersonate
-from quarkparsec.wire.overrides import BlockOverrides, Overrides
 
 
 @cache
@@ -96,8 +94,7 @@ async def _complete(dev_api: DevApi, sending: Sending) -> bytes:
     head = dev_api.head()
     nonce, gas_limit = sending.nonce, sending.gas_limit
     if gas_limit is None:
-        overrides = Overrides(block=await in_next_block(dev_api, BlockOverrides()))
-        gas_limit = await dev_api.estimate_gas(request._replace(overrides=overrides), head.number)
+        gas_limit = await dev_api.estimate_gas(request, head.number)
     if nonce is None:
         nonce = await dev_api.request(ReadPendingNonce(sender))
     tip, fee_cap = request.max_priority_fee_per_gas, request.max_fee_per_gas

@@ -7,12 +7,12 @@ from types import MappingProxyType
 from typing import Final
 
 from quarkparsec.jsonrpc.method import Method
-from quarkparsec.jsonrpc.methods.development import blocks, info, pending, signing, state
+from quarkparsec.jsonrpc.methods.development import blocks, info, signing, state
 
 DEVELOPMENT_METHODS: Final[Mapping[str, Method]] = MappingProxyType(
     {
         method.name: method
-        for namespace in (signing, pending, blocks, state, info)
+        for namespace in (signing, blocks, state, info)
         for method in namespace.METHODS
     }
 )

@@ -7,7 +7,7 @@ from typing import Any, Final
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, resolve_epoch
+from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_epoch
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.overrides import BLOCK_OVERRIDES, STATE_OVERRIDES
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -21,15 +21,16 @@ from quarkparsec.wire.overrides import Overrides
 async def call(
     node: Node, client: Client, wanted: CallObject, block: BlockReference, *overrides: Any
 ) -> str:
-    """The return data of a call in the state after a block."""
+    """The return data of a call in the state after a block; with "pending", in the next block."""
     request = check_call(node, client, wanted, *overrides)
-    return data(await node.call(request, await resolve_epoch(node, block)))
+    epoch = await resolve_epoch(node, block)
+    return data(await node.call(request, epoch, is_next=block is Tag.PENDING))
 
 
 async def estimate_gas(
     node: Node, client: Client, wanted: CallObject, block: BlockReference, *overrides: Any
 ) -> str:
-    """The lowest gas limit with which a transaction would succeed."""
+    """The lowest gas limit with which a transaction would succeed in the next block."""
     request = check_call(node, client, wanted, *overrides)
     if request.to is None and not request.data:
         raise RpcError(SERVER_ERROR, "contract creation without any data provided")
@@ -39,7 +40,7 @@ async def estimate_gas(
 async def create_access_list(
     node: Node, client: Client, wanted: CallObject, block: BlockReference, *overrides: Any
 ) -> dict[str, Any]:
-    """The accounts and slots that a transaction uses, and its gas if they are in its access list."""
+    """The accounts and slots that a transaction would use in the next block, and its gas if it lists them."""
     request = check_call(node, client, wanted, *overrides)
     found = await node.list_accesses(request, await resolve_epoch(node, block))
     view = {"accessList": access_list_view(found.access_list), "gasUsed": quantity(found.gas_used)}
@@ -68,18 +69,16 @@ ARGUMENTS: Final = (
     BLOCK_OVERRIDES,
 )
 
-CALL: Final = Method(
-    "eth_call",
-    call,
-    ARGUMENTS,
-    Cost.EXECUTION,
-    fast_path.outputs,
-    sees_client=True,
-    many=fast_path.SIZES,
-)
-
 METHODS: Final = (
-    CALL,
+    Method(
+        "eth_call",
+        call,
+        ARGUMENTS,
+        Cost.EXECUTION,
+        fast_path.outputs,
+        sees_client=True,
+        many=fast_path.SIZES,
+    ),
     Method("eth_estimateGas", estimate_gas, ARGUMENTS, Cost.EXECUTION, sees_client=True),
     Method(
         "eth_createAccessList", create_access_list, ARGUMENTS, Cost.EXECUTION, sees_client=True

@@ -30,8 +30,9 @@ async def accounts(_node: Node) -> list[str]:
 
 
 async def coinbase(node: Node) -> str:
-    """The account that receives the priority fees."""
-    return data(node.head().header.coinbase)
+    """The account that receives the priority fees of the next block."""
+    head = node.head()
+    return data((head.next_rules or head.header).coinbase)
 
 
 METHODS: Final = (

@@ -1,21 +1,24 @@
 """eth_config and eth_capabilities: which rules the chain follows, and which blocks and states the node has.
 
-All rules apply from the first block on, so there is no next fork, and the fork id is that of the genesis block
-(EIP-2124, EIP-7910).
+Forks begin at blocks, not at times. So the fork id sums up the genesis block and the numbers of these blocks, as for
+Ethereum's early forks (EIP-2124), and a scheduled fork has no real time yet (EIP-7910). Other
+changes of rules aren't forks.
 """
 
 from __future__ import annotations
 
 import zlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import PRECOMPILES, Fork
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.blocks import ReadOldestState
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Epoch, Hash32, ShardId
 
 _PRECOMPILE_NAMES: Final = (
     "ECREC",
@@ -46,25 +49,62 @@ _BLOB_FEE_FRACTIONS: Final[Mapping[Fork, int]] = {
 }
 """How slowly the blob base fee would follow the demand, if there were blobs (EIP-4844, EIP-7691)."""
 
+_HISTORY_CONTRACT: Final = "0x0000f90827f1c53a10cb7a02335b175320002935"
+
+TIME_UNKNOWN: Final = 2**53 - 1
+"""The `activationTime` of a scheduled fork. Clients need a number, and must not take the fork for active. This is the
+greatest one that JavaScript reads exactly."""
+
 
 async def config(node: Node) -> dict[str, Any]:
-    """The rules of the chain: its fork, and the precompiled contracts (EIP-7910)."""
+    """The present fork and the scheduled ones, with their precompiled and system contracts (EIP-7910)."""
+    head = node.head()
     (genesis,) = await node.root_blocks([Epoch(0)])
-    fork = (node.head().rules or node.first_rules).fork
-    precompiles = map(data, sorted(PRECOMPILES[fork]))
-    current = {
-        "activationTime": 0,
+    rules, starts = head.rules or node.first_rules, await _fork_blocks(node, head)
+    numbers = [block.number for block in starts]
+    time = starts[-1].header.timestamp if starts else 0
+    current = _fork_view(node, rules, genesis.hash, numbers, time)
+    scheduled = []
+    for change in head.upcoming:
+        before, rules = rules.fork, rules.changed(change)
+        if rules.fork != before:
+            numbers.append(change.block)
+            scheduled.append(_fork_view(node, rules, genesis.hash, numbers, TIME_UNKNOWN))
+    if not scheduled:
+        return {"current": current, "next": None, "last": None}
+    return {"current": current, "next": scheduled[0], "last": scheduled[-1]}
+
+
+async def _fork_blocks(node: Node, block: RootBlock) -> list[RootBlock]:
+    """The first block of each fork after that of the genesis file, up to a block, in ascending order."""
+    found: list[RootBlock] = []
+    while block.rules is not None and block.rules.fork != node.first_rules.fork:
+        since, fork = block.rules.since, block.rules.fork
+        block, first = await node.root_blocks([Epoch(since - 1), since])
+        if (block.rules or node.first_rules).fork != fork:
+            found.insert(0, first)
+    return found
+
+
+def _fork_view(
+    node: Node, rules: ChainRules, genesis_hash: Hash32, numbers: Sequence[int], time: int
+) -> dict[str, Any]:
+    """The fork of some rules. `numbers` are the first blocks of all forks up to it."""
+    history = genesis_hash + b"".join(number.to_bytes(8, "big") for number in numbers)
+    precompiles = map(data, sorted(PRECOMPILES[rules.fork]))
+    contracts = {"HISTORY_STORAGE_ADDRESS": _HISTORY_CONTRACT} if rules.history_since else {}
+    return {
+        "activationTime": time,
         "blobSchedule": {
-            "baseFeeUpdateFraction": _BLOB_FEE_FRACTIONS[fork],
+            "baseFeeUpdateFraction": _BLOB_FEE_FRACTIONS[rules.fork],
             "max": 0,
             "target": 0,
         },
         "chainId": quantity(node.chain_id),
-        "forkId": data(zlib.crc32(genesis.hash).to_bytes(4, "big")),
+        "forkId": data(zlib.crc32(history).to_bytes(4, "big")),
         "precompiles": dict(zip(_PRECOMPILE_NAMES, precompiles, strict=False)),
-        "systemContracts": {},
+        "systemContracts": contracts,
     }
-    return {"current": current, "next": None, "last": None}
 
 
 async def capabilities(node: Node) -> dict[str, Any]:

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.errors import PrunedHistory
 from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_epoch
@@ -15,17 +14,16 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
 from quarkparsec.jsonrpc.limits import STORAGE_VALUES_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.proofs import prove_at, prove_latest
 from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
 from quarkparsec.jsonrpc.views.proof import proof_view
 from quarkparsec.queries.accounts import (
-    Prove,
-    ProveBeforeSplit,
     ReadAccount,
     ReadCode,
     ReadPendingNonce,
     ReadStorage,
 )
-from quarkparsec.types import Epoch, Hash32, Recipient, Slot
+from quarkparsec.types import Recipient, Slot
 
 _ADDRESS: Final = Argument("address", parse_recipient)
 
@@ -82,33 +80,15 @@ async def get_proof(
     keys: tuple[ProofKey, ...],
     block: BlockReference,
 ) -> dict[str, Any]:
-    """Merkle proofs against the state root of the account's shard, for recent blocks."""
+    """Merkle proofs from the state root of a recent block to an account and some of its slots."""
     slots = tuple(key.slot for key in keys)
     client.pay(Cost.SEARCH * len(slots) + (0 if isinstance(block, Tag) else Cost.TRACE))
-    try:
-        epoch = await resolve_epoch(node, block)
-        if roots := await _roots_if_split(node, epoch):
-            proof = await node.request(ProveBeforeSplit(recipient, slots, epoch, roots=roots))
-        else:
-            proof = await node.request(Prove(recipient, slots, epoch))
-    except PrunedHistory:
-        if not isinstance(block, Tag):
-            raise
-        # The shard already has a later block that it can't undo, so that one is the latest.
-        proof = await node.request(Prove(recipient, slots))
-    return await node.render_view(len(keys), lambda: proof_view(recipient, keys, proof))
-
-
-async def _roots_if_split(node: Node, epoch: Epoch) -> tuple[Hash32, ...]:
-    """The state roots of all shards after an epoch, if some shard may be younger than its state."""
-    if epoch == node.head().number:
-        return ()
-    (root,) = await node.root_blocks([epoch])
-    if root.shard_count == node.head().shard_count and not any(
-        each.sweep for each in root.summaries
-    ):
-        return ()
-    return tuple([each.shard_header().state_root for each in root.summaries])
+    if isinstance(block, Tag):
+        proven = await prove_latest(node, recipient, slots)
+    else:
+        (found,) = await node.root_blocks([await resolve_epoch(node, block)])
+        proven = await prove_at(node, found, recipient, slots)
+    return await node.render_view(len(keys), lambda: proof_view(recipient, keys, proven))
 
 
 METHODS: Final = (

@@ -95,14 +95,34 @@ async def get_transaction_by_index(
 ) -> dict[str, Any] | None:
     """A transaction by its index in a block."""
     block = await find_block(node, which)
-    if block is None:
+    entry = await _entry_at(node, block, index)
+    if block is None or entry is None:
         return None
-    place = block.order.place(index)
-    if place is None:
+    return transaction_view(decode_transaction(entry.raw, entry.sender), mark(block), index)
+
+
+async def get_raw_transaction_by_hash(node: Node, wanted: Hash32) -> str | None:
+    """A signed transaction as it was sent, committed or still in the pool; null if it is unknown."""
+    found = await node.find_transaction(wanted)
+    if found is None:
+        return None
+    return data(found.raw if isinstance(found, BodyEntry) else found.entry.raw)
+
+
+async def get_raw_transaction_by_index(
+    node: Node, which: BlockReference, index: int
+) -> str | None:
+    """A signed transaction as it was sent, by its index in a block; null if there is none."""
+    entry = await _entry_at(node, await find_block(node, which), index)
+    return None if entry is None else data(entry.raw)
+
+
+async def _entry_at(node: Node, block: RootBlock | None, index: int) -> BodyEntry | None:
+    place = None if block is None else block.order.place(index)
+    if block is None or place is None:
         return None
     shard_id, position = place
-    entry = (await node.request(ReadEntries(shard_id, block.number)))[position]
-    return transaction_view(decode_transaction(entry.raw, entry.sender), mark(block), index)
+    return (await node.request(ReadEntries(shard_id, block.number)))[position]
 
 
 async def _receipt(node: Node, found: MinedTransaction | None) -> dict[str, Any] | None:
@@ -164,6 +184,19 @@ METHODS: Final = (
     Method(
         "eth_getTransactionByBlockNumberAndIndex",
         get_transaction_by_index,
+        (Argument("block", parse_height), _INDEX),
+        Cost.BLOCK,
+    ),
+    Method("eth_getRawTransactionByHash", get_raw_transaction_by_hash, (_HASH,), Cost.LOOKUP),
+    Method(
+        "eth_getRawTransactionByBlockHashAndIndex",
+        get_raw_transaction_by_index,
+        (Argument("block hash", parse_hash), _INDEX),
+        Cost.BLOCK,
+    ),
+    Method(
+        "eth_getRawTransactionByBlockNumberAndIndex",
+        get_raw_transaction_by_index,
         (Argument("block", parse_height), _INDEX),
         Cost.BLOCK,
     ),

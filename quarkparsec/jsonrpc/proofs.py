@@ -1,0 +1,151 @@
+"""Merkle proofs from a root header to an account (EIP-1186, and the steps before it).
+
+    state root ──▶ hash of the shard's block ──▶ its header ──▶ the shard's state root ──▶ account ──▶ slot
+
+That alone would let a node answer from any shard, and most shards have nothing of an account. So the number of shards
+is proved, too, which gives the account's home. If the account lives elsewhere, the home's reference to it is proved
+the same way (`state/visibility.py`).
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final, NamedTuple, Self
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.chain_ids import split_chain_id
+from quarkparsec.chain.commitments import root_state_leaves
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.errors import PrunedHistory, Unavailable
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.queries.accounts import Prove, ProveBeforeSplit
+from quarkparsec.state.proof import Proof
+from quarkparsec.trie.nodes import NodeCache
+from quarkparsec.trie.trie import Trie
+from quarkparsec.types import (
+    SHARD_KEY_BYTES,
+    Epoch,
+    Hash32,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Slot,
+    home_key,
+    shard_of,
+)
+
+ATTEMPTS_MAX: Final = 4
+"""Attempts at a proof of the latest state, while shards are ahead of the gateway with blocks too large to undo."""
+
+
+class Proven(NamedTuple):
+    """An account after a block."""
+
+    block: RootBlock
+    shard_id: ShardId
+    proof: Proof
+    home: Proof | None
+    """What the account's home has of it, if that is another shard."""
+
+
+class RootTrie:
+    """The trie under the state root of a root block."""
+
+    def __init__(self, block: RootBlock) -> None:
+        leaves = root_state_leaves(
+            block.summaries, block.fees_pending, block.supply, block.rules, block.upcoming
+        )
+        cache = NodeCache(2 * len(leaves))
+        root, nodes = Trie(lambda _: None, EMPTY_TRIE_ROOT, cache).update(leaves)
+        self._trie: Final = Trie(nodes.get, root, cache)
+        self.is_in_header: Final = root == block.header.state_root
+        """False for a block from before a migration, whose header commits to other leaves."""
+
+    def prove(self, shard_id: int) -> list[bytes]:
+        """The nodes that lead to the hash of a shard's block, or show that there is no such shard."""
+        return self._trie.prove(keccak(shard_id.to_bytes(SHARD_KEY_BYTES, "big")))
+
+
+class _AtHome(Prove, frozen=True, tag="Prove"):
+    """For a slave this is `Prove`. The gateway sends it to the account's home, wherever the account lives."""
+
+    @property
+    def place(self) -> ShardKey:
+        return home_key(self.recipient)
+
+    def under(self, key: ShardKey) -> Self:
+        return self
+
+
+class _AtHomeBeforeSplit(ProveBeforeSplit, frozen=True, tag="ProveBeforeSplit"):
+    """The same for `ProveBeforeSplit`."""
+
+    place = _AtHome.place  # type: ignore[assignment]
+    under = _AtHome.under  # type: ignore[assignment]
+
+
+async def prove_at(
+    node: Node, block: RootBlock, recipient: Recipient, slots: tuple[Slot, ...]
+) -> Proven:
+    """Prove an account and some of its slots after a block. Raises PrunedHistory, Rejected, Unavailable."""
+    epoch, roots = block.number, _roots_if_split(node, block)
+    query = Prove(recipient, slots, epoch)
+    home_query: Prove = _AtHome(recipient, (), epoch)
+    if roots:
+        query = ProveBeforeSplit(recipient, slots, epoch, roots=roots)
+        home_query = _AtHomeBeforeSplit(recipient, (), epoch, roots=roots)
+    proof = await node.request(query)
+    shard_id = _shard_of(node, block, recipient, proof)
+    is_away = _is_away(block, recipient, shard_id, proof)
+    return Proven(block, shard_id, proof, await node.request(home_query) if is_away else None)
+
+
+async def prove_latest(node: Node, recipient: Recipient, slots: tuple[Slot, ...]) -> Proven:
+    """The same after the latest block. Raises Rejected, Unavailable."""
+    for _ in range(ATTEMPTS_MAX):
+        first = node.head()
+        with suppress(PrunedHistory):
+            return await prove_at(node, first, recipient, slots)
+        # A shard already has a later block that it can't undo, so that one is the latest.
+        proof = await node.request(Prove(recipient, slots))
+        home = await node.request(_AtHome(recipient, ()))
+        epochs = range(node.head().number, first.number - 1, -1)
+        for block in await node.root_blocks(list(map(Epoch, epochs))):
+            shard_id = _shard_of(node, block, recipient, proof)
+            is_away = _is_away(block, recipient, shard_id, proof)
+            fits_home = _fits(block, shard_of(home_key(recipient), block.shard_count), home)
+            if _fits(block, shard_id, proof) and (fits_home or not is_away):
+                return Proven(block, shard_id, proof, home if is_away else None)
+    raise Unavailable("the shards change faster than they can be proved, try again in a moment")
+
+
+def _roots_if_split(node: Node, block: RootBlock) -> tuple[Hash32, ...]:
+    """The state roots of all shards after a block, if some shard may be younger than its state."""
+    head, is_swept = node.head(), not any(each.sweep for each in block.summaries)
+    if block.number == head.number or (is_swept and block.shard_count == head.shard_count):
+        return ()
+    return tuple([each.shard_header().state_root for each in block.summaries])
+
+
+def _shard_of(node: Node, block: RootBlock, recipient: Recipient, proof: Proof) -> ShardId:
+    """The shard that has made a proof: that of the key in the URL or the home, unless it is about a contract."""
+    (_, key), account = split_chain_id(node.chain_id), proof.account
+    asked = shard_of(home_key(recipient) if key is None else key, block.shard_count)
+    if account is None:
+        return asked
+    own = shard_of(account.shard_key, block.shard_count)
+    # Just after a split, two shards have the same state.
+    likely, other = (own, asked) if key is None or account.has_code else (asked, own)
+    return likely if _fits(block, likely, proof) else other
+
+
+def _is_away(block: RootBlock, recipient: Recipient, shard_id: ShardId, proof: Proof) -> bool:
+    return proof.account is not None and shard_id != shard_of(
+        home_key(recipient), block.shard_count
+    )
+
+
+def _fits(block: RootBlock, shard_id: ShardId, proof: Proof) -> bool:
+    """Whether a proof begins at a shard's state root."""
+    root = keccak(proof.nodes[0]) if proof.nodes else EMPTY_TRIE_ROOT
+    return root == block.summaries[shard_id].shard_header().state_root
