@@ -113,7 +113,10 @@ class RemoteReader:
         value = cache.get(name)
         if value is None:
             value = self._get(key) or b""
-            cache.put(name, value)
+            if (
+                value or cache is self._known.rows
+            ):  # a code that one shard lacks may be in the next one
+                cache.put(name, value)
         return value or None
 
     def _old_hash(self, key: bytes) -> bytes:

@@ -41,7 +41,9 @@ from quarkparsec.runners.validity import check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.state.account import Account
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.tables import code_key
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.borrowing import EntryCopy
@@ -142,12 +144,15 @@ class _Replay:
         environment = environment_in(block, query.environment.shard_count)
         context = block_of(chain, reader, environment)
         self._draft: Final = BlockDraft(Journal(view, view.place), context)
+        self._reader: Final = reader
+        self._after: PastShards | None = None
+        """The shards after the block, if the tracer shows accounts."""
         self._parties: TransferParties | None = None
-        if block.rules and block.transfers and tracer_for(query.options).shows_accounts:
-            after = PastShards(
-                view_of(reader, query, epoch), epoch, query.environment.shard_count, ask
-            )
-            self._parties = TransferParties(block, context.fork, after, ask)
+        if tracer_for(query.options).shows_accounts:
+            here = view_of(reader, query, epoch)
+            self._after = PastShards(here, epoch, query.environment.shard_count, ask)
+            if block.rules and block.transfers:
+                self._parties = TransferParties(block, context.fork, self._after, ask)
 
     def run(self) -> Iterator[Due]:
         """Run all transactions. Stops before each one."""
@@ -190,11 +195,21 @@ class _Replay:
         transaction, frame_key, _ = due.signed
         to = transaction.to
         if due.lane is not Lane.TRANSFERS or to is None or self._draft.journal.owns(frame_key):
-            return due.borrowed
+            return tuple(map(self._with_code, due.borrowed))
         if self._parties:
             return (self._parties.recipient(Address(to, frame_key)),)
         copy = self._shards.lend(Lend(to, frame_key, self._before))
         return (EntryCopy(to, b"") if copy.is_reference else copy,)
+
+    def _with_code(self, copy: EntryCopy) -> EntryCopy:
+        """A transaction that only reads a contract's balance doesn't borrow its code, but a tracer may show that."""
+        if self._after is None or copy.code or not copy.account:
+            return copy
+        account = Account.decode(copy.account)
+        if not account.has_code or self._reader.get(code_key(account.code_hash)):
+            return copy
+        query = Lend(copy.recipient, account.shard_key, self._block.number, with_code=True)
+        return replace(copy, code=self._after.lend(query).code)
 
 
 def _parties(block: ShardBlock, last: int | None) -> Iterator[Recipient]:

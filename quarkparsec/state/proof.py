@@ -50,7 +50,9 @@ def prove(
     cache = NodeCache(PROOF_CACHE_NODES_MAX)
     head, slots = read_head(snapshot), tuple(slots)
     then = then or head
-    earlier = {} if then.root == head.root else _undo(snapshot, cache, head.root, then, recipient)
+    # An account can be proved without its storage, which the sweep after a split may have deleted here.
+    holder = recipient if slots else None
+    earlier = {} if then.root == head.root else _undo(snapshot, cache, head.root, then, holder)
 
     def trie(prefix: bytes, root: Hash32) -> Trie:
         return Trie(
@@ -69,7 +71,7 @@ def prove(
 
 
 def _undo(
-    snapshot: Reader, cache: NodeCache, now: Hash32, then: StateHead, recipient: Recipient
+    snapshot: Reader, cache: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
 ) -> Batch:
     refusal = f"proofs for block {then.epoch} are no longer available"
     if changes_exceed(snapshot, then.epoch, PROOF_CHANGES_BYTES_MAX):

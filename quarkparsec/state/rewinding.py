@@ -59,10 +59,12 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
 
 
 def earlier_nodes(
-    reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, recipient: Recipient
+    reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
 ) -> Batch:
-    """Only those of the rows that belong to the account trie, or to the storage trie of one account."""
+    """Only those of the rows that belong to the account trie, or to the storage trie of at most one account."""
     _, values = _forget_changes(reader, then.epoch)
+    if recipient is None:
+        return _rewind_accounts(reader, nodes, now, then, values)
     leaves = _storage_leaves(values).get(recipient, {})
     storage = _rewind_storage(reader, nodes, recipient, leaves, values)
     return storage | _rewind_accounts(reader, nodes, now, then, values)

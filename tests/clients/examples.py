@@ -88,6 +88,9 @@ def _blocks(scene: Scene) -> list[Example]:
         *_all("eth_getTransactionReceipt", *hashes),
         *_all("eth_getTransactionByBlockNumberAndIndex", (number, index)),
         *_all("eth_getTransactionByBlockHashAndIndex", (block_hash, index)),
+        *_all("eth_getRawTransactionByHash", (transaction_hash,)),
+        *_all("eth_getRawTransactionByBlockNumberAndIndex", (number, index)),
+        *_all("eth_getRawTransactionByBlockHashAndIndex", (block_hash, index)),
         *_all("debug_getRawHeader", (number,)),
         *_all("debug_getRawBlock", (number,)),
         *_all("debug_getRawReceipts", (number,)),
@@ -159,6 +162,7 @@ def _cluster(scene: Scene) -> list[Example]:
     address, transaction_hash = scene.account + key, scene.last["transactionHash"]
     return [
         Example("qp_getCluster"),
+        *_all("qp_getRules", (), ("earliest",), ("pending",)),
         *_all("qp_getAddress", (scene.token,), (scene.account,)),
         *_all("qp_getBalance", (address,), (address, "latest")),
         *_all("qp_getTransactionCount", (address, "latest"), (address, "pending")),
@@ -184,6 +188,8 @@ def _explorers(scene: Scene) -> list[Example]:
         *_all("trace_transaction", (sent,)),
         *_all("trace_block", (number,)),
         *_all("trace_filter", ({"fromBlock": number, "toAddress": [scene.token]},)),
+        *_all("trace_replayTransaction", (sent, []), (sent, ["trace", "stateDiff", "vmTrace"])),
+        *_all("trace_replayBlockTransactions", (number, ["trace"])),
         *_all("ots_getApiLevel", ()),
         *_all("ots_hasCode", (scene.token, "latest"), (scene.token, height)),
         *_all("ots_traceTransaction", (sent,)),
@@ -215,6 +221,8 @@ def missing(scene: Scene) -> list[Example]:
         *_all("eth_getUncleByBlockHashAndIndex", (block_hash, "0x0")),
         *_all("qp_getTransactionStatus", (NOTHING,)),
         *_all("qp_getTicket", (NOTHING,)),
+        *_all("eth_getRawTransactionByHash", (NOTHING,)),
+        *_all("trace_replayTransaction", (NOTHING, ["trace"])),
     ]
 
 

@@ -41,6 +41,18 @@ def ask(line: ClientConnection, example: Example) -> Any:
     return answer.get("result", answer.get("error"))
 
 
+PROOF_STEPS = (
+    "blockNumber",
+    "blockHash",
+    "shardCount",
+    "shardCountProof",
+    "shardId",
+    "shardProof",
+    "shardHeader",
+    "home",
+)
+
+
 def misfits(document: Any, schema: Any, value: object) -> list[str]:
     """Why a value doesn't match a schema of the document."""
     validator = Draft201909Validator({**schema, "components": document["components"]})
@@ -55,6 +67,8 @@ def complaints(document: Any, example: Example, result: object) -> list[str]:
         if value is not None:
             found += misfits(document, parameter["schema"], value)
     if execution_apis.is_published(example.method):
+        if example.method == "eth_getProof":  # the published schema allows no further members
+            result = {name: each for name, each in result.items() if name not in PROOF_STEPS}
         found += filter(None, [execution_apis.complaint(example.method, result)])
     return found
 

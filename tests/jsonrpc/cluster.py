@@ -9,18 +9,21 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import orjson
 from eth_account import Account as Wallet
 
 from quarkparsec.chain.block import BodyEntry, RootBlock, ShardBlock, ShardSummary
+from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import base_fee_after, effective_gas_price
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import NO_LEGS
+from quarkparsec.chain.legs import NO_LEGS, Call
 from quarkparsec.chain.log import EMPTY_BLOOM, Log, LogFilter, bloom, union
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import QuarkparsecError, Rejected
@@ -43,6 +46,7 @@ from quarkparsec.jsonrpc.node import (
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.jsonrpc.service import Service
+from quarkparsec.jsonrpc.views.marks import index_of
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import (
@@ -51,6 +55,7 @@ from quarkparsec.queries.table import (
     encode_response,
     read_response,
 )
+from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.health import NOBODY
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.txpool.arrivals import Arrivals
@@ -180,6 +185,27 @@ class MemoryCluster:
         participants = tuple(map(ShardId, sorted(shards)))
         self.roots.append(root_block(parent, summaries, participants, union(blooms)))
         return self.roots[-1]
+
+    def seal_in_order(self, *done: tuple[int, Did]) -> RootBlock:
+        """Commit a true block whose transactions have run in this order, each in its shard, under tickets."""
+        shards = {shard_id: [did for own, did in done if own == shard_id] for shard_id, _ in done}
+        block = self.seal(shards)
+        summaries = list(block.summaries)
+        for shard_id in block.participants:
+            calls = [Call(n, n, ()) for n, (own, _) in enumerate(done) if own == shard_id]
+            order = SerialOrder(block.number, len(calls), tuple(calls), 0)
+            outline = outline_of(order, self.block_receipts[BlockId(shard_id, block.number)])
+            summaries[shard_id] = summaries[shard_id]._replace(outline=outline)
+        parent = self.roots[-2]
+        rules = parent.next_rules or self.first_rules.made_true(block.number)
+        upcoming = still_upcoming(parent)
+        self.roots[-1] = replace(block, summaries=tuple(summaries), rules=rules, upcoming=upcoming)
+        return self.roots[-1]
+
+    def record(self, *changes: RuleChange) -> None:
+        """Commit an empty block with these as its upcoming changes of rules."""
+        block = self.seal_in_order()
+        self.roots[-1] = replace(block, upcoming=changes)
 
     def _seal_shard(self, block_id: BlockId, done: Sequence[Did]) -> Header:
         receipts: list[Receipt] = []
@@ -385,7 +411,9 @@ class MemoryCluster:
             for transaction_hash, each in self.mined.items()
             if each.block.epoch == block.number and wanted in (each, None)
         ]
-        mined.sort(key=lambda pair: (pair[1].block.shard_id, pair[1].transaction_index))
+        mined.sort(
+            key=lambda pair: index_of(block, pair[1].block.shard_id, pair[1].transaction_index)
+        )
         results.add(len(mined) * len(orjson.dumps(self.trace)))
         return [Trace(transaction_hash, orjson.dumps(self.trace)) for transaction_hash, _ in mined]
 

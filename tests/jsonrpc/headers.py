@@ -16,6 +16,8 @@ SHARD_COUNT = 4
 SHARD_GAS_LIMIT = 30_000_000
 GWEI = 10**9
 COINBASE = Recipient(bytes.fromhex("c0" * 20))
+TOP_NODE = b"\xc1\x80"
+"""Of every shard's state."""
 
 
 def shard_header(epoch: int, gas_used: int, logs: Sequence[Log]) -> Header:
@@ -27,6 +29,7 @@ def shard_header(epoch: int, gas_used: int, logs: Sequence[Log]) -> Header:
         gas_used=Gas(gas_used),
         base_fee=Wei(GWEI),
         logs_bloom=bloom(logs),
+        state_root=keccak(TOP_NODE),
     )
 
 
@@ -44,6 +47,7 @@ def root_block(
         gas_used=Gas(sum(summaries[i].shard_header().gas_used for i in participants)),
         base_fee=base_fee_after(parent) if parent else Wei(GWEI),
         logs_bloom=logs_bloom,
+        state_root=EMPTY_TRIE_ROOT,
     )
     return RootBlock(header, tuple(summaries), participants, SHARD_COUNT, Wei(0), Wei(10**24))
 
@@ -51,7 +55,6 @@ def root_block(
 def _header(**fields: Any) -> Header:
     return Header(
         coinbase=COINBASE,
-        state_root=EMPTY_TRIE_ROOT,
         transactions_root=EMPTY_TRIE_ROOT,
         receipts_root=EMPTY_TRIE_ROOT,
         timestamp=1_700_000_000 + fields["number"],

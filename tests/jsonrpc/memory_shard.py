@@ -27,7 +27,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
-from tests.jsonrpc.headers import SHARD_COUNT
+from tests.jsonrpc.headers import SHARD_COUNT, TOP_NODE
 from tests.state.words import new_account
 
 if TYPE_CHECKING:
@@ -66,7 +66,7 @@ class MemoryShard:
         if epoch is not None and epoch < self._cluster.oldest_state:
             raise PrunedHistory(f"the state of block {epoch} is no longer kept")
         words = [(self._cluster.slots.get((recipient, slot), 0), [b"\xc0"]) for slot in slots]
-        return Proof(self._cluster.accounts.get(recipient), [b"\xc1\x80"], words)
+        return Proof(self._cluster.accounts.get(recipient), [TOP_NODE], words)
 
 
 class _Pool:

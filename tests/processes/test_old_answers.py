@@ -52,9 +52,12 @@ def about_transaction(receipt: Any) -> Iterator[Query]:
     known, index = receipt["transactionHash"], receipt["transactionIndex"]
     plain = """eth_getTransactionByHash eth_getTransactionReceipt trace_transaction ots_traceTransaction
         ots_getInternalOperations ots_getTransactionError qp_getTransactionStatus qp_getTicket
-        debug_getRawTransaction debug_traceTransaction"""
+        eth_getRawTransactionByHash debug_getRawTransaction debug_traceTransaction"""
     yield from ((method, [known]) for method in plain.split())
     yield "debug_traceTransaction", [known, {"tracer": "prestateTracer"}]
+    yield "trace_replayTransaction", [known, ["trace", "stateDiff", "vmTrace"]]
+    yield "eth_getRawTransactionByBlockHashAndIndex", [receipt["blockHash"], index]
+    yield "eth_getRawTransactionByBlockNumberAndIndex", [receipt["blockNumber"], index]
     yield "eth_getTransactionByBlockHashAndIndex", [receipt["blockHash"], index]
     yield "eth_getTransactionByBlockNumberAndIndex", [receipt["blockNumber"], index]
 
@@ -62,7 +65,7 @@ def about_transaction(receipt: Any) -> Iterator[Query]:
 def about_block(number: str, known: str) -> Iterator[Query]:
     by_number = """eth_getBlockReceipts eth_getBlockTransactionCountByNumber eth_getUncleCountByBlockNumber
         trace_block ots_getBlockDetails erigon_getHeaderByNumber debug_getRawHeader debug_getRawBlock
-        debug_getRawReceipts"""
+        debug_getRawReceipts qp_getRules"""
     by_hash = (
         "eth_getBlockTransactionCountByHash eth_getUncleCountByBlockHash ots_getBlockDetailsByHash"
     )
@@ -74,6 +77,7 @@ def about_block(number: str, known: str) -> Iterator[Query]:
     yield "eth_getUncleByBlockHashAndIndex", [known, "0x0"]
     yield "debug_traceBlockByNumber", [number, {"tracer": "callTracer"}]
     yield "debug_traceBlockByHash", [known, {"tracer": "prestateTracer"}]
+    yield "trace_replayBlockTransactions", [number, ["stateDiff"]]
     yield "ots_getBlockTransactions", [number, 0, 10]
     yield "eth_getLogs", [{"fromBlock": "0x0", "toBlock": number}]
     yield "trace_filter", [{"fromBlock": number, "toBlock": number}]

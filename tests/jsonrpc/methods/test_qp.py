@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.queries.blocks import BlockId
 from quarkparsec.types import Address, Nonce, Recipient, ShardKey, Wei, home_key
@@ -165,3 +166,25 @@ def test_an_unknown_transaction_has_no_ticket(door: Door) -> None:
 
 def _first_block(cluster: MemoryCluster) -> BlockId:
     return next(block_id for block_id, block in cluster.blocks.items() if block.entries)
+
+
+def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None:
+    cluster.record(RuleChange(4, gas_limit=2**25))
+    old = {
+        "since": "0x0",
+        "trueBlocks": False,
+        "fork": "prague",
+        "gasLimit": hex(30_000_000),
+        "transactionGasLimit": hex(2**24),
+        "coinbase": "0x" + "00" * 20,
+        "upcoming": [],
+    }
+    assert door.request("qp_getRules", "0x2") == old
+    upcoming = [{"atBlock": "0x4", "gasLimit": hex(2**25)}]
+    true = old | {"trueBlocks": True}
+    assert door.request("qp_getRules") == true | {"since": "0x3", "upcoming": upcoming}
+    assert door.request("qp_getRules", "pending") == true | {
+        "since": "0x4",
+        "gasLimit": hex(2**25),
+    }
+    assert door.request("qp_getRules", "0x4") is None

@@ -76,3 +76,21 @@ def test_a_search_in_too_many_blocks_is_refused(door: Door, cluster: MemoryClust
         "code": -32005,
         "message": f"the range has more than {TRACED_BLOCKS_MAX} blocks with transactions",
     }
+
+
+def test_a_replay_shows_the_parts_that_are_asked_for(door, cluster) -> None:
+    cluster.trace = {"output": "0x"}
+    hashes = door.request("eth_getBlockByNumber", "0x1", False)["transactions"]
+    assert door.request("trace_replayTransaction", hashes[1], ["stateDiff"]) == cluster.trace
+    replays = door.request("trace_replayBlockTransactions", "0x1", ["trace", "vmTrace"])
+    assert replays == [{"output": "0x", "transactionHash": each} for each in hashes]
+    assert [each.parts for each in cluster.traced] == [{"stateDiff"}, {"trace", "vmTrace"}]
+    assert door.request("trace_replayTransaction", "0x" + "00" * 32, []) is None
+    assert door.request("trace_replayBlockTransactions", "0x99", []) is None
+
+
+@pytest.mark.parametrize("parts", [["traces"], "trace", [["trace"]], [None], {}])
+def test_a_replay_refuses_other_parts(door, parts) -> None:
+    refusal = door.refusal("trace_replayBlockTransactions", "0x1", parts)
+    assert refusal["code"] == -32602
+    assert "some of trace, stateDiff, vmTrace" in refusal["message"]

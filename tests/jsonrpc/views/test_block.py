@@ -19,11 +19,11 @@ def test_a_recorded_block_looks_the_same_member_by_member_even_its_size() -> Non
     entries = tuple(BodyEntry(raw, Recipient(bytes(20)), ShardKey(0)) for raw in raws)
     summary = ShardSummary(ShardId(0), header_bytes, len(raws), 0, Wei(0), Wei(0), ())
     block = RootBlock(header, (summary,), (ShardId(0),), 1, Wei(0), Wei(0))
-    view = block_view(block, [entries], full=False)
+    view = block_view(block, entries, full=False)
     assert view == answer["result"]
 
 
-def test_a_block_shows_the_transactions_of_all_participants_in_shard_order(
+def test_a_block_of_an_earlier_release_shows_its_transactions_in_shard_order(
     door: Door, cluster: MemoryCluster
 ) -> None:
     block = door.request("eth_getBlockByNumber", "0x1", True)

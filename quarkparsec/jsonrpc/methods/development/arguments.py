@@ -29,6 +29,8 @@ class Sending(NamedTuple):
     gas_limit: int | None
     has_fees: bool
     has_sender: bool
+    has_gas_price: bool
+    """Whether it has the one price of the types before EIP-1559."""
 
 
 class Mining(NamedTuple):
@@ -58,6 +60,7 @@ def parse_sending(value: object) -> Sending:
         None if gas_limit is None else parse_uint64(gas_limit),
         fees != (None, None),
         members.get("from") is not None,
+        fees[0] is not None,
     )
 
 

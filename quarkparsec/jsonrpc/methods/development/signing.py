@@ -12,8 +12,9 @@ from functools import cache
 from typing import Any, Final
 
 from quarkparsec.chain.fees import base_fee_after
-from quarkparsec.chain.impersonation import stand_in_for
-from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee, wrap_dynamic_fee
+from quarkparsec.chain.impersonation import impersonated_in, stand_in_for
+from quarkparsec.chain.signer import Unsigned, wrap_dynamic_fee
+from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
@@ -29,8 +30,10 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
     parse_sending,
     parse_typed_data,
 )
+from quarkparsec.jsonrpc.methods.development.envelopes import sign_as_asked
 from quarkparsec.jsonrpc.methods.eth import transactions
 from quarkparsec.jsonrpc.node import CallFailed, DevApi
+from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.accounts import ReadCode, ReadPendingNonce
 from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.state.account import delegate_of
@@ -65,6 +68,13 @@ async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
         await dev_api.call(request, found.block.epoch)
         raise CallFailed(f"transaction {sent} failed")
     return sent
+
+
+async def sign_transaction(dev_api: DevApi, sending: Sending) -> dict[str, Any]:
+    """Sign a transaction as eth_sendTransaction does, without sending it: `raw`, and its members in `tx`."""
+    raw = await _complete(dev_api, sending)
+    transaction = decode_transaction(raw, impersonated_in(raw))
+    return {"raw": data(raw), "tx": pending_transaction_view(transaction)}
 
 
 async def send_raw_transaction(dev_api: DevApi, raw: bytes) -> str:
@@ -113,20 +123,27 @@ async def _complete(dev_api: DevApi, sending: Sending) -> bytes:
         request.data,
         request.access_list,
     )
-    return await _signed(dev_api, unsigned, sender)
+    return await _signed(dev_api, sending, unsigned, sender)
 
 
-async def _signed(dev_api: DevApi, unsigned: Unsigned, sender: Recipient) -> bytes:
+async def _signed(
+    dev_api: DevApi, sending: Sending, unsigned: Unsigned, sender: Recipient
+) -> bytes:
     """A development account that was given code is impersonated, because its signature doesn't count (EIP-3607)."""
+    authorizations = sending.call.request.authorizations
     if sender in keys():
         code = await dev_api.request(ReadCode(sender, dev_api.head().number))
         if not code or delegate_of(code) is not None:
-            return sign_dynamic_fee(unsigned, keys()[sender])
+            return sign_as_asked(
+                unsigned, authorizations, keys()[sender], has_gas_price=sending.has_gas_price
+            )
     settings = await dev_api.settings()
     if not (sender in keys() or settings.impersonates_all or sender in settings.impersonated):
         raise Rejected(
             f"unknown account {data(sender)}: the node has no key of it, and it isn't impersonated"
         )
+    if authorizations:
+        raise Rejected("an impersonated account can't send an authorizationList")
     return wrap_dynamic_fee(unsigned, stand_in_for(await dev_api.address(sender)))
 
 
@@ -199,6 +216,12 @@ METHODS: Final = (
         Cost.SUBMIT,
         run_many=send_raw_transactions,
     ),
+    Method(
+        "eth_signTransaction",
+        sign_transaction,
+        (Argument("transaction", parse_sending),),
+        Cost.EXECUTION,
+    ),
     Method("eth_sign", eth_sign, (ADDRESS, _MESSAGE), Cost.SUBMIT),
     Method(
         "personal_sign",
@@ -206,6 +229,7 @@ METHODS: Final = (
         (_MESSAGE, ADDRESS, Argument("password", str, None)),
         Cost.SUBMIT,
     ),
+    Method("eth_signTypedData", sign_typed_data, (ADDRESS, _TYPED), Cost.SUBMIT),
     Method("eth_signTypedData_v4", sign_typed_data, (ADDRESS, _TYPED), Cost.SUBMIT),
     Method("hardhat_impersonateAccount", begin_to_impersonate, (ADDRESS,), Cost.LOOKUP),
     Method("anvil_impersonateAccount", begin_to_impersonate, (ADDRESS,), Cost.LOOKUP),

@@ -32,8 +32,6 @@ async def estimate_gas(
 ) -> str:
     """The lowest gas limit with which a transaction would succeed in the next block."""
     request = check_call(node, client, wanted, *overrides)
-    if request.to is None and not request.data:
-        raise RpcError(SERVER_ERROR, "contract creation without any data provided")
     return quantity(await node.estimate_gas(request, await resolve_epoch(node, block)))
 
 

@@ -10,6 +10,7 @@ from eth_account.messages import encode_defunct, encode_typed_data
 
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.node import ExecutionReverted
 from quarkparsec.types import Recipient
@@ -175,3 +176,63 @@ def test_structured_data_has_only_the_types_of_solidity(door: Door, kind: str) -
         "domain": {"a": "0x" + "00" * 33},
     }
     assert "unknown type" in door.refusal("eth_signTypedData_v4", SECOND, wrong)["message"]
+
+
+LISTED = [{"address": Wallet.from_key(b"\1" * 32).address, "storageKeys": ["0x" + "07" * 32]}]
+AUTHORIZED = [
+    {
+        "chainId": "0x0",
+        "address": LISTED[0]["address"],
+        "nonce": "0x1",
+        "yParity": "0x1",
+        "r": "0x2",
+        "s": "0x3",
+    }
+]
+FEES = {"maxFeePerGas": "0x9", "maxPriorityFeePerGas": "0x2"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "members"),
+    [
+        (0, {"gasPrice": "0x9"}),
+        (1, {"gasPrice": "0x9", "accessList": LISTED}),
+        (2, FEES),
+        (4, FEES | {"authorizationList": AUTHORIZED}),
+    ],
+)
+def test_a_transaction_is_signed_with_the_type_that_its_members_ask_for(kind, members) -> None:
+    cluster = OwnedCluster()
+    door = Door(cluster, methods=DEVELOPMENT_METHODS)
+    wanted = {
+        "to": LISTED[0]["address"],
+        "gas": "0x30000",
+        "nonce": "0x5",
+        "value": "0x1",
+        **members,
+    }
+    signed = door.request("eth_signTransaction", {"from": SECOND, **wanted})
+    expected = Wallet.sign_transaction(
+        wanted | {"chainId": CHAIN_ID}, derive_keys(TEST_MNEMONIC, 2)[1]
+    )
+    assert (signed["raw"], signed["tx"]["type"]) == (
+        expected.raw_transaction.to_0x_hex(),
+        hex(kind),
+    )
+    assert cluster.sent == []
+    assert door.request("eth_sendTransaction", {"from": SECOND, **wanted}) == signed["tx"]["hash"]
+
+
+def test_authorizations_of_an_impersonated_account_are_refused_and_not_dropped() -> None:
+    cluster = OwnedCluster()
+    cluster.present = Settings(impersonates_all=True)
+    wanted = {"from": STRANGER, "to": FIRST, "authorizationList": AUTHORIZED}
+    refusal = Door(cluster, methods=DEVELOPMENT_METHODS).refusal("eth_sendTransaction", wanted)
+    assert refusal["message"] == "an impersonated account can't send an authorizationList"
+
+
+def test_typed_data_is_signed_under_both_names() -> None:
+    door = Door(OwnedCluster(), methods=DEVELOPMENT_METHODS)
+    assert door.request("eth_signTypedData", FIRST, MAIL) == door.request(
+        "eth_signTypedData_v4", FIRST, MAIL
+    )

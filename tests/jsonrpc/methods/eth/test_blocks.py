@@ -12,7 +12,7 @@ UNKNOWN = "0x" + "de" * 32
 def test_a_block_is_the_same_by_number_by_hash_and_by_tag(door: Door) -> None:
     block = door.request("eth_getBlockByNumber", "0x2", True)
     assert door.request("eth_getBlockByHash", block["hash"], True) == block
-    for tag in ("latest", "pending", "safe", "finalized"):
+    for tag in ("latest", "safe", "finalized"):
         assert door.request("eth_getBlockByNumber", tag, True) == block
 
 

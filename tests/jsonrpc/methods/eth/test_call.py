@@ -81,10 +81,8 @@ def test_a_call_may_assume_other_accounts_and_another_block(
     ]
 
 
-def test_an_estimate_of_a_creation_needs_code(door: Door) -> None:
-    error = door.refusal("eth_estimateGas", {"from": ALICE.address})
-    assert error["message"] == "contract creation without any data provided"
-    assert door.request("eth_estimateGas", {"data": "0x6000"}) == "0x5208"
+def test_a_creation_without_code_is_estimated_like_any_other(door: Door) -> None:
+    assert door.request("eth_estimateGas", {"from": ALICE.address}) == hex(21_000)
 
 
 def test_an_access_list_comes_with_the_gas_and_the_error_of_the_call(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import zlib
 
+from quarkparsec.chain.rules import RuleChange
 from tests.jsonrpc.cluster import Door, MemoryCluster
 
 
@@ -17,11 +18,43 @@ def test_the_only_fork_has_always_been_there(door: Door, cluster: MemoryCluster)
     assert len(precompiles) == 17
     assert precompiles["ECREC"] == "0x" + "00" * 19 + "01"
     assert precompiles["BLS12_MAP_FP2_TO_G2"] == "0x" + "00" * 19 + "11"
-    cluster.fork = "cancun"
+    cluster.first_rules = cluster.first_rules._replace(fork="cancun")
     assert len(door.request("eth_config")["current"]["precompiles"]) == 10
-    cluster.fork = "osaka"
+    cluster.first_rules = cluster.first_rules._replace(fork="osaka")
     added = {"P256VERIFY": "0x" + "00" * 18 + "0100"}
     assert door.request("eth_config")["current"]["precompiles"] == precompiles | added
+
+
+def test_forks_move_from_the_schedule_into_the_history(door, cluster) -> None:
+    cluster.first_rules = cluster.first_rules._replace(fork="cancun")
+    cluster.record(
+        RuleChange(4, gas_limit=2**25),
+        RuleChange(5, "prague"),
+        RuleChange(6, coinbase=b"\x07" * 20),
+        RuleChange(7, "osaka"),
+        RuleChange(8, gas_limit=2**26),
+    )
+    first = door.request("eth_config")
+    cancun, prague, osaka = first["current"], first["next"], first["last"]
+    checksum = zlib.crc32(cluster.roots[0].hash)
+    assert cancun["forkId"] == f"0x{checksum:08x}"
+    for fork, number in ((prague, 5), (osaka, 7)):
+        checksum = zlib.crc32(number.to_bytes(8, "big"), checksum)
+        assert (fork["forkId"], fork["activationTime"]) == (f"0x{checksum:08x}", 2**53 - 1)
+    assert [len(each["precompiles"]) for each in (cancun, prague, osaka)] == [10, 17, 18]
+    history = {"HISTORY_STORAGE_ADDRESS": "0x0000f90827f1c53a10cb7a02335b175320002935"}
+    assert (cancun["systemContracts"], prague["systemContracts"]) == ({}, history)
+    seen = []
+    for _ in range(4, 9):
+        cluster.seal_in_order()
+        seen.append(door.request("eth_config"))
+    active = [
+        fork | {"activationTime": cluster.roots[number].header.timestamp}
+        for fork, number in ((prague, 5), (osaka, 7))
+    ]
+    in_prague = {"current": active[0], "next": osaka, "last": osaka}
+    in_osaka = {"current": active[1], "next": None, "last": None}
+    assert seen == [first, in_prague, in_prague, in_osaka, in_osaka]
 
 
 def test_old_states_may_be_gone_but_blocks_stay(door: Door, cluster: MemoryCluster) -> None:

@@ -170,3 +170,16 @@ def test_nothing_is_told_of_an_epoch_beyond_the_head(door: Door, cluster: Memory
     cluster.mined[wanted] = found._replace(block=found.block._replace(epoch=Epoch(3)))
     assert door.request("eth_getTransactionByHash", "0x" + wanted.hex()) is None
     assert door.request("eth_getTransactionReceipt", "0x" + wanted.hex()) is None
+
+
+def test_a_raw_transaction_is_what_was_sent(door, cluster) -> None:
+    raw = sign(nonce=6)
+    sent, spelled = send(door, raw), "0x" + raw.hex()
+    assert door.request("eth_getRawTransactionByHash", sent) == spelled
+    known = "0x" + cluster.seal({0: [Did(sign(nonce=7))], 2: [Did(raw)]}).hash.hex()
+    assert door.request("eth_getRawTransactionByHash", sent) == spelled
+    assert door.request("eth_getRawTransactionByBlockHashAndIndex", known, "0x1") == spelled
+    assert door.request("eth_getRawTransactionByBlockNumberAndIndex", "0x3", "0x1") == spelled
+    assert door.request("eth_getRawTransactionByHash", UNKNOWN) is None
+    assert door.request("eth_getRawTransactionByBlockHashAndIndex", UNKNOWN, "0x0") is None
+    assert door.request("eth_getRawTransactionByBlockNumberAndIndex", "0x3", "0x2") is None

@@ -1,0 +1,119 @@
+"""The traces of a block fit together in the order of its transactions, as on one EVM."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import product
+
+import pytest
+
+from tests.processes.json_rpc import JsonRpc
+from tests.processes.operator import Operator
+from tests.processes.running_cluster import RunningCluster
+from tests.processes.test_wallets import ETHER, FEES
+from tests.processes.wallet import somebody
+from tests.runners.assembler import assemble
+
+pytestmark = pytest.mark.processes
+
+USERS = [somebody(f"payer {n}", n % 4) for n in range(6)]
+CALLERS = [somebody(f"caller {n}", n) for n in range(4)]
+NEW = somebody("new", 2).address
+COUNTERS = [f"0x{0x200 + shard:040x}" for shard in (3, 0)]
+
+
+def fill_block(cluster):
+    """One block in which everybody pays everybody, and callers of all shards take turns at two contracts."""
+    for account in (*USERS, *CALLERS):
+        cluster.rpc("anvil_setBalance", account.address, hex(ETHER))
+    for counter in COUNTERS:
+        cluster.rpc("anvil_setCode", counter, "0x" + assemble("0 SLOAD 1 ADD 0 SSTORE").hex())
+    cluster.rpc("evm_setAutomine", False)
+    coinbase = cluster.web3().to_checksum_address(cluster.rpc("eth_coinbase"))
+    payees = [*(each.address for each in USERS), NEW, coinbase, NEW]
+    plan = [*product(CALLERS, COUNTERS), *product(USERS, payees)]
+    nonces, chain_id = Counter(), cluster.web3().eth.chain_id
+    for value, (sender, to) in enumerate(plan, 1):
+        fields = {
+            "to": bytes.fromhex(to[2:]),
+            "value": value,
+            "gas": 90_000,
+            "nonce": nonces[sender.address],
+        }
+        signed = sender.sign_transaction({"chainId": chain_id, **fields, **FEES})
+        cluster.rpc("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex())
+        nonces[sender.address] += 1
+    cluster.rpc("evm_mine")
+    block = cluster.rpc("eth_getBlockByNumber", "latest", True)
+    assert len(block["transactions"]) >= len(USERS) * len(payees)
+    return block
+
+
+def expected_accounts(client, block):
+    """The balance and the nonce of both parties before each transaction. The coinbase is paid after the last."""
+    parent, state = hex(int(block["number"], 16) - 1), {}
+    receipts = client.request("eth_getBlockReceipts", block["number"])
+    for sent, receipt in zip(block["transactions"], receipts, strict=True):
+        parties = sent["from"], sent["to"]
+        for who in set(parties) - state.keys():
+            asked = [
+                (method, [who, parent]) for method in ("eth_getBalance", "eth_getTransactionCount")
+            ]
+            state[who] = [int(each, 16) for each in client.request_all(asked)]
+        yield {who: tuple(state[who]) for who in parties if any(state[who]) or who in COUNTERS}
+        fee = int(receipt["gasUsed"], 16) * int(receipt["effectiveGasPrice"], 16)
+        state[sent["from"]][0] -= fee + int(sent["value"], 16)
+        state[sent["from"]][1] += 1
+        state[sent["to"]][0] += int(sent["value"], 16)
+
+
+def check(client, block):
+    hashes, options = (
+        [each["hash"] for each in block["transactions"]],
+        {"tracer": "prestateTracer"},
+    )
+    traces = client.request("debug_traceBlockByNumber", block["number"], options)
+    assert [each["txHash"] for each in traces] == hashes
+    found = [
+        {
+            who: (int(one["balance"], 16), one.get("nonce", 0))
+            for who, one in each["result"].items()
+        }
+        for each in traces
+    ]
+    assert found == list(expected_accounts(client, block))
+    for each in traces[::7]:
+        assert client.request("debug_traceTransaction", each["txHash"], options) == each["result"]
+    calls = client.request("trace_block", block["number"])
+    assert [(each["transactionPosition"], each["transactionHash"]) for each in calls] == list(
+        enumerate(hashes)
+    )
+    assert [client.request("trace_transaction", each)[0] for each in hashes[::7]] == calls[::7]
+    replays = client.request("trace_replayBlockTransactions", block["number"], ["stateDiff"])
+    for sent, replay, before in zip(block["transactions"], replays, found, strict=True):
+        change = replay["stateDiff"][sent["to"]]["balance"]
+        was = int(change["*"]["from"], 16) if "*" in change else None
+        assert was == before.get(sent["to"], [None])[0]
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with RunningCluster(tmp_path_factory.mktemp("traces") / "data", "--dev") as running:
+        yield running
+
+
+def test_each_transaction_finds_what_those_before_it_have_left(cluster) -> None:
+    block, client = fill_block(cluster), JsonRpc(cluster.url)
+    check(client, block)
+    cluster.rpc("evm_setAutomine", True)
+    Operator(cluster).reshard(8)
+    Operator(cluster).wait_until_swept()
+    check(client, block)
+
+
+def test_a_contract_is_shown_with_its_code_although_only_its_balance_was_borrowed(cluster) -> None:
+    far, code = f"0x{0x301:040x}", "0x" + assemble("0xc0de POP").hex()
+    cluster.rpc("anvil_setCode", far, code)
+    sent = cluster.rpc("eth_sendTransaction", {"data": "0x" + assemble(f"{far} BALANCE").hex()})
+    trace = cluster.rpc("debug_traceTransaction", sent, {"tracer": "prestateTracer"})
+    assert trace[far]["code"] == code
