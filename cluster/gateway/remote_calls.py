@@ -150,7 +150,8 @@ class RemoteCalls:
         if epoch < self._router.root.head().number:
             child = await self._root_block(Epoch(epoch + 1))
             header = child.header
-            return _after(block, header.timestamp, header.base_fee, header.prevrandao, child.rules)
+            timestamp = max(header.timestamp, block.header.timestamp + 1)  # as `timestamp_after`
+            return _after(block, timestamp, header.base_fee, header.prevrandao, child.rules)
         timestamp = await timestamp_after(self._router, block)
         plan = plan_after(block, self._router.genesis.rules, timestamp)
         return _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)

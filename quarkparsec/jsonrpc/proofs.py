@@ -70,7 +70,7 @@ class _AtHome(Prove, frozen=True, tag="Prove"):
     """For a slave this is `Prove`. The gateway sends it to the account's home, wherever the account lives."""
 
     @property
-    def place(self) -> ShardKey:
+    def place(self) -> ShardKey:  # type: ignore[override]
         return home_key(self.recipient)
 
     def under(self, key: ShardKey) -> Self:
@@ -80,8 +80,12 @@ class _AtHome(Prove, frozen=True, tag="Prove"):
 class _AtHomeBeforeSplit(ProveBeforeSplit, frozen=True, tag="ProveBeforeSplit"):
     """The same for `ProveBeforeSplit`."""
 
-    place = _AtHome.place  # type: ignore[assignment]
-    under = _AtHome.under  # type: ignore[assignment]
+    @property
+    def place(self) -> ShardKey:  # type: ignore[override]
+        return home_key(self.recipient)
+
+    def under(self, key: ShardKey) -> Self:
+        return self
 
 
 async def prove_at(

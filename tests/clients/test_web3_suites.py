@@ -22,7 +22,7 @@ pytestmark = pytest.mark.processes
 DIFFERENT = {
     "test_eth_chain_id": "it wants the chain id of web3.py's own geth, which is too long for a cluster",
     "test_eth_send_raw_transaction": "it signs for that chain id",
-    "test_eth_getBlockByHash_pending": "the pending block has a hash, as in anvil: cast can't read one without",
+    "test_eth_getBlockByHash_pending": "the pending block has a hash, as in anvil and the published schema",
     "test_invalid_eth_sign_typed_data": "it wants an error of web3.py itself, but the node refuses the data",
 }
 """The tests that fail, each with the reason."""

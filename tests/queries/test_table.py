@@ -30,7 +30,9 @@ def concrete(kind: type[Any]) -> set[type[Any]]:
 
 
 def test_every_query_is_in_the_table() -> None:
-    assert concrete(Query) == set(QUERIES)
+    """A query that only goes to another shard is sent with the tag of the one that it extends."""
+    tags = [{each.__struct_config__.tag for each in some} for some in (concrete(Query), QUERIES)]
+    assert tags[0] == tags[1]
 
 
 @pytest.mark.parametrize(

@@ -46,7 +46,7 @@ _NO_CODE: Final = b'{"code":"0x","ops":['
 
 
 @dataclass(slots=True)
-class _Step:
+class _Running:
     """An instruction that runs."""
 
     frame: Frame
@@ -65,7 +65,7 @@ class _Call:
 
     is_shown: bool
     has_steps: bool = False
-    step: _Step | None = None
+    step: _Running | None = None
 
 
 class VmTrace(Tracer):
@@ -104,7 +104,7 @@ class VmTrace(Tracer):
         )
         self._write(b'{"pc":%d,"op":"%b","sub":' % (frame.pc - 1, NAMES[opcode].encode()))
         call.has_steps = True
-        call.step = _Step(
+        call.step = _Running(
             frame, frame.gas, len(frame.stack), frame.stack[: -_ARGUMENTS_MAX - 1 : -1]
         )
 
@@ -123,7 +123,7 @@ class VmTrace(Tracer):
     def result(self, traced: Traced, before: Journal) -> Any:
         return orjson.Fragment(bytes(self._text) or _NO_CODE + b"]}")
 
-    def _effects(self, step: _Step, opcode: int) -> dict[str, Any]:
+    def _effects(self, step: _Running, opcode: int) -> dict[str, Any]:
         """DUP and SWAP count as taking all words down to the one that they need, and pushing them again."""
         frame, arguments = step.frame, step.arguments
         _, _, pops, _ = self._instructions[opcode]
@@ -143,7 +143,7 @@ class VmTrace(Tracer):
         self._text.extend(text)
 
 
-def _written(opcode: int, step: _Step) -> tuple[int, int]:
+def _written(opcode: int, step: _Running) -> tuple[int, int]:
     """The start and the size of the memory that an instruction has written. As in Parity, MLOAD counts, too."""
     name = NAMES[opcode]
     if name in _WORD_SIZES:

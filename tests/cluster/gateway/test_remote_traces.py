@@ -16,6 +16,7 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import PrunedHistory, Rejected, Unavailable
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.jsonrpc.quotas import TraceResults
+from quarkparsec.jsonrpc.views.marks import index_of
 from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.lua import deployable
@@ -120,7 +121,7 @@ async def _check_blocks(chain: Chain, mined: Sequence[MinedTransaction]) -> None
     epochs = sorted({each.block.epoch for each in mined})
     for block in await chain.node.root_blocks(epochs):
         own = [each for each in mined if each.block.epoch == block.number]
-        own.sort(key=lambda each: (each.block.shard_id, each.transaction_index))
+        own.sort(key=lambda each: index_of(block, each.block.shard_id, each.transaction_index))
         traces = await chain.node.traces(
             block, None, CALLS, TraceResults("client", lambda _: True)
         )

@@ -31,6 +31,7 @@ class Sending(NamedTuple):
     has_sender: bool
     has_gas_price: bool
     """Whether it has the one price of the types before EIP-1559."""
+    tip: int | None
 
 
 class Mining(NamedTuple):
@@ -53,6 +54,7 @@ def parse_sending(value: object) -> Sending:
     call = parse_call(value)
     members = _object(value)
     nonce, gas_limit = members.get("nonce"), members.get("gas")
+    tip = members.get("maxPriorityFeePerGas")
     fees = members.get("gasPrice"), members.get("maxFeePerGas")
     return Sending(
         call,
@@ -61,6 +63,7 @@ def parse_sending(value: object) -> Sending:
         fees != (None, None),
         members.get("from") is not None,
         fees[0] is not None,
+        None if tip is None else parse_uint256(tip),
     )
 
 

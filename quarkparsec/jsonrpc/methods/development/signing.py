@@ -110,7 +110,8 @@ async def _complete(dev_api: DevApi, sending: Sending) -> bytes:
     tip, fee_cap = request.max_priority_fee_per_gas, request.max_fee_per_gas
     if not sending.has_fees:
         base_fee = base_fee_after(head)
-        tip = max(tip, TIP_MIN) if base_fee else tip
+        usual_tip = TIP_MIN if base_fee else 0
+        tip = Wei(usual_tip if sending.tip is None else sending.tip)
         fee_cap = Wei(2 * base_fee + tip)
     unsigned = Unsigned(
         dev_api.chain_id,

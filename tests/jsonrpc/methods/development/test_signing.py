@@ -236,3 +236,9 @@ def test_typed_data_is_signed_under_both_names() -> None:
     assert door.request("eth_signTypedData", FIRST, MAIL) == door.request(
         "eth_signTypedData_v4", FIRST, MAIL
     )
+
+
+def test_a_tip_without_a_fee_cap_is_kept() -> None:
+    door = Door(OwnedCluster(), methods=DEVELOPMENT_METHODS)
+    signed = door.request("eth_signTransaction", {"to": FIRST, "maxPriorityFeePerGas": "0x7"})
+    assert signed["tx"]["maxPriorityFeePerGas"] == "0x7"
