@@ -192,6 +192,7 @@ class _Simulation:
             precompiles=None,
         )
         block = self._with_due_change(block, planned.overrides.block.number)
+        self.journal.history = self.journal.history or block.history_contract()
         block = override(self.journal, block, planned.overrides)
         if self.journal.history:
             self.journal.history.advance(block.number)

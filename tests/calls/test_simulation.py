@@ -11,10 +11,12 @@ from quarkparsec.calls.simulation import GAP_S, planned_blocks
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.limits import SIMULATED_BYTES_MAX
 from quarkparsec.runners.evm.world import MONEY, TRANSFER_TOPIC
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides, Overrides
@@ -212,3 +214,20 @@ def test_an_answer_has_a_limit(cluster: ClusterInMemory) -> None:
     count = SIMULATED_BYTES_MAX // 2**20 + 1
     large = block(*[planned(RICH, POOR)] * count, accounts=(AccountOverride(POOR, code=code),))
     assert code_of(ask(cluster, simulation(large))) == -38026
+
+
+def test_a_scheduled_fork_brings_the_history_contract_at_its_block() -> None:
+    genesis = genesis_with({}, SHARD_COUNT)
+    cancun = genesis.rules._replace(fork="cancun").encode()
+    environment = BlockEnvironment(5, 1_000, b"", bytes(32), b"", rules=cancun, is_next=True)
+    asks = planned(RICH, HISTORY_ADDRESS, data=(6).to_bytes(32, "big"))
+    blocks = (PlannedBlock(Overrides(), (asks,)),) * 2
+    upcoming = (RuleChange(7, "prague").encode(),)
+    query = Simulate(
+        0, SHARD_COUNT, blocks, environment, "", PARENT.encode(), b"", False, False, upcoming
+    )
+    before, after = ClusterInMemory(genesis, first_stores(genesis)).request(query).blocks
+    assert (before.calls[0].output, after.calls[0].output) == (
+        b"",
+        Header.decode(before.header).hash,
+    )

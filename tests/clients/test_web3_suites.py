@@ -41,6 +41,7 @@ one with too little gas, which eth_sendTransaction would report if it waited for
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     with RunningCluster(tmp_path_factory.mktemp("web3") / "data", "--dev") as running:
+        running.rpc("anvil_mine", 16)  # the tests of batches read early blocks by number
         yield running
 
 

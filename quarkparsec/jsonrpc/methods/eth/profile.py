@@ -18,6 +18,7 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.blocks import ReadOldestState
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Epoch, Hash32, ShardId
 
 _PRECOMPILE_NAMES: Final = (
@@ -48,8 +49,6 @@ _BLOB_FEE_FRACTIONS: Final[Mapping[Fork, int]] = {
     "osaka": 5_007_716,
 }
 """How slowly the blob base fee would follow the demand, if there were blobs (EIP-4844, EIP-7691)."""
-
-_HISTORY_CONTRACT: Final = "0x0000f90827f1c53a10cb7a02335b175320002935"
 
 TIME_UNKNOWN: Final = 2**53 - 1
 """The `activationTime` of a scheduled fork. Clients need a number, and must not take the fork for active. This is the
@@ -92,7 +91,7 @@ def _fork_view(
     """The fork of some rules. `numbers` are the first blocks of all forks up to it."""
     history = genesis_hash + b"".join(number.to_bytes(8, "big") for number in numbers)
     precompiles = map(data, sorted(PRECOMPILES[rules.fork]))
-    contracts = {"HISTORY_STORAGE_ADDRESS": _HISTORY_CONTRACT} if rules.history_since else {}
+    contracts = {"HISTORY_STORAGE_ADDRESS": data(HISTORY_ADDRESS)} if rules.history_since else {}
     return {
         "activationTime": time,
         "blobSchedule": {
