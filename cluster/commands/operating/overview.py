@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from rich.console import Group, RenderableType
@@ -13,6 +13,13 @@ from rich.text import Text
 from cluster.commands.operating.diagnosis import View, since
 
 KINDS: Final = {"master": "masters", "etcd": "etcd", "slave": "slaves", "gateway": "gateways"}
+
+_RULES: Final = {
+    "fork": "{}",
+    "gasLimit": "{:,} gas for a shard",
+    "transactionGasLimit": "{:,} gas for a transaction",
+    "coinbase": "tips to {}",
+}
 
 
 def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableType:
@@ -80,7 +87,29 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
+    for heading, words in _rules(view):
+        table.add_row(heading, Text(words))
     return table
+
+
+def _rules(view: View) -> Iterator[tuple[str, str]]:
+    """The present rules, and their upcoming changes. A gateway of release 0.2.0 tells none."""
+    rules = view.get("rules")
+    if rules is None:
+        return
+    yield "rules", _values(rules)
+    for change in rules["upcoming"]:
+        yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
+    if not rules["trueBlocks"] and int(view["epoch"], 16):
+        yield "", "true blocks begin once every process is upgraded and connected"
+
+
+def _values(rules: Mapping[str, str]) -> str:
+    return ", ".join(
+        words.format(rules[name] if name in ("fork", "coinbase") else int(rules[name], 16))
+        for name, words in _RULES.items()
+        if name in rules
+    )
 
 
 def _process(process: Mapping[str, Any], now_s: float) -> Text:

@@ -29,7 +29,9 @@ from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSl
 
 async def status(operator: Operator) -> dict[str, Any]:
     """The answer of qp_getCluster, the version that is running, and the shards that are moving."""
-    view = cluster_view(operator.chain_id, operator.last_seen_head(), operator.cluster_view())
+    view = cluster_view(
+        operator.chain_id, operator.last_seen_head(), operator.cluster_view(), operator.first_rules
+    )
     moves = moves_view(await operator.operate(ReadMoves()))
     return {"version": operator.client_version, **view, **moves}
 

@@ -47,7 +47,7 @@ from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
 async def get_cluster(node: Node) -> dict[str, Any]:
     """The shards and slaves, and the progress of each shard."""
     chain_id, _ = split_chain_id(node.chain_id)
-    return cluster_view(chain_id, node.last_seen_head(), node.cluster_view())
+    return cluster_view(chain_id, node.last_seen_head(), node.cluster_view(), node.first_rules)
 
 
 async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str, Any] | None:

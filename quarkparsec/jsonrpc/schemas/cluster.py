@@ -22,6 +22,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     record,
     word,
 )
+from quarkparsec.jsonrpc.schemas.queries import RULES
 from quarkparsec.types import Stage
 
 CLUSTER: Final = component("Cluster")
@@ -78,6 +79,7 @@ _CLUSTER: Final = record(
         "shards": list_of(_SHARD),
         "slaves": list_of(record({"name": TEXT, "connected": BOOLEAN})),
         "processes": list_of(_PROCESS),
+        "rules": RULES,
     }
 )
 

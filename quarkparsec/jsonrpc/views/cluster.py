@@ -7,16 +7,20 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import ClusterView
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_view
+from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.operations import DrainView, Moves, MoveView
 
 
-def cluster_view(chain_id: int, head: RootBlock, cluster: ClusterView) -> dict[str, Any]:
-    """The shards and slaves, the progress of each shard, and the supply."""
+def cluster_view(
+    chain_id: int, head: RootBlock, cluster: ClusterView, first_rules: ChainRules
+) -> dict[str, Any]:
+    """The shards and slaves, the progress of each shard, the supply and the rules."""
     swept = [shard.swept_percent for shard in cluster.shards]
     seen = dict(enumerate(cluster.member_status.replicas))
     return {
@@ -46,6 +50,7 @@ def cluster_view(chain_id: int, head: RootBlock, cluster: ClusterView) -> dict[s
             {"name": slave.name, "connected": slave.is_connected} for slave in cluster.slaves
         ],
         "processes": processes_view(cluster.member_status.processes),
+        "rules": rules_view(head, first_rules),
     }
 
 

@@ -170,3 +170,14 @@ def test_a_leader_that_has_joined_is_not_opening_any_more() -> None:
     assert diagnose(view, NOW_S) == []
     view["shards"][0]["trouble"] = "it hasn't joined"
     assert "slave-0 is opening shard 0. There is nothing to do." in diagnose(view, NOW_S)
+
+
+def test_the_rules_are_shown_with_their_changes_and_a_switch_that_waits() -> None:
+    change = {"atBlock": "0x7d0", "gasLimit": hex(60_000_000)}
+    rules = {"trueBlocks": True, "fork": "prague", "upcoming": [change]}
+    shown = drawn({**cluster(replicas=1), "rules": rules})
+    assert "from block 2,000: 60,000,000 gas for a shard" in shown
+    assert "prague" in shown
+    assert "true blocks" not in shown
+    old = {**cluster(replicas=1), "epoch": "0x9", "rules": {**rules, "trueBlocks": False}}
+    assert "true blocks begin once every process is upgraded" in drawn(old)
