@@ -80,13 +80,13 @@ class Specification:
         assert self._daemon.poll() is None, self._log.read_text()
         return self._socket.exists()
 
-    def run(self, case: BlockCase) -> Ended:
-        """The block's result according to the specification."""
+    def run(self, case: BlockCase, environment: Any = None, chain_id: int = CHAIN_ID) -> Ended:
+        """The block's result according to the specification. The default environment is that of `block_case`."""
         accounts = {_hex(at): _described(holding) for at, holding in case.holdings.items()}
         query = {
-            "state": {"fork": case.fork.capitalize(), "chainid": CHAIN_ID, "reward": -1},
+            "state": {"fork": case.fork.capitalize(), "chainid": chain_id, "reward": -1},
             "input": {
-                "env": _environment(),
+                "env": environment or _environment(),
                 "alloc": accounts,
                 "txs": _hex(_listed(case.transactions)),
             },

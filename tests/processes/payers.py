@@ -93,12 +93,12 @@ def _fund(url: str, funder: LocalAccount) -> None:
 def pay(rpc: JsonRpc, sender: LocalAccount, to: str, value: int) -> int:
     """Make one payment. Returns for how many blocks it waited in the pool."""
     began = time.monotonic()
-    nonce = int(_ask(rpc, "eth_getTransactionCount", sender.address, "pending"), 16)
+    nonce = int(ask(rpc, "eth_getTransactionCount", sender.address, "pending"), 16)
     raw = sign(sender, to, value, nonce)
-    _ask(rpc, "eth_sendRawTransaction", raw)
-    head = int(_ask(rpc, "eth_blockNumber"), 16)
+    ask(rpc, "eth_sendRawTransaction", raw)
+    head = int(ask(rpc, "eth_blockNumber"), 16)
     transaction_hash = "0x" + keccak(bytes.fromhex(raw[2:])).hex()
-    while (receipt := _ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
+    while (receipt := ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
         assert time.monotonic() - began < PATIENCE_S, "no receipt"
         time.sleep(POLL_S)
     assert receipt["status"] == "0x1"
@@ -112,7 +112,7 @@ def sign(sender: LocalAccount, to: str, value: int, nonce: int) -> str:
     return raw
 
 
-def _ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
+def ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
     """Send a request, and repeat it after temporary errors, as a patient wallet does."""
     deadline = time.monotonic() + PATIENCE_S
     while True:

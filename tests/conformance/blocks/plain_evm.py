@@ -1,0 +1,157 @@
+"""Runs the blocks that JSON-RPC shows on Ethereum's executable specification, and compares receipts and states."""
+
+from itertools import accumulate
+from typing import NamedTuple
+
+from quarkparsec.chain.creation import create_address
+from quarkparsec.crypto.keccak import keccak
+from tests.conformance.block_case import BlockCase, Holding
+from tests.conformance.blocks.load import HISTORY
+from tests.conformance.blocks.shown import Shown, fields, octets, raw_transaction
+from tests.conformance.random_blocks import SYSTEM_CONTRACTS
+
+ACCOUNT = ("eth_getTransactionCount", "eth_getBalance", "eth_getCode")
+
+
+class Step(NamedTuple):
+    """A block, and everything else that is needed to run it."""
+
+    shown: Shown
+    fork: str
+    before: dict[bytes, Holding]
+    hashes: list[str]
+    """Of all earlier blocks."""
+
+
+class PlainEvm:
+    """The specification, beside a node."""
+
+    def __init__(self, specification, rpc):
+        self._specification, self._rpc = specification, rpc
+        self._chain_id = int(rpc.request("eth_chainId"), 16)
+
+    def follow(self, blocks, fork_of, funded):
+        """Check all blocks from block 0 on. `funded`: the accounts of block 0 that they use. Returns the steps."""
+        state = self._read(dict.fromkeys(funded, ()), 0)
+        steps = []
+        for shown in blocks[1:]:
+            if (
+                HISTORY not in state
+            ):  # on Ethereum, a transaction has created it; here, the rules do
+                history = self._read({HISTORY: ()}, shown.number)
+                state = state | (history if history[HISTORY].code else {})
+            hashes = [each.block["hash"] for each in blocks[: shown.number]]
+            steps.append(Step(shown, fork_of(shown.number), state, hashes))
+            state = self.check(steps[-1])
+        return steps
+
+    def check(self, step, order=None):
+        """Run a block, as it is listed or in another order. Returns the state after it. Raises Violation."""
+        shown = step.shown
+        order = order or range(len(shown.transactions))
+        raws = tuple(raw_transaction(shown.transactions[index]) for index in order)
+        case = BlockCase(step.fork, step.before | SYSTEM_CONTRACTS, raws)
+        ended = self._specification.run(case, _environment(step), self._chain_id)
+        shown.expect("invalid transactions", (), ended.rejected)
+        _compare_outcomes(shown, order, ended.executed)
+        _compare_positions(shown, ended.executed)
+        roots = fields(shown.block, "transactionsRoot receiptsRoot logsBloom")
+        shown.expect("roots", roots, [ended.transactions_root, ended.receipts_root, ended.bloom])
+        after = {at: one for at, one in ended.holdings.items() if at not in SYSTEM_CONTRACTS}
+        self._compare_state(step, after)
+        return after
+
+    def _compare_state(self, step, after):
+        """Compare whatever either side has changed. JSON-RPC can't list accounts, but a trace has those in use."""
+        shown, slots = step.shown, {}
+        for address in step.before.keys() | after.keys():
+            was, now = (each.get(address, Holding()) for each in (step.before, after))
+            if was != now or (shown.transactions and address != HISTORY):
+                changed = was.storage.items() ^ now.storage.items()
+                slots[address] = {slot for slot, _ in changed}
+        tracer = {"tracer": "prestateTracer"}
+        for trace in self._rpc.request("debug_traceBlockByNumber", hex(shown.number), tracer):
+            for address, account in trace["result"].items():
+                used = {int(slot, 16) for slot in account.get("storage", ())}
+                slots.setdefault(octets(address), set()).update(used)
+        for address, holding in self._read(slots, shown.number).items():
+            right = after.get(address, Holding())
+            words = {slot: right.storage.get(slot, 0) for slot in holding.storage}
+            shown.expect(f"the state of {address.hex()}", holding, right._replace(storage=words))
+
+    def _read(self, slots, number):
+        """Some accounts after a block, each with some of its slots."""
+        queries = []
+        for address, wanted in slots.items():
+            at = "0x" + address.hex()
+            queries += [(method, [at, hex(number)]) for method in ACCOUNT]
+            queries += [("eth_getStorageAt", [at, hex(slot), hex(number)]) for slot in wanted]
+        answers = iter(self._rpc.request_all(queries))
+        return {
+            address: Holding(
+                int(next(answers), 16),
+                int(next(answers), 16),
+                octets(next(answers)),
+                {slot: int(next(answers), 16) for slot in wanted},
+            )
+            for address, wanted in slots.items()
+        }
+
+
+def _environment(step):
+    block = step.shown.block
+    return {
+        "currentCoinbase": block["miner"],
+        "currentGasLimit": block["gasLimit"],
+        "currentNumber": block["number"],
+        "currentTimestamp": block["timestamp"],
+        "currentRandom": block["mixHash"],
+        "currentBaseFee": block["baseFeePerGas"],
+        "currentExcessBlobGas": block["excessBlobGas"],
+        "parentBeaconBlockRoot": block["parentBeaconBlockRoot"],
+        "blockHashes": {hex(number): each for number, each in enumerate(step.hashes)},
+        "withdrawals": block["withdrawals"],
+    }
+
+
+def _compare_outcomes(shown, order, executed):
+    """What each transaction has done, wherever it is listed."""
+    used = 0
+    for index, (succeeded, cumulative, logs) in zip(order, executed, strict=True):
+        receipt = shown.receipts[index]
+        right = [int(succeeded), cumulative - used, [[a, list(t), d] for a, t, d in logs]]
+        shown.expect(f"the outcome of {index}", fields(receipt, "#status #gasUsed logs"), right)
+        shown.expect(f"the bloom of {index}", int(receipt["logsBloom"], 16), _bloom(logs))
+        used = cumulative
+    shown.expect("gasUsed", int(shown.block["gasUsed"], 16), used)
+
+
+def _compare_positions(shown, executed):
+    first_logs = [0, *accumulate(len(each.logs) for each in executed)]
+    for index, (sent, receipt) in enumerate(zip(shown.transactions, shown.receipts, strict=True)):
+        place = {
+            "blockHash": shown.block["hash"],
+            "blockNumber": shown.block["number"],
+            "transactionIndex": hex(index),
+        }
+        shown.expect(f"the place of {index}", sent, sent | place)
+        place["transactionHash"] = sent["hash"]
+        created = create_address(octets(sent["from"]), int(sent["nonce"], 16))
+        right = place | {
+            "cumulativeGasUsed": hex(executed[index].cumulative_gas_used),
+            "contractAddress": None if sent["to"] else "0x" + created.hex(),
+            "logs": [
+                log | place | {"logIndex": hex(number)}
+                for number, log in enumerate(receipt["logs"], first_logs[index])
+            ],
+        }
+        shown.expect(f"the receipt of {index}", receipt, receipt | right)
+
+
+def _bloom(logs):
+    bits = 0
+    for address, topics, _ in logs:
+        for digest in map(keccak, (address, *topics)):
+            for at in (0, 2, 4):
+                bits |= 1 << int.from_bytes(digest[at : at + 2], "big") % 2048
+    return bits
