@@ -11,6 +11,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import TracebackType
 from typing import Any, Final, Self
@@ -22,7 +23,7 @@ from eth_account.signers.local import LocalAccount
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import ShardId
 from tests.patience import PATIENCE_S
-from tests.processes.json_rpc import JsonRpc, Refused
+from tests.processes.json_rpc import JsonRpc, Query, Refused
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.processes.wallet import SHARDS, somebody
 
@@ -125,6 +126,14 @@ def ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
             if not is_passing or time.monotonic() > deadline:
                 raise
             time.sleep(POLL_S)
+
+
+def ask_all(rpc: JsonRpc, queries: Sequence[Query]) -> list[Any]:
+    """Send requests in batches. After an error, send each as `ask` does."""
+    try:
+        return rpc.request_all(queries)
+    except (Refused, requests.RequestException):
+        return [ask(rpc, method, *arguments) for method, arguments in queries]
 
 
 def _work(url: str, shard: int, waits: list[int], stop: threading.Event) -> None:

@@ -13,25 +13,21 @@ import sys
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import pytest
-import requests
 from msgspec.structs import replace
-from web3 import HTTPProvider, Web3
 
 from cluster.config import save_config
 from cluster.disk.binding import plyvel
 from cluster.exit_status import INCOMPATIBLE
-from cluster.lifeline import tied_environment
-from cluster.local.launcher import processes
 from cluster.local.layout import DataDirectory
-from quarkparsec.versions import FORMAT_ROW, PROTOCOL, RELEASE
+from quarkparsec.versions import PROTOCOL, RELEASE
 from tests.cluster.bus.test_tls import ELSEWHERE
 from tests.cluster.local.test_layout import ORDINARY
 from tests.faults.rounds import Rounds
-from tests.patience import PATIENCE_S, wait_for
-from tests.processes.json_rpc import JsonRpc, Refused
+from tests.patience import wait_for
+from tests.processes.mixed_cluster import MixedCluster, rows
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.settings import amount
 
@@ -69,65 +65,17 @@ CHANGES: Final = {
 }
 
 
-class MixedCluster:
-    """A cluster with three replicas and TLS, whose processes each run the code of some folder."""
-
-    def __init__(self, path: Path) -> None:
-        self.directory: Final = DataDirectory(path)
-        port = RunningCluster(path).port
-        config = self.directory.prepare(
-            ORDINARY._replace(replicas=3, slaves=3, rpc_port=port, admin_port=port + 1)
-        )
-        masters = [replace(one, host=ELSEWHERE) for one in config.masters]
-        slaves = [replace(one, host=ELSEWHERE) for one in config.slaves]
-        save_config(self.directory.config, replace(config, masters=masters, slaves=slaves))
-        self.urls: Final = [one.url for one in config.gateways]
-        self.arguments: Final = {child.name: child.arguments for child in processes(config)}
-        self.running: Final[dict[str, subprocess.Popen[bytes]]] = {}
-
-    def start(self, name: str, code: Path = ROOT) -> None:
-        command = [sys.executable, "-m", "cluster", *self.arguments[name]]
-        command += ["--config", str(self.directory.config)]
-        with (self.directory.logs / f"{name}.log").open("ab") as log:
-            self.running[name] = subprocess.Popen(
-                command, cwd=code, env=tied_environment(), stdout=log, stderr=log
-            )
-
-    def stop(self, name: str) -> None:
-        process = self.running.pop(name)
-        process.terminate()
-        assert process.wait(PATIENCE_S) == 0
-
-    def close(self) -> None:
-        for process in self.running.values():
-            process.kill()
-        while self.running:
-            self.running.popitem()[1].wait()
-
-    def web3(self) -> Web3:
-        return Web3(HTTPProvider(self.urls[0]))
-
-    def view(self) -> Any:
-        try:
-            return JsonRpc(self.urls[0]).request("qp_getCluster")
-        except (requests.RequestException, Refused):
-            return {"processes": [], "shards": []}
-
-    def until_running(self, releases: dict[str, str]) -> None:
-        """Wait until the processes say that they run these releases, and all replicas work."""
-
-        def is_so() -> bool:
-            view = self.view()
-            said = {one["name"]: one["release"] for one in view["processes"] if one["release"]}
-            states = {one["state"] for shard in view["shards"] for one in shard["replicas"]}
-            return said == releases and states == {"leading", "following"}
-
-        wait_for(is_so, f"the cluster doesn't run {releases}", 0.2)
-
-
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[MixedCluster]:
-    with closing(MixedCluster(tmp_path / "data")) as mixed:
+    """Three replicas, with TLS."""
+    directory, port = DataDirectory(tmp_path / "data"), RunningCluster(tmp_path).port
+    config = directory.prepare(
+        ORDINARY._replace(replicas=3, slaves=3, rpc_port=port, admin_port=port + 1)
+    )
+    masters = [replace(one, host=ELSEWHERE) for one in config.masters]
+    slaves = [replace(one, host=ELSEWHERE) for one in config.slaves]
+    save_config(directory.config, replace(config, masters=masters, slaves=slaves))
+    with closing(MixedCluster(directory.path)) as mixed:
         for name in mixed.arguments:
             mixed.start(name)
         yield mixed
@@ -143,14 +91,6 @@ def next_release(folder: Path) -> Path:
             text = text.replace(old, new, 1)
         (folder / name).write_text(text)
     return folder
-
-
-def rows(database: Path, mark: bytes | None = None) -> dict[bytes, bytes]:
-    """All rows, after the database has got a mark."""
-    with plyvel.DB(str(database), create_if_missing=True) as opened:
-        if mark is not None:
-            opened.put(FORMAT_ROW, mark)
-        return dict(opened.iterator())
 
 
 def refuse_newer_replicas(cluster: MixedCluster) -> None:

@@ -7,7 +7,6 @@ several transactions under way at once. The chain must fund the first account of
 import random
 from functools import partial
 
-import requests
 import rlp
 from benchmarks.workloads import exchange
 from benchmarks.workloads.exchange import Exchange
@@ -18,10 +17,11 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.runners.py_evm import opcode_values as op
 from quarkparsec.types import home_key, shard_of
+from tests.conformance.blocks.shown import Shown
 from tests.conformance.random_programs import Generator
 from tests.patience import wait_for
-from tests.processes.json_rpc import JsonRpc, Refused
-from tests.processes.payers import ask
+from tests.processes.json_rpc import JsonRpc
+from tests.processes.payers import ask, ask_all
 from tests.processes.wallet import rich
 from tests.runners.assembler import assemble, deploying
 from tests.simulation.contracts import labelled
@@ -105,22 +105,24 @@ class Load:
         """The hashes of all transactions."""
 
     def set_up(self):
-        """Fund the wallets, and create the contracts."""
+        """Fund the wallets, and create the contracts. Returns the receipts."""
         funder = Wallet(bytes(rich().key))
         funder.nonce = self._nonce(funder)
         self._send([self._sign(funder, one.address, value=100 * ETHER) for one in self._senders])
-        self.settle()
+        receipts = self.settle()
         thirds = [exchange.CREATION_CODE] * EXCHANGES + [deploying(WITNESS), token.CREATION_CODE]
         raws = []
         for deployer, third in zip(self._deployers, [*thirds, b"", b""], strict=True):
             codes = deploying(RELAY), deploying(self._program()), third
             raws += [self._sign(deployer, b"", code, exchange.DEPLOY_GAS) for code in codes]
         self._send(raws)
-        assert {receipt["status"] for receipt in self.settle()} == {"0x1"}
+        receipts += self.settle()
         holders = [one.address for one in self._senders]
         minting = token.mint_call(holders, 100), token.mint_gas(len(holders))
         self._send([self._sign(self._deployers[EXCHANGES + 1], self._token, *minting)])
-        self.settle()
+        receipts += self.settle()
+        assert {receipt["status"] for receipt in receipts} == {"0x1"}
+        return receipts
 
     def send(self, count, *, delegations=False):
         """Send random transactions, and don't wait for them. `delegations`: whether the fork has EIP-7702."""
@@ -130,14 +132,25 @@ class Load:
         drawn = self._dice.choices(list(kinds), list(kinds.values()), k=count)
         self._send([kind(self._dice.choice(self._senders)) for kind in drawn])
 
-    def send_swaps(self):
-        """Let every sender swap once, and don't wait."""
-        self._send([self._swap(sender) for sender in self._senders])
+    def interleave_swaps(self):
+        """Let every sender swap, until a block lists the swaps of several shards in turn. Returns that block."""
+
+        def swap():
+            self._send([self._swap(sender) for sender in self._senders])
+            numbers = sorted({int(receipt["blockNumber"], 16) for receipt in self.settle()})
+            blocks = (Shown.read(self.rpc, number) for number in numbers)
+            return next((shown for shown in blocks if shown.is_interleaved), None)
+
+        return wait_for(swap, "every block lists its swaps by shard")
 
     def settle(self):
         """Wait for the transactions that are under way, and send lost ones again. Returns their receipts."""
         waiting, self._waiting = self._waiting, []
-        return [wait_for(partial(self._receipt, raw), "no receipt") for raw in waiting]
+        queries = [("eth_getTransactionReceipt", [_hash(raw)]) for raw in waiting]
+        return [
+            receipt or wait_for(partial(self._receipt, raw), f"{_hash(raw)} has no receipt")
+            for raw, receipt in zip(waiting, ask_all(self.rpc, queries), strict=True)
+        ]
 
     # --- kinds of transactions
 
@@ -204,17 +217,12 @@ class Load:
         return prefix + rlp.encode([*fields, *sender.signature(prefix + rlp.encode(fields))])
 
     def _send(self, raws):
-        queries = [("eth_sendRawTransaction", ["0x" + raw.hex()]) for raw in raws]
-        try:
-            self.rpc.request_all(queries)
-        except (Refused, requests.RequestException):
-            for method, params in queries:
-                ask(self.rpc, method, *params)
+        ask_all(self.rpc, [("eth_sendRawTransaction", ["0x" + raw.hex()]) for raw in raws])
         self._waiting += raws
-        self.sent += ["0x" + keccak(raw).hex() for raw in raws]
+        self.sent += [_hash(raw) for raw in raws]
 
     def _receipt(self, raw):
-        receipt = ask(self.rpc, "eth_getTransactionReceipt", "0x" + keccak(raw).hex())
+        receipt = ask(self.rpc, "eth_getTransactionReceipt", _hash(raw))
         if receipt is None:
             ask(self.rpc, "eth_sendRawTransaction", "0x" + raw.hex())
         return receipt
@@ -223,3 +231,7 @@ class Load:
         return int(
             ask(self.rpc, "eth_getTransactionCount", "0x" + wallet.address.hex(), "latest"), 16
         )
+
+
+def _hash(raw):
+    return "0x" + keccak(raw).hex()

@@ -4,6 +4,7 @@ from typing import Any, NamedTuple
 
 import rlp
 
+from tests.processes.payers import ask, ask_all
 from tests.serializability.violation import Violation
 
 HEADER = (
@@ -36,10 +37,11 @@ class Shown(NamedTuple):
 
     @classmethod
     def read(cls, rpc, number):
-        block = rpc.request("eth_getBlockByNumber", hex(number), True)
-        hashes = [each["hash"] for each in block["transactions"]]
-        statuses = rpc.request_all([("qp_getTransactionStatus", [each]) for each in hashes])
-        return cls(block, rpc.request("eth_getBlockReceipts", hex(number)), statuses)
+        """Waits while a shard is unavailable."""
+        block = ask(rpc, "eth_getBlockByNumber", hex(number), True)
+        queries = [("qp_getTransactionStatus", [each["hash"]]) for each in block["transactions"]]
+        receipts, *statuses = ask_all(rpc, [("eth_getBlockReceipts", [hex(number)]), *queries])
+        return cls(block, receipts, statuses)
 
     @property
     def number(self):

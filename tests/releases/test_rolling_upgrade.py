@@ -1,0 +1,221 @@
+"""A cluster of release 0.2.0 is upgraded under load, one process at a time, and switches to true blocks by itself.
+
+The old processes run that release's own code, from git. QUARKPARSEC_UPGRADE_ORDERS adds random orders.
+"""
+
+import compileall
+import io
+import random
+import re
+import subprocess
+import sys
+import tarfile
+from contextlib import closing
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.config import load_config
+from cluster.disk.checkpoint import is_database
+from cluster.exit_status import INCOMPATIBLE
+from quarkparsec.versions import RELEASE
+from tests.conformance.blocks import readers
+from tests.conformance.blocks.load import Load
+from tests.conformance.blocks.shown import Shown
+from tests.faults.test_kill import check_books
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.json_rpc import JsonRpc, Refused
+from tests.processes.mixed_cluster import MixedCluster, rows
+from tests.processes.operator import Operator
+from tests.processes.payers import ask
+from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.releases.test_reopen import holds
+from tests.settings import amount
+
+pytestmark = pytest.mark.processes
+
+COMMIT, OLD = "b27321034463a2e27b916743bf4c45260e107cbf", "0.2.0"
+KINDS = ("slave", "master", "gateway")
+NAMES = [f"{kind}-{host}" for kind in KINDS for host in range(3)]
+TRANSACTIONS = 8
+PAUSE_S = 0.4
+"""Between two batches, so that the load leaves time for starting a process."""
+CHANGE = {"gasLimit": hex(20_000_000)}
+
+PREPARE = """
+import sys
+from pathlib import Path
+from cluster.local.layout import DEVNET, DataDirectory, Options
+port = int(sys.argv[2])
+DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
+"""
+LAUNCH = "from cluster.local.launcher import main; main()"
+"""The release's scripts would install its packages."""
+
+
+@pytest.fixture
+def old_code(tmp_path):
+    command = ["git", "archive", COMMIT, "cluster", "quarkparsec", "genesis"]
+    try:
+        packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
+    except (FileNotFoundError, subprocess.CalledProcessError):
+        pytest.skip(f"needs git, and a clone that has commit {COMMIT[:8]}")
+    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
+        archive.extractall(tmp_path / "old", filter="data")
+    compileall.compile_dir(tmp_path / "old", quiet=1)  # or else each of twelve processes does it
+    return tmp_path / "old"
+
+
+@pytest.fixture
+def cluster(tmp_path, old_code):
+    """Three replicas of the old release, in a data directory that it has made."""
+    data_dir, port = tmp_path / "data", RunningCluster(tmp_path).port
+    subprocess.run([sys.executable, "-c", PREPARE, data_dir, str(port)], cwd=old_code, check=True)
+    with closing(MixedCluster(data_dir)) as mixed:
+        for name in mixed.arguments:
+            mixed.start(name, old_code)
+        mixed.until_running(dict.fromkeys(NAMES, OLD))
+        yield mixed
+
+
+class Upgrade:
+    """Replaces processes, and keeps the blocks as they were shown meanwhile."""
+
+    def __init__(self, cluster, seed):
+        self._cluster = cluster
+        self.releases = dict.fromkeys(NAMES, OLD)
+        self.load = Load(cluster.urls[0], seed)
+        self.receipts = self.load.set_up()
+        self.blocks = []
+        self.mixtures = set()
+        """Each has the release of the leading master, and the kind and release of another process."""
+
+    def replace(self, name):
+        self.load.rpc = JsonRpc(self._cluster.urls[name == "gateway-0"])
+        self.read_blocks()
+        self.load.send(TRANSACTIONS, delegations=True)
+        self._cluster.stop(name)
+        self._cluster.start(name)
+        self.releases[name] = RELEASE
+        self.work_until(lambda: self._cluster.is_running(self.releases))
+
+    def work_until(self, is_done):
+        """Keep transactions under way. Returns what `is_done` has found."""
+
+        def work():
+            self.receipts += self.load.settle()
+            self.load.send(TRANSACTIONS, delegations=True)
+            return is_done()
+
+        return wait_for(work, f"the upgrade is stuck at {self.releases}", PAUSE_S)
+
+    def read_blocks(self):
+        """Ask an old gateway, as long as there is one."""
+        number = next(iter(self._gateways(OLD)), 0)
+        rpc = JsonRpc(self._cluster.urls[number])
+        head = int(ask(rpc, "eth_blockNumber"), 16)
+        self.blocks += [Shown.read(rpc, each) for each in range(len(self.blocks), head + 1)]
+
+    def check_that_rules_cant_change(self):
+        """The refusal names the old master that leads, or else all old processes."""
+        leader = self._cluster.view()["master"]
+        self.mixtures |= {(self.releases[leader], n[:-2], r) for n, r in self.releases.items()}
+        old = [name for name, release in self.releases.items() if release == OLD]
+        for number in self._gateways(RELEASE)[:1]:
+            with pytest.raises(Refused) as refusal:
+                self.operator(number).request("admin_changeRules", CHANGE)
+            named = re.findall(rf"(\S+) runs release {OLD}", refusal.value.message)
+            assert named == ([leader] if leader in old else sorted(old)), refusal.value.message
+
+    def operator(self, number):
+        directory = self._cluster.directory
+        port = load_config(directory.config).gateways[number].admin.port
+        return Operator(SimpleNamespace(data_dir=directory.path, admin_port=port))
+
+    def _gateways(self, release):
+        return [number for number in range(3) if self.releases[f"gateway-{number}"] == release]
+
+
+def order_of(seed, leader):
+    """With seed 0, an old master leads new processes, and then a new master leads old ones."""
+    if seed:
+        return random.Random(seed).sample(NAMES, len(NAMES))
+    masters = sorted((name for name in NAMES if "master" in name), key=leader.__eq__)
+    return ["slave-0", "gateway-0", *masters, "slave-1", "gateway-1", "gateway-2", "slave-2"]
+
+
+def log_of(cluster, pattern):
+    return "".join(path.read_text() for path in cluster.directory.logs.glob(f"{pattern}.log"))
+
+
+def switches(cluster):
+    """The first true block, as often as a master has logged it."""
+    said = re.findall(
+        r"from block (\d+) on, the chain makes true blocks", log_of(cluster, "master-*")
+    )
+    return list(map(int, said))
+
+
+def check_blocks(upgrade, rpc, switch):
+    """What was shown stays. Blocks are listed by shard until the switch, and are true ones from then on."""
+    queries = [("eth_getTransactionReceipt", [each]) for each in upgrade.load.sent]
+    assert holds(upgrade.receipts, rpc.request_all(queries))
+    for was in upgrade.blocks:
+        assert holds(list(was), list(Shown.read(rpc, was.number)))
+    before, after = upgrade.blocks[:switch], upgrade.blocks[switch:]
+    assert not any(shown.is_interleaved for shown in before)
+    assert any(shown.lanes != sorted(shown.lanes) for shown in before)
+    assert any(shown.is_interleaved for shown in after)
+    for shown in after:
+        readers.check_is_true(shown)
+        readers.check_lookups(rpc, shown)
+    readers.check_searches(rpc, upgrade.blocks)
+
+
+def check_that_old_processes_are_refused(cluster, old_code):
+    cluster.stop("gateway-2")
+    cluster.start("gateway-2", old_code)
+    refusal = f"this process release {OLD} with protocol version 6. They can't work together: upgrade this"
+    wait_for(lambda: refusal in log_of(cluster, "gateway-2"), "the old gateway doesn't say why")
+
+
+def check_that_the_old_release_leaves_the_data_alone(cluster, old_code):
+    data_dir = cluster.directory.path
+    databases = [
+        path for path in (*data_dir.glob("*"), *data_dir.glob("*/*")) if is_database(path)
+    ]
+    assert len(databases) == 3 + 3 * 4
+    before = list(map(rows, databases))
+    gateway = load_config(cluster.directory.config).gateways[0]
+    command = [sys.executable, "-c", LAUNCH, "--data-dir", data_dir]
+    command += ["--rpc-port", str(gateway.port), "--admin-port", str(gateway.admin.port)]
+    ended = subprocess.run(
+        command, cwd=old_code, capture_output=True, text=True, timeout=PATIENCE_S
+    )
+    assert ended.returncode == INCOMPATIBLE, ended.stdout + ended.stderr
+    assert f"has data format 6, from a newer release; release {OLD} reads only" in ended.stderr
+    assert list(map(rows, databases)) == before
+
+
+@pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
+def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
+    upgrade = Upgrade(cluster, seed)
+    *first, last = order_of(seed, cluster.view()["master"])
+    for name in first:
+        upgrade.replace(name)
+        upgrade.check_that_rules_cant_change()
+    wanted = {(a, kind, b) for a, b in ((OLD, RELEASE), (RELEASE, OLD)) for kind in KINDS}
+    assert seed or wanted - upgrade.mixtures <= {(RELEASE, "master", OLD)}
+    assert switches(cluster) == []
+    upgrade.replace(last)
+    (switch,) = upgrade.work_until(lambda: switches(cluster))
+    assert switch >= len(upgrade.blocks)
+    upgrade.operator(0).request("admin_changeRules", CHANGE)
+    upgrade.load.send(6 * TRANSACTIONS, delegations=True)
+    upgrade.receipts += upgrade.load.settle()
+    upgrade.read_blocks()
+    check_blocks(upgrade, JsonRpc(cluster.urls[0]), switch)
+    check_that_old_processes_are_refused(cluster, old_code)
+    cluster.close()
+    check_that_the_old_release_leaves_the_data_alone(cluster, old_code)
+    check_books(cluster.directory.path, whole=True)
