@@ -25,14 +25,16 @@ ROOT: Final = Path(__file__).parent.parent.parent
 class RunningCluster:
     """A running cluster, as a context. Inside it, the cluster can be stopped and started again."""
 
-    def __init__(self, data_dir: Path, *flags: str, installed: Path | None = None) -> None:
+    def __init__(
+        self, data_dir: Path, *flags: str, installed: Path | None = None, port: int = 0
+    ) -> None:
         """`installed`: a `quarkparsec` command to use instead of the script. It runs beside the data directory."""
         self._program: Final = (
             [str(installed)] if installed else [sys.executable, "scripts/run_cluster.py"]
         )
         self._folder: Final = data_dir.parent if installed else ROOT
         self.data_dir: Final = data_dir
-        self.port: Final = _free_port()
+        self.port: Final = port or _free_port()
         self.admin_port: Final = self.port + 1
         self.url: Final = f"http://127.0.0.1:{self.port}"
         self._flags: Final = flags

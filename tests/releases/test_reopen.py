@@ -1,19 +1,34 @@
-"""Every stored chain of a release opens, gives the answers that it gave then, goes on, and passes the audit."""
+"""Every stored chain of a release opens, gives the answers that it gave then, goes on with true blocks, and passes
+the audit.
+"""
 
+import json
+import re
 import subprocess
 import sys
+from itertools import groupby
 
 import pytest
 import requests
 from eth_abi import encode
 
-from tests.patience import PATIENCE_S
+from tests.conformance.blocks.readers import check_is_true
+from tests.conformance.blocks.shown import Shown
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.json_rpc import BATCH_MAX, JsonRpc
+from tests.processes.payers import FEES
 from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.processes.wallet import rich
 from tests.releases.stored import ENTRY_POINT, FOLDER, MULTICALL, PERMIT2, recorded, unpack
 
 pytestmark = pytest.mark.processes
 
 NAMES = sorted(path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz"))
+
+PAST = re.compile(
+    r"eth_get(Block|Logs|Transaction(By|Receipt))|qp_get(Shard|Ticket|TransactionS)|debug_"
+)
+"""Methods that read blocks, and not the state."""
 
 ONE_DEPOSIT = f"{3_000:#066x}"
 MUST_DIFFER = {
@@ -52,17 +67,28 @@ def holds(was, now):
     return was == now and type(was) is type(now)
 
 
+def answers(cluster, calls):
+    """Today's answers. They are asked for in batches, but a request that changes the chain goes alone."""
+    for (path, _), alike in groupby(
+        calls, lambda c: (c.get("path", "/"), c["method"][:4] == "evm_")
+    ):
+        bodies = [
+            {"jsonrpc": "2.0", "id": number, "method": call["method"], "params": call["params"]}
+            for number, call in enumerate(alike)
+        ]
+        for start in range(0, len(bodies), BATCH_MAX):
+            batch = bodies[start : start + BATCH_MAX]
+            answered = requests.post(cluster.url + path, json=batch, timeout=PATIENCE_S).json()
+            yield from sorted(answered, key=lambda answer: answer["id"])
+
+
 def differing(cluster, calls):
     found = []
-    with requests.Session() as session:
-        for call in calls:
-            body = {"jsonrpc": "2.0", "id": 1, "method": call["method"], "params": call["params"]}
-            url = cluster.url + call.get("path", "/")
-            now = session.post(url, json=body, timeout=PATIENCE_S).json()
-            if not holds(call["answer"], now):
-                first = call["params"][0] if call["params"] else None
-                about = first.get("to") if isinstance(first, dict) else first
-                found.append([call["method"], about, now.get("result", now)])
+    for call, now in zip(calls, answers(cluster, calls), strict=True):
+        if not holds(call["answer"], now):
+            first = call["params"][0] if call["params"] else None
+            about = first.get("to") if isinstance(first, dict) else first
+            found.append([call["method"], about, now.get("result", now)])
     return found
 
 
@@ -71,6 +97,33 @@ def pay(cluster, payment):
     assert cluster.rpc("eth_sendRawTransactionSync", payment["raw"])["status"] == "0x1"
     after = int(cluster.rpc("eth_getBalance", payment["to"], "latest"), 16)
     assert after - before == int(payment["value"], 16)
+
+
+def go_on(cluster):
+    """Make a block with a payment, which must be a true one. Returns its number."""
+    rpc = JsonRpc(cluster.url)
+    nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
+    fields = {"to": rich().address, "gas": 21_000, "nonce": nonce, **FEES}
+    signed = rich().sign_transaction(fields | {"chainId": int(rpc.request("eth_chainId"), 16)})
+    sent = rpc.request("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex())
+    receipt = wait_for(lambda: rpc.request("eth_getTransactionReceipt", sent), "no receipt")
+    shown = Shown.read(rpc, int(receipt["blockNumber"], 16))
+    check_is_true(shown)
+    return shown.number
+
+
+def reach(cluster, change):
+    """A change of rules that was still to come holds from its block on."""
+    block = int(change["atBlock"], 16)
+    wait_for(lambda: go_on(cluster) >= block, "the chain doesn't grow", 0)
+    before, after = (cluster.rpc("eth_getBlockByNumber", hex(block - n), False) for n in (1, 0))
+    shards = int(cluster.rpc("qp_getCluster")["shardCount"], 16)
+    assert before["miner"] != after["miner"] == change["coinbase"]
+    assert before["gasLimit"] != after["gasLimit"] == hex(shards * int(change["gasLimit"], 16))
+
+
+def is_about_the_past(call):
+    return bool(PAST.match(call["method"])) and "latest" not in json.dumps(call["params"])
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -83,7 +136,13 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         found = differing(cluster, then["calls"])
         assert holds(list(map(list, MUST_DIFFER.get(name, []))), found), found
         pay(cluster, then["payment"])
-        assert differing(cluster, then.get("after_revert", [])) == []
+        go_on(cluster)
+        if "upcoming" in then:
+            reach(cluster, then["upcoming"])
+        assert differing(cluster, list(filter(is_about_the_past, then["calls"]))) == []
+        if "after_revert" in then:  # the snapshot is from before true blocks
+            assert differing(cluster, then["after_revert"]) == []
+            go_on(cluster)
     assert "no errors found" in script("audit", "--data-dir", data_dir, "--all")
 
 

@@ -1,0 +1,133 @@
+"""Writes the stored chains of this commit: a stopped chain and a backup of it, each with the answers that it gave.
+
+    PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
+
+The chain has blocks whose shards interleave, a split, a change of rules that holds, and one that is still to come.
+"""
+
+import json
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from tests.conformance.blocks.load import HISTORY, Load
+from tests.conformance.blocks.shown import Shown
+from tests.processes.json_rpc import JsonRpc
+from tests.processes.operator import Operator
+from tests.processes.payers import sign
+from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.processes.wallet import rich, somebody
+from tests.releases.stored import FOLDER
+from tests.releases.test_reopen import script
+
+PORT = 19_420
+"""The ports between the processes follow from it, and are stored. No other test uses those."""
+TRANSACTIONS = 30
+HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
+UPCOMING = {"gasLimit": hex(25_000_000), "coinbase": "0x" + "c6" * 20}
+BLOCKS_AHEAD = 30
+"""More than the quick blocks that follow the last transaction, which are all that an idle chain makes here."""
+OF_A_TRANSACTION = (
+    "eth_getTransactionByHash",
+    "eth_getTransactionReceipt",
+    "qp_getTransactionStatus",
+    "qp_getTicket",
+)
+
+
+def write_genesis(path):
+    genesis = json.loads((ROOT / "genesis" / "devnet.json").read_text())
+    genesis |= {"fork": "prague", "shard_count": 2, "min_epoch_ms": 100, "heartbeat_ms": 0}
+    path.write_text(json.dumps(genesis))
+    return str(path)
+
+
+def live(cluster):
+    """Let the chain have its history. Returns the change that is still to come."""
+    operator, load = Operator(cluster), Load(cluster.url, 0)
+    load.set_up()
+    for event in (("admin_reshard", 4), ("admin_changeRules", HOLDING)):
+        load.send(TRANSACTIONS, delegations=True)
+        operator.request(*event)
+        load.send(TRANSACTIONS, delegations=True)
+        load.settle()
+        operator.wait_until_swept()
+    upcoming = UPCOMING | {"atBlock": hex(int(cluster.rpc("eth_blockNumber"), 16) + BLOCKS_AHEAD)}
+    operator.request("admin_changeRules", upcoming)
+    return upcoming
+
+
+def questions(rpc):
+    """Requests whose answers must never change."""
+    head = rpc.request("eth_blockNumber")
+    blocks = [Shown.read(rpc, number) for number in range(int(head, 16) + 1)]
+    assert any(shown.is_interleaved for shown in blocks)
+    asked = [("eth_chainId", []), ("eth_getLogs", [{"fromBlock": "0x0", "toBlock": head}])]
+    accounts = {"0x" + HISTORY.hex()}
+    for shown in blocks:
+        number = shown.block["number"]
+        asked += [("eth_getBlockByNumber", [number, True])]
+        asked += [(method, [number]) for method in ("eth_getBlockReceipts", "debug_getRawBlock")]
+        shards = sorted({status["shardId"] for status in shown.statuses})
+        asked += [("qp_getShardBlock", [shard, number]) for shard in shards]
+        asked += [("eth_getStorageAt", ["0x" + HISTORY.hex(), number, head])]
+        for each in shown.transactions:
+            asked += [(method, [each["hash"]]) for method in OF_A_TRANSACTION]
+            accounts |= {each["from"], each["to"] or each["from"], shown.block["miner"]}
+        if shown.transactions:
+            asked += [("debug_traceBlockByNumber", [number, {"tracer": "callTracer"}])]
+    for account in sorted(accounts):
+        reads = "eth_getBalance", "eth_getTransactionCount", "eth_getCode"
+        asked += [(method, [account, head]) for method in reads]
+        asked += [("eth_getStorageAt", [account, "0x0", head])]
+    return asked
+
+
+def answers(cluster, commit, upcoming):
+    rpc, to = JsonRpc(cluster.url), somebody("paid after reopening", 1).address
+    asked = questions(rpc)
+    nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
+    return {
+        "commit": commit,
+        "client": rpc.request("web3_clientVersion"),
+        "options": [],
+        "calls": [
+            {"method": method, "params": params, "answer": {"result": result}}
+            for (method, params), result in zip(asked, rpc.request_all(asked), strict=True)
+        ],
+        "payment": {"raw": sign(rich(), to, 4_242, nonce), "to": to, "value": hex(4_242)},
+        "upcoming": upcoming,
+    }
+
+
+def pack(path, folder, member):
+    """Without the logs, which name this machine's folders."""
+
+    def kept(info):
+        return None if info.name.startswith(("data/logs/", "data/run/")) else info
+
+    with tarfile.open(path, "x:xz") as archive:
+        for name in ("answers.json", member):
+            archive.add(folder / name, name, filter=kept)
+
+
+def main(target):
+    commit = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT, text=True).strip()
+    with tempfile.TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        genesis = write_genesis(folder / "genesis.json")
+        with RunningCluster(folder / "data", "--genesis", genesis, port=PORT) as cluster:
+            upcoming = live(cluster)
+            (folder / "answers.json").write_text(json.dumps(answers(cluster, commit, upcoming)))
+            script("backup", folder / "chain.qpbackup", "--data-dir", cluster.data_dir)
+            assert int(cluster.rpc("eth_blockNumber"), 16) < int(upcoming["atBlock"], 16) - 1
+        for suffix, member in (("", "data"), ("-backup", "chain.qpbackup")):
+            path = target / f"{commit[:7]}{suffix}.tar.xz"
+            pack(path, folder, member)
+            sys.stdout.write(f"{path}\n")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]) if sys.argv[1:] else FOLDER)
