@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.clients.toolbox import Toolbox, installed_packages
+from tests.conformance.blocks.load import Load
 from tests.processes.running_cluster import RunningCluster
 
 
@@ -21,3 +22,11 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
 def toolbox(tmp_path_factory: pytest.TempPathFactory) -> Toolbox:
     """The pinned npm packages, and the programs that use them."""
     return Toolbox(tmp_path_factory.mktemp("programs") / "here", installed_packages())
+
+
+@pytest.fixture(scope="package")
+def market(cluster: RunningCluster) -> Load:
+    """An exchange whose contracts have different deployers, and traders on all shards."""
+    load = Load(cluster.url, 0)
+    load.set_up()
+    return load

@@ -1,8 +1,9 @@
-"""cast and forge, with their default settings."""
+"""cast, forge and anvil, with their default settings."""
 
 from __future__ import annotations
 
 import json
+import subprocess
 from typing import Final
 
 import pytest
@@ -11,6 +12,11 @@ from eth_account import Account
 from cluster.commands.loadtest.token import CREATION_CODE
 from tests.clients.scene import SOMEBODY
 from tests.clients.toolbox import KEYS, Toolbox, node_needed
+from tests.cluster.free_port import free_port
+from tests.conformance.blocks.load import Load
+from tests.conformance.blocks.shown import fields, raw_transaction
+from tests.processes.json_rpc import JsonRpc
+from tests.processes.payers import ask
 from tests.processes.running_cluster import RunningCluster
 
 pytestmark = [pytest.mark.processes, node_needed]
@@ -48,3 +54,38 @@ def test_forge_runs_a_script_on_the_chain(cluster: RunningCluster, toolbox: Tool
     (record,) = (toolbox.folder / "forge" / "broadcast").glob("**/run-latest.json")
     receipts = json.loads(record.read_text())["receipts"]
     assert [receipt["status"] for receipt in receipts] == ["0x1"] * 3
+
+
+def test_cast_runs_a_swap_that_depends_on_one_of_another_shard(
+    cluster: RunningCluster, toolbox: Toolbox, market: Load
+) -> None:
+    shown = market.interleave_swaps()
+    # In the order by shard, other swaps would come before this one, and it would get another price.
+    index = next(one for place, one in enumerate(shown.order_by_shard) if place != one)
+    receipt = shown.receipts[index]
+    # Otherwise, cast asks the internet for the names of functions, and remembers the last test's chain.
+    settings = {"FOUNDRY_OFFLINE": "true", "FOUNDRY_NO_STORAGE_CACHING": "true"}
+    said = toolbox.foundry(cluster, "cast", "run", receipt["transactionHash"], **settings)
+    price = receipt["logs"][-1]["data"]
+    assert f"[Return] {price}" in said
+    assert f"Gas used: {int(receipt['gasUsed'], 16)}" in said
+
+
+def test_a_fork_in_anvil_gets_the_receipts_of_a_block_from_its_list(
+    cluster: RunningCluster, toolbox: Toolbox, market: Load
+) -> None:
+    shown, port = market.interleave_swaps(), free_port()
+    command = [toolbox.foundry_program("anvil"), "--port", str(port), "--fork-url", cluster.url]
+    command += ["--fork-block-number", str(shown.number - 1), "--no-storage-caching"]
+    anvil = subprocess.Popen([*command, "--no-mining", "--order", "fifo", "--silent"])
+    try:
+        fork = JsonRpc(f"http://127.0.0.1:{port}")
+        for each in shown.transactions:
+            ask(fork, "eth_sendRawTransaction", "0x" + raw_transaction(each).hex())
+        fork.request("evm_mine")
+        block = fork.request("eth_getBlockByNumber", hex(shown.number), False)
+    finally:
+        anvil.kill()
+        anvil.wait()
+    roots = "transactionsRoot receiptsRoot logsBloom #gasUsed"
+    assert fields(block, roots) == fields(shown.block, roots)

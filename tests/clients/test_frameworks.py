@@ -15,11 +15,14 @@ from typing import Any
 
 import pytest
 
+from cluster.commands.loadtest.token import balance_call
 from tests.clients.scene import SOMEBODY, Scene
 from tests.clients.toolbox import KEYS, NODE, TOKEN, Toolbox, node_needed
 from tests.cluster.free_port import free_port
+from tests.conformance.blocks.load import Load
 from tests.patience import wait_for
 from tests.processes.running_cluster import RunningCluster
+from tests.processes.wallet import unspelled
 
 pytestmark = [pytest.mark.processes, node_needed]
 
@@ -47,13 +50,16 @@ def test_hardhat_loads_fixtures_moves_time_and_impersonates(
 
 
 def test_an_indexer_that_starts_late_finds_old_events_and_follows_new_ones(
-    cluster: RunningCluster, toolbox: Toolbox
+    cluster: RunningCluster, toolbox: Toolbox, market: Load
 ) -> None:
+    """It computes the price of each swap from those before it, so it needs their true order."""
     scene = Scene(cluster, KEYS[7])
+    market.interleave_swaps()
     port = free_port()
     command = [NODE, "node_modules/ponder/dist/esm/bin/ponder.js", "start", "--root", "ponder"]
     command += ["--schema", "public", "--port", str(port), "--hostname", "127.0.0.1"]
     settings = {"RPC_URL": cluster.url, "TOKEN": str(TOKEN), "ADDRESS": scene.token}
+    settings["SOLD"] = "0x" + market.exchanges[0].sold.hex()
     with (toolbox.folder / "ponder.log").open("wb") as log:
         indexer = subprocess.Popen(
             command,
@@ -68,8 +74,11 @@ def test_an_indexer_that_starts_late_finds_old_events_and_follows_new_ones(
                 "it didn't find the first payment",
             )
             assert indexer.poll() is None, Path(log.name).read_text()
+            traders = {each["from"] for each in market.interleave_swaps().transactions}
             scene.pay()
             wait_for(lambda: _balance(port, SOMEBODY) == 14, "it didn't find the second payment")
+            for trader in traders:
+                assert _balance(port, trader, "traders") == _bought(cluster, market, trader)
         finally:
             indexer.terminate()
             indexer.wait()
@@ -84,10 +93,16 @@ def test_a_bundler_brings_the_operation_of_a_smart_account_into_a_block(
     toolbox.command(NODE, "bundler.mjs", BUNDLER_PORT=port, **settings, **keys)
 
 
-def _balance(port: int, holder: str) -> int:
+def _bought(cluster: RunningCluster, market: Load, trader: str) -> int:
+    """How many coins a trader has bought, according to the state."""
+    coin, data = market.exchanges[0].bought, balance_call(unspelled(trader))
+    return int(cluster.rpc("eth_call", {"to": "0x" + coin.hex(), "data": "0x" + data.hex()}), 16)
+
+
+def _balance(port: int, holder: str, table: str = "holders") -> int:
     """How many tokens somebody has, as the indexer knows it."""
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/holders") as answer:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/{table}") as answer:
             holders: dict[str, Any] = json.load(answer)
     except (urllib.error.URLError, ConnectionError):
         return 0

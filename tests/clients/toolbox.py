@@ -49,10 +49,14 @@ class Toolbox:
         environment = {"RPC_URL": cluster.url, "PRIVATE_KEY": "0x" + key.hex()} | settings
         return self.command("node", f"{program}.mjs", TOKEN=str(TOKEN), **environment)
 
-    def foundry(self, cluster: RunningCluster, tool: str, *arguments: str) -> str:
+    def foundry(self, cluster: RunningCluster, tool: str, *arguments: str, **settings: str) -> str:
         """Run cast or forge against the cluster. Returns what it printed."""
+        program = self.foundry_program(tool)
+        return self.command(program, *arguments, ETH_RPC_URL=cluster.url, **settings).strip()
+
+    def foundry_program(self, tool: str) -> str:
         (program,) = self.folder.glob(f"node_modules/@foundry-rs/{tool}-*/bin/{tool}")
-        return self.command(str(program), *arguments, ETH_RPC_URL=cluster.url).strip()
+        return str(program)
 
     def command(self, *command: str, **environment: str) -> str:
         """Run a command beside the programs. Returns what it printed, and fails with that if it fails."""
