@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.types import home_key, shard_of
 from tests.conformance.block_case import BlockCase, Holding
 from tests.conformance.blocks.load import HISTORY
 from tests.conformance.blocks.shown import Shown, fields, octets, raw_transaction
@@ -18,6 +19,7 @@ class Step(NamedTuple):
 
     shown: Shown
     fork: str
+    shard_count: int
     before: dict[bytes, Holding]
     hashes: list[str]
     """Of all earlier blocks."""
@@ -30,7 +32,7 @@ class PlainEvm:
         self._specification, self._rpc = specification, rpc
         self._chain_id = int(rpc.request("eth_chainId"), 16)
 
-    def follow(self, blocks, fork_of, funded):
+    def follow(self, blocks, rules_of, funded):
         """Check all blocks from block 0 on. `funded`: the accounts of block 0 that they use. Returns the steps."""
         state = self._read(dict.fromkeys(funded, ()), 0)
         steps = []
@@ -41,8 +43,10 @@ class PlainEvm:
                 history = self._read({HISTORY: ()}, shown.number)
                 state = state | (history if history[HISTORY].code else {})
             hashes = [each.block["hash"] for each in blocks[: shown.number]]
-            steps.append(Step(shown, fork_of(shown.number), state, hashes))
+            rules = rules_of(shown.number)
+            steps.append(Step(shown, rules["fork"], rules["shards"], state, hashes))
             state = self.check(steps[-1])
+        assert not self._tips_wait(steps[-1])
         return steps
 
     def check(self, step, order=None):
@@ -63,7 +67,8 @@ class PlainEvm:
 
     def _compare_state(self, step, after):
         """Compare whatever either side has changed. JSON-RPC can't list accounts, but a trace has those in use."""
-        shown, slots = step.shown, {}
+        shown, coinbase = step.shown, octets(step.shown.block["miner"])
+        slots = {coinbase: set()}
         for address in step.before.keys() | after.keys():
             was, now = (each.get(address, Holding()) for each in (step.before, after))
             if was != now or (shown.transactions and address != HISTORY):
@@ -74,10 +79,18 @@ class PlainEvm:
             for address, account in trace["result"].items():
                 used = {int(slot, 16) for slot in account.get("storage", ())}
                 slots.setdefault(octets(address), set()).update(used)
+        if self._tips_wait(step):
+            after = after | self._read({coinbase: ()}, shown.number - 1)
         for address, holding in self._read(slots, shown.number).items():
             right = after.get(address, Holding())
             words = {slot: right.storage.get(slot, 0) for slot in holding.storage}
             shown.expect(f"the state of {address.hex()}", holding, right._replace(storage=words))
+
+    def _tips_wait(self, step):
+        """A known difference: the coinbase is paid later if its shard has no part in a block, as after a split."""
+        block = step.shown.block
+        home = shard_of(home_key(octets(block["miner"])), step.shard_count)
+        return self._rpc.request("qp_getShardBlock", hex(home), block["number"]) is None
 
     def _read(self, slots, number):
         """Some accounts after a block, each with some of its slots."""

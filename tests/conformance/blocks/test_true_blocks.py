@@ -168,5 +168,5 @@ def test_a_plain_evm_gets_what_every_block_shows(seed, tmp_path):
             readers.check_traces(rpc, shown)
         with Specification(tmp_path) as specification:
             evm = PlainEvm(specification, rpc)
-            steps = evm.follow(blocks, lambda at: story.rules(at)["fork"], [recipient(rich())])
+            steps = evm.follow(blocks, story.rules, [recipient(rich())])
             check_that_faults_are_found(evm, steps)
