@@ -10,6 +10,7 @@ from tests.conformance.block_case import BlockCase, Holding
 from tests.conformance.blocks.load import HISTORY
 from tests.conformance.blocks.shown import Shown, fields, octets, raw_transaction
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS
+from tests.processes.payers import ask, ask_all
 
 ACCOUNT = ("eth_getTransactionCount", "eth_getBalance", "eth_getCode")
 
@@ -30,7 +31,7 @@ class PlainEvm:
 
     def __init__(self, specification, rpc):
         self._specification, self._rpc = specification, rpc
-        self._chain_id = int(rpc.request("eth_chainId"), 16)
+        self._chain_id = int(ask(rpc, "eth_chainId"), 16)
 
     def follow(self, blocks, rules_of, funded):
         """Check all blocks from block 0 on. `funded`: the accounts of block 0 that they use. Returns the steps."""
@@ -75,7 +76,7 @@ class PlainEvm:
                 changed = was.storage.items() ^ now.storage.items()
                 slots[address] = {slot for slot, _ in changed}
         tracer = {"tracer": "prestateTracer"}
-        for trace in self._rpc.request("debug_traceBlockByNumber", hex(shown.number), tracer):
+        for trace in ask(self._rpc, "debug_traceBlockByNumber", hex(shown.number), tracer):
             for address, account in trace["result"].items():
                 used = {int(slot, 16) for slot in account.get("storage", ())}
                 slots.setdefault(octets(address), set()).update(used)
@@ -90,7 +91,7 @@ class PlainEvm:
         """A known difference: the coinbase is paid later if its shard has no part in a block, as after a split."""
         block = step.shown.block
         home = shard_of(home_key(octets(block["miner"])), step.shard_count)
-        return self._rpc.request("qp_getShardBlock", hex(home), block["number"]) is None
+        return ask(self._rpc, "qp_getShardBlock", hex(home), block["number"]) is None
 
     def _read(self, slots, number):
         """Some accounts after a block, each with some of its slots."""
@@ -99,7 +100,7 @@ class PlainEvm:
             at = "0x" + address.hex()
             queries += [(method, [at, hex(number)]) for method in ACCOUNT]
             queries += [("eth_getStorageAt", [at, hex(slot), hex(number)]) for slot in wanted]
-        answers = iter(self._rpc.request_all(queries))
+        answers = iter(ask_all(self._rpc, queries))
         return {
             address: Holding(
                 int(next(answers), 16),

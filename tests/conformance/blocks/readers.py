@@ -7,6 +7,7 @@ from trie import HexaryTrie
 
 from quarkparsec.crypto.keccak import keccak
 from tests.conformance.blocks.shown import HEADER, fields, octets, raw_receipt, raw_transaction
+from tests.processes.payers import ask, ask_all
 
 NO_UNCLES = keccak(rlp.encode([]))
 NO_TRANSACTIONS = keccak(rlp.encode(b""))
@@ -69,7 +70,7 @@ def check_lookups(rpc, shown):
             ("eth_getTransactionReceipt", [sent["hash"]], receipt),
             ("debug_getRawTransaction", [sent["hash"]], "0x" + raws[index].hex()),
         ]
-    answers = rpc.request_all([case[:2] for case in cases])
+    answers = ask_all(rpc, [case[:2] for case in cases])
     for (method, params, right), answer in zip(cases, answers, strict=True):
         shown.expect(f"{method} of {params}", answer, right)
     indexes = [int(status["transactionIndex"], 16) for status in shown.statuses]
@@ -79,7 +80,7 @@ def check_lookups(rpc, shown):
 def check_traces(rpc, shown):
     """Traces and the explorer's pages."""
     number = shown.block["number"]
-    traces = rpc.request("debug_traceBlockByNumber", number, {"tracer": "callTracer"})
+    traces = ask(rpc, "debug_traceBlockByNumber", number, {"tracer": "callTracer"})
     shown.expect(
         "debug_traceBlockByNumber",
         [(one["txHash"], one["result"]["gasUsed"], "error" in one["result"]) for one in traces],
@@ -89,13 +90,13 @@ def check_traces(rpc, shown):
         ],
     )
     hashes = [each["hash"] for each in shown.transactions]
-    calls = rpc.request("trace_block", number)
+    calls = ask(rpc, "trace_block", number)
     places = groupby((each["transactionPosition"], each["transactionHash"]) for each in calls)
     shown.expect("trace_block", [place for place, _ in places], list(enumerate(hashes)))
     if hashes:
         own = [each for each in calls if each["transactionHash"] == hashes[-1]]
-        shown.expect("trace_transaction", rpc.request("trace_transaction", hashes[-1]), own)
-        page = rpc.request("ots_getBlockTransactions", shown.number, 0, len(hashes))
+        shown.expect("trace_transaction", ask(rpc, "trace_transaction", hashes[-1]), own)
+        page = ask(rpc, "ots_getBlockTransactions", shown.number, 0, len(hashes))
         listed = [each["hash"] for each in page["fullblock"]["transactions"]]
         shown.expect("ots_getBlockTransactions", listed, hashes)
 
@@ -106,10 +107,10 @@ def check_searches(rpc, blocks):
         part = blocks[start : start + SEARCHED_BLOCKS]
         span = {"fromBlock": hex(start), "toBlock": part[-1].block["number"]}
         logs = [log for shown in part for log in shown.logs]
-        assert rpc.request("eth_getLogs", span) == logs
+        assert ask(rpc, "eth_getLogs", span) == logs
         for address in sorted({log["address"] for log in logs}):
             own = [log for log in logs if log["address"] == address]
-            assert rpc.request("eth_getLogs", span | {"address": address}) == own
+            assert ask(rpc, "eth_getLogs", span | {"address": address}) == own
 
 
 def _root(values):
