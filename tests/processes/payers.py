@@ -11,6 +11,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import TracebackType
 from typing import Any, Final, Self
@@ -22,7 +23,7 @@ from eth_account.signers.local import LocalAccount
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import ShardId
 from tests.patience import PATIENCE_S
-from tests.processes.json_rpc import JsonRpc, Refused
+from tests.processes.json_rpc import JsonRpc, Query, Refused
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.processes.wallet import SHARDS, somebody
 
@@ -93,12 +94,12 @@ def _fund(url: str, funder: LocalAccount) -> None:
 def pay(rpc: JsonRpc, sender: LocalAccount, to: str, value: int) -> int:
     """Make one payment. Returns for how many blocks it waited in the pool."""
     began = time.monotonic()
-    nonce = int(_ask(rpc, "eth_getTransactionCount", sender.address, "pending"), 16)
+    nonce = int(ask(rpc, "eth_getTransactionCount", sender.address, "pending"), 16)
     raw = sign(sender, to, value, nonce)
-    _ask(rpc, "eth_sendRawTransaction", raw)
-    head = int(_ask(rpc, "eth_blockNumber"), 16)
+    ask(rpc, "eth_sendRawTransaction", raw)
+    head = int(ask(rpc, "eth_blockNumber"), 16)
     transaction_hash = "0x" + keccak(bytes.fromhex(raw[2:])).hex()
-    while (receipt := _ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
+    while (receipt := ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
         assert time.monotonic() - began < PATIENCE_S, "no receipt"
         time.sleep(POLL_S)
     assert receipt["status"] == "0x1"
@@ -112,7 +113,7 @@ def sign(sender: LocalAccount, to: str, value: int, nonce: int) -> str:
     return raw
 
 
-def _ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
+def ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
     """Send a request, and repeat it after temporary errors, as a patient wallet does."""
     deadline = time.monotonic() + PATIENCE_S
     while True:
@@ -125,6 +126,14 @@ def _ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
             if not is_passing or time.monotonic() > deadline:
                 raise
             time.sleep(POLL_S)
+
+
+def ask_all(rpc: JsonRpc, queries: Sequence[Query]) -> list[Any]:
+    """Send requests in batches. After an error, send each as `ask` does."""
+    try:
+        return rpc.request_all(queries)
+    except (Refused, requests.RequestException):
+        return [ask(rpc, method, *arguments) for method, arguments in queries]
 
 
 def _work(url: str, shard: int, waits: list[int], stop: threading.Event) -> None:
