@@ -396,6 +396,7 @@ class Master:
             self._rule_orders.committed(effect.block)
         elif isinstance(effect, Rewound):
             self._tell_followers(WentBack(effect.block.encode()))
+            self._rule_orders.last = effect.block
         elif isinstance(effect, Ordered):
             self._dev_orders.finish(effect)
         elif isinstance(effect, Rearranged | Held):

@@ -18,7 +18,6 @@ from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
-from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.types import Epoch
@@ -41,7 +40,8 @@ class RuleOrders:
         self._machine: Final = machine
         self._driver: Final = driver
         self._peers: Final[set[Connection]] = set()
-        self._last = machine.head
+        self.last = machine.head
+        """The root block that the next one is compared with."""
         self._recording: Final[dict[Epoch, asyncio.Future[None]]] = {}
         """What requests wait for, by the root block that will record them."""
 
@@ -100,17 +100,17 @@ class RuleOrders:
         """Answer the request that a new root block has recorded, and log what it changes."""
         if (recorded := self._recording.pop(block.number, None)) is not None:
             recorded.set_result(None)
-        if block.rules is not None and block.rules.since == block.number:
-            news = "the rules have changed" if self._last.rules else "the chain makes true blocks"
-            log.info("from block %d on, %s: %s", block.number, news, _describe(block.rules))
-        if block.upcoming != still_upcoming(self._last):
-            changes = "; ".join(
-                f"{_describe(one)} from block {one.block}" for one in block.upcoming
-            )
+        before, self.last = self.last, block
+        if block.rules is not None and block.rules != before.rules:
+            news = "the rules have changed" if before.rules else "the chain makes true blocks"
+            log.info("from block %d on, %s: %s", block.rules.since, news, _describe(block.rules))
+        if block.upcoming != tuple(one for one in before.upcoming if one.block > block.number):
+            changes = [f"{_describe(one)} from block {one.block}" for one in block.upcoming]
             log.info(
-                "block %d records these changes of rules: %s", block.number, changes or "none"
+                "block %d records these changes of rules: %s",
+                block.number,
+                "; ".join(changes) or "none",
             )
-        self._last = block
 
 
 def _describe(rules: ChainRules | RuleChange) -> str:

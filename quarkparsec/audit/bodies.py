@@ -1,9 +1,9 @@
 """Does the body of a shard block fit its header, and the root block?
 
 Roots, bloom, gas and counts are computed again from the stored transactions and receipts. Each sender is recovered
-from its signature, and the block's rules must admit the transaction.
- Tips and burned base fees are computed from the receipts. Only execution can show the rest (the
-content of receipts, balances that self-destruction burned), so `replaying` checks that.
+from its signature, and the block's rules must admit the transaction. Tips and burned base fees are computed from the
+receipts. Only execution can show the rest (the content of receipts, balances that self-destruction burned), so
+`replaying` checks that.
 """
 
 from __future__ import annotations

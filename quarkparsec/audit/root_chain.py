@@ -1,10 +1,9 @@
 """Does every root block follow from the one before, and from what its shards reported?
 
 A root header is computed, not chosen. Its rules, base fee and seed come from the parent, and its state root, bloom
-and gas from the summaries.
-So a block is checked by computing its header again and comparing the fields. The money follows the
-equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the summaries,
-which follow from those that the block would have had without it. `bodies` checks what the shards reported,
+and gas from the summaries. So a block is checked by computing its header again and comparing the fields. The money
+follows the equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the
+summaries, which follow from those that the block would have had without it. `bodies` checks what the shards reported,
 and the roots of transactions and receipts in a true block.
 
 Up to the first block of a migrated chain, base fees and gas limits followed other rules. They are taken as they are,

@@ -113,9 +113,8 @@ class RemoteReader:
         value = cache.get(name)
         if value is None:
             value = self._get(key) or b""
-            if (
-                value or cache is self._known.rows
-            ):  # a code that one shard lacks may be in the next one
+            # A code that one shard lacks may be in the next one.
+            if value or cache is self._known.rows:
                 cache.put(name, value)
         return value or None
 
@@ -163,9 +162,8 @@ class RemoteShards:
             if not isinstance(answer, Response):
                 raise InvalidInput(f"a query was answered with {type(answer).__name__}")
             value = answer.value
-            if not isinstance(
-                query, ReadBlock
-            ):  # the cache counts entries, and a block may have megabytes
+            # The cache counts entries, and a block may have megabytes.
+            if not isinstance(query, ReadBlock):
                 cache.put(self._block_hash + encoded, value)
         return read_response(query, value)
 

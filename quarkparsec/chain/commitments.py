@@ -63,19 +63,17 @@ def root_state_root(
     upcoming: tuple[RuleChange, ...] = (),
 ) -> Hash32:
     """The state root of a root header."""
-    leaves = root_state_leaves(summaries, fees_pending, supply, rules, upcoming)
-    root, _ = Trie(_nothing_stored, EMPTY_TRIE_ROOT, NodeCache(2 * len(leaves))).update(leaves)
-    return root
+    return root_state_trie(summaries, fees_pending, supply, rules, upcoming).root
 
 
-def root_state_leaves(
+def root_state_trie(
     summaries: Sequence[ShardSummary],
     fees_pending: Wei,
     supply: Wei,
     rules: ChainRules | None,
     upcoming: tuple[RuleChange, ...],
-) -> dict[bytes, bytes]:
-    """The content of that trie, by hashed key."""
+) -> Trie:
+    """The trie under that root, in memory."""
     leaves: dict[bytes, bytes] = {
         keccak(summary.shard_id.to_bytes(SHARD_KEY_BYTES, "big")): summary.block_hash
         for summary in summaries
@@ -86,7 +84,9 @@ def root_state_leaves(
     leaves[keccak(SUMMARIES_KEY)] = keccak(body)
     if rules is not None:
         leaves[keccak(RULES_KEY)] = keccak(rlp.wrap_list(encode_schedule(rules, upcoming)))
-    return leaves
+    cache = NodeCache(2 * len(leaves))
+    root, nodes = Trie(_nothing_stored, EMPTY_TRIE_ROOT, cache).update(leaves)
+    return Trie(nodes.get, root, cache)
 
 
 def list_parts(

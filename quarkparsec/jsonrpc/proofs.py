@@ -14,14 +14,12 @@ from typing import Final, NamedTuple, Self
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.chain_ids import split_chain_id
-from quarkparsec.chain.commitments import root_state_leaves
+from quarkparsec.chain.commitments import root_state_trie
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import PrunedHistory, Unavailable
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.accounts import Prove, ProveBeforeSplit
 from quarkparsec.state.proof import Proof
-from quarkparsec.trie.nodes import NodeCache
-from quarkparsec.trie.trie import Trie
 from quarkparsec.types import (
     SHARD_KEY_BYTES,
     Epoch,
@@ -52,13 +50,10 @@ class RootTrie:
     """The trie under the state root of a root block."""
 
     def __init__(self, block: RootBlock) -> None:
-        leaves = root_state_leaves(
+        self._trie: Final = root_state_trie(
             block.summaries, block.fees_pending, block.supply, block.rules, block.upcoming
         )
-        cache = NodeCache(2 * len(leaves))
-        root, nodes = Trie(lambda _: None, EMPTY_TRIE_ROOT, cache).update(leaves)
-        self._trie: Final = Trie(nodes.get, root, cache)
-        self.is_in_header: Final = root == block.header.state_root
+        self.is_in_header: Final = self._trie.root == block.header.state_root
         """False for a block from before a migration, whose header commits to other leaves."""
 
     def prove(self, shard_id: int) -> list[bytes]:

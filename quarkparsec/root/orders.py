@@ -40,7 +40,8 @@ def lane_order(
 def seal_order(awaiting: AwaitingSeals, shard_id: ShardId) -> wire.Seal:
     """Every lane has ended: seal the block."""
     fees = awaiting.fees.get(shard_id, Wei(0))
-    return wire.Seal(shard_id, awaiting.plan.round, to_amount(fees), awaiting.outlines)
+    outlines = awaiting.outlines if shard_id in awaiting.outlines else {}
+    return wire.Seal(shard_id, awaiting.plan.round, to_amount(fees), outlines)
 
 
 def commit_order(head: RootBlock, term: int, shard_id: ShardId) -> wire.Commit:

@@ -4,9 +4,8 @@ An epoch opens when there is work: `min_epoch_ms` after the last one if a transa
 waiting transactions are priced below the base fee (an empty block lowers the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split or change of rules opens an epoch, too.
-None opens while a joined shard hasn't applied the head. On a development chain,
-the owner can change all this (`development.miner`).
+requested split or change of rules opens an epoch, too. None opens while a joined shard hasn't applied the head. On a
+development chain, the owner can change all this (`development.miner`).
 
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,

@@ -233,7 +233,7 @@ class Seal(Struct, frozen=True, tag=True):
     round: Round
     fees: AmountField
     outlines: dict[ShardId, bytes] = {}
-    """Those of all participants that have transactions in a true block."""
+    """Those of all participants with transactions in a true block, if this shard is one of them."""
 
 
 class Commit(Struct, frozen=True, tag=True):

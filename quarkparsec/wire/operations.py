@@ -1,9 +1,9 @@
 """What operators ask the master through the admin port: to change the rules, the number of shards, or which slave
 has which shard.
 
-A split and a change of rules are answered once a root block has them.
- The other operations are answered at once, with the moves that they begin;
-ReadMoves reports their progress. An operation that is answered with Rejected has changed nothing.
+A split and a change of rules are answered once a root block has them. The other operations are answered at once, with
+the moves that they begin; ReadMoves reports their progress. An operation that is answered with Rejected has changed
+nothing.
 """
 
 from __future__ import annotations
