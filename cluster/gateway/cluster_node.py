@@ -37,6 +37,7 @@ from quarkparsec.errors import (
 )
 from quarkparsec.gateway.history_account import with_history
 from quarkparsec.jsonrpc.arguments.block import is_committed
+from quarkparsec.jsonrpc.next_block import rules_after
 from quarkparsec.jsonrpc.node import (
     ClusterView,
     Made,
@@ -360,7 +361,8 @@ class ClusterNode:
             is_large=sum(map(len, answers)) > LARGE_PIECE_BYTES,
         )
         head, pairs = self.last_seen_head(), zip(queries, results, strict=True)
-        return [await with_history(*each, head, self._root_block) for each in pairs]
+        rules = rules_after(head, self.first_rules)
+        return [await with_history(*each, head, rules, self._root_block) for each in pairs]
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)

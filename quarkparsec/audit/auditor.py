@@ -28,19 +28,24 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from quarkparsec.audit.bodies import BodyAudit, check_list_roots, read_block
+from quarkparsec.audit.bodies import BodyAudit, check_fees, check_list_roots, read_block
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.audit.money import Money, MoneyAudit
 from quarkparsec.audit.replaying import ClusterReplay
-from quarkparsec.audit.root_chain import check_root_chain, fees_credited, is_successor
+from quarkparsec.audit.root_chain import (
+    check_root_chain,
+    fees_allowed,
+    fees_credited,
+    is_successor,
+)
 from quarkparsec.audit.tables import TableAudit, is_shown
-from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
 from quarkparsec.progress import Track, untracked
-from quarkparsec.root.blocks import coinbase_home, undivided
+from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
@@ -197,10 +202,11 @@ class Auditor:
                 root, parent = epoch
                 with self.findings.at(root.number, None, "legs") as report:
                     if number > self._genesis.first_block:
-                        self._legs(root, parent.shard_count).check(report)
+                        blocks = self._blocks(root)
+                        EpochLegs(blocks, parent.shard_count).check(report)
+                        check_fees(fees_credited(root, parent), blocks.values(), report)
 
     def _check_epoch(self, root: RootBlock, parent: RootBlock) -> None:
-        home, fees = coinbase_home(parent), fees_credited(root, parent)
         summaries = undivided(root, parent)
         for shard_id, slave, store in self._all_replicas():
             if shard_id in root.participants and self._has(shard_id, slave, root.number):
@@ -209,7 +215,7 @@ class Auditor:
                     audit = BodyAudit(
                         self._genesis, BlockStore(store), summaries[shard_id], report
                     )
-                    audit.check(fees if shard_id == home else Wei(0), root.rules)
+                    audit.check(fees_allowed(root, parent, shard_id), root.rules)
         if root.rules is not None:
             with self.findings.at(root.number, None, "root chain") as report:
                 stores = {each: BlockStore(self._stores[each]) for each in root.participants}
@@ -217,11 +223,13 @@ class Auditor:
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
         """The legs of an epoch that had `shard_count` shards. Raises Corrupt."""
-        blocks = {
+        return EpochLegs(self._blocks(root), shard_count)
+
+    def _blocks(self, root: RootBlock) -> dict[ShardId, ShardBlock]:
+        return {
             shard_id: read_block(BlockStore(self._stores[shard_id]), root.number)
             for shard_id in root.participants
         }
-        return EpochLegs(blocks, shard_count)
 
     # --- states
 

@@ -8,7 +8,7 @@ receipts. Only execution can show the rest (the content of receipts, balances th
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Set
 from typing import Final
 
 from quarkparsec.audit.findings import ReportFinding
@@ -39,6 +39,13 @@ def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
     return block
 
 
+def check_fees(due: Wei, blocks: Iterable[ShardBlock], report: ReportFinding) -> None:
+    """The blocks of an epoch together credit the coinbase once."""
+    credited = sum(block.fees for block in blocks)
+    if credited != due:
+        report(f"all shards together credited the coinbase {credited}, but {due} was due")
+
+
 def check_list_roots(
     root: RootBlock, stores: Mapping[ShardId, BlockStore], report: ReportFinding
 ) -> None:
@@ -66,8 +73,8 @@ class BodyAudit:
         self._header: Final = summary.shard_header()
         self._report: Final = report
 
-    def check(self, fees: Wei, rules: ChainRules | None) -> None:
-        """Note every difference. `fees` is what the coinbase must have been credited here.
+    def check(self, fees: Set[Wei], rules: ChainRules | None) -> None:
+        """Note every difference. `fees` is what the coinbase may have been credited here.
 
         `rules` are those of the root block.
         """
@@ -80,8 +87,8 @@ class BodyAudit:
             self._report("the shard's header isn't the one in the root block")
         if block.rules != rules:
             self._report("the block has other rules than its root block")
-        if block.fees != fees:
-            self._report(f"the coinbase was credited {block.fees}, but {fees} was due")
+        if block.fees not in fees:
+            self._report(f"the coinbase was credited {block.fees}, but {max(fees)} was due")
         if self._header.extra_data != block.legs.commitment(block.sweep, block.rules):
             self._report("the legs, the sweep or the rules in the body don't fit the header")
         if block.legs.original and block.legs != current_legs(block.legs.original):

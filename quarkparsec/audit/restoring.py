@@ -15,13 +15,13 @@ from typing import Final
 
 from quarkparsec.audit.bodies import BodyAudit
 from quarkparsec.audit.replaying import begin_state
-from quarkparsec.audit.root_chain import fees_credited
+from quarkparsec.audit.root_chain import fees_allowed
 from quarkparsec.audit.tables import TableAudit
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
 from quarkparsec.progress import Track
-from quarkparsec.root.blocks import coinbase_home, undivided
+from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import BORN, body_batch, root_batch
@@ -32,7 +32,7 @@ from quarkparsec.state.stored import read_head, read_place, read_sweep
 from quarkparsec.state.tables import FIRST_STATE, JOINED_KEY, encode_epoch
 from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.sync.block_follower import BlockFollower
-from quarkparsec.types import Epoch, Hash32, ShardId, Wei
+from quarkparsec.types import Epoch, Hash32, ShardId
 
 Sources = Callable[[ShardId], Sequence[Reader]]
 """The databases in which blocks of a shard may still be found, the best one first."""
@@ -126,8 +126,7 @@ class Restoration:
     def _check_block(self, blocks: BlockStore, shard_id: ShardId, number: int) -> None:
         root, parent = self._chain.require(number), self._chain.require(number - 1)
         if shard_id in root.participants:
-            is_home = shard_id == coinbase_home(parent)
-            fees = fees_credited(root, parent) if is_home else Wei(0)
+            fees = fees_allowed(root, parent, shard_id)
             BodyAudit(self._genesis, blocks, undivided(root, parent)[shard_id], _refuse).check(
                 fees, root.rules
             )

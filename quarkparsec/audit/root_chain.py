@@ -22,11 +22,18 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.rules import check_change
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.root.blocks import check_split, check_summary, divide, root_header, undivided
+from quarkparsec.root.blocks import (
+    check_split,
+    check_summary,
+    coinbase_home,
+    divide,
+    root_header,
+    undivided,
+)
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.store import RootStore
-from quarkparsec.types import Epoch, Wei
+from quarkparsec.types import Epoch, ShardId, Wei
 from quarkparsec.wire.epoch import Round
 
 
@@ -174,6 +181,14 @@ def fees_credited(block: RootBlock, parent: RootBlock) -> Wei:
     """What the coinbase must have been credited in the epoch."""
     tips = sum(each.tips for each in block.summaries)
     return Wei(parent.fees_pending + tips - block.fees_pending)
+
+
+def fees_allowed(block: RootBlock, parent: RootBlock, shard_id: ShardId) -> set[Wei]:
+    """What one shard may have credited. In a true block, only a replay shows where the coinbase lives."""
+    due = fees_credited(block, parent)
+    if block.rules is not None:
+        return {Wei(0), due}
+    return {due if shard_id == coinbase_home(parent) else Wei(0)}
 
 
 def _show(value: object) -> object:

@@ -427,7 +427,6 @@ def _check(genesis: Genesis) -> None:
             genesis.archive or not genesis.development,
             "a development chain must be an archive, because it may go back to any block",
         ),
-        (_pays_at_home(genesis), "the coinbase is a contract that doesn't live at its home key"),
         (
             genesis.migration is None or genesis.first_block > 0,
             "migrated.first_block must be positive",
@@ -459,12 +458,6 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
         "Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change there. "
         "`quarkparsec change-rules` changes the fork, the gas limits and the coinbase of a running chain"
     )
-
-
-def _pays_at_home(genesis: Genesis) -> bool:
-    """Whether the coinbase lives at its home key, where tips are credited."""
-    home = home_key(genesis.coinbase)
-    return genesis.alloc.summary.contracts.get(genesis.coinbase, home) == home
 
 
 def _parse_contract(path: str, recipient: Recipient, contract: _WellKnown) -> GenesisEntry:

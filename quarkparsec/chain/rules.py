@@ -59,10 +59,10 @@ class ChainRules(NamedTuple):
         is_osaka = self.fork == "osaka"
         if not TRANSACTION_GAS_MIN <= self.transaction_gas_limit <= self.gas_limit:
             return f"transaction_gas_limit must be between {TRANSACTION_GAS_MIN} and gas_limit"
-        if self.gas_limit > BLOCK_GAS_MAX:
-            return f"gas_limit must be at most {BLOCK_GAS_MAX}"
         if is_osaka and self.gas_limit > OSAKA_BLOCK_GAS_MAX:
             return f"gas_limit must be at most {OSAKA_BLOCK_GAS_MAX} under osaka (EIP-7934)"
+        if self.gas_limit > BLOCK_GAS_MAX:
+            return f"gas_limit must be at most {BLOCK_GAS_MAX}"
         if is_osaka and self.transaction_gas_limit > OSAKA_TRANSACTION_GAS_MAX:
             most = OSAKA_TRANSACTION_GAS_MAX
             return f"transaction_gas_limit must be at most {most} under osaka (EIP-7825)"

@@ -1,7 +1,7 @@
 """Adds the history contract (`state.history_contract`) to what shards answer about its account.
 
 A shard stores only the contract's balance. Everything else follows from the root blocks, which a gateway can read for
-any epoch.
+any epoch. The code appears with the state that its first block begins with, so that other EVMs can run that block.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar, cast
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce, ReadStorage
 from quarkparsec.queries.query import KeyQuery, Query
 from quarkparsec.state.account import UNSEALED_ROOT, Account
@@ -29,14 +30,18 @@ ReadRoot = Callable[[Epoch], Awaitable[RootBlock]]
 
 
 async def with_history(
-    query: Query[Any, Result], stored: Result, head: RootBlock, read_root: ReadRoot
+    query: Query[Any, Result],
+    stored: Result,
+    head: RootBlock,
+    next_rules: ChainRules | None,
+    read_root: ReadRoot,
 ) -> Result:
     """The result of a query, given the shard's. Raises Unavailable."""
     if not isinstance(query, KeyQuery) or query.recipient != HISTORY_ADDRESS:
         return stored
-    since = 0 if head.rules is None else head.rules.history_since
+    since = 0 if next_rules is None else next_rules.history_since
     epoch = head.number if query.as_of is None else query.as_of
-    if not 0 < since <= epoch:
+    if not 0 < since <= epoch + 1:
         return stored
     return cast("Result", await _shown(query, stored, since, read_root))
 

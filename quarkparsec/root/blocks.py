@@ -45,7 +45,7 @@ from quarkparsec.wire.epoch import Sealed
 
 
 def coinbase_home(parent: RootBlock) -> ShardId:
-    """The shard that is credited with the fees of the epoch after `parent`."""
+    """The home of the coinbase of the epoch after `parent`."""
     coinbase = (parent.next_rules or parent.header).coinbase
     return shard_of(home_key(coinbase), parent.shard_count)
 
@@ -99,7 +99,7 @@ def build_root_block(
 ) -> RootBlock:
     """The block after `parent` that commits the summaries of all participants.
 
-    `fees` is what the coinbase's home credited in this epoch, and `demand` the highest of any shard. `splits` doubles
+    `fees` is what the coinbase was credited in this epoch, and `demand` the highest of any shard. `splits` doubles
     the number of shards. A true block has the `roots`, and the `upcoming` changes if those aren't its parent's.
     """
     invariant(tuple(sorted(reported)) == plan.participants, "every participant has sealed")

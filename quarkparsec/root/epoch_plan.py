@@ -11,8 +11,8 @@ epoch.
 
 *Rules.* The parent says what they are (chain/rules.py).
 
-*Participants.* The joined shards that have work, and the coinbase's home, which has to receive the epoch's tips.
-Other shards join in after lane 1 if money or tickets reach them.
+*Participants.* The joined shards that have work, and the coinbase's home, which receives the epoch's tips or
+says which shard does. Other shards join in after lane 1 if money, tips or tickets reach them.
 
 *Tickets.* The broker of each joined shard gets numbers for one attempt at the epoch.
 
@@ -105,10 +105,21 @@ def next_lane(lane: int, ended: Iterable[LaneEnded]) -> int | None:
     return None
 
 
+def paid_shard(home: ShardId, ended: Mapping[ShardId, LaneEnded]) -> ShardId | None:
+    """The participant that credits the tips; None if they stay pending, because a shard is away."""
+    if home not in ended:
+        return None
+    elsewhere = ended[home].coinbase_shard
+    if elsewhere is None:
+        return home
+    return elsewhere if elsewhere in ended else None
+
+
 def missing_participants(plan: EpochPlan, ended: Iterable[LaneEnded]) -> tuple[ShardId, ...]:
     """The shards that must join in after lane 1 for the lanes to come, in ascending order."""
     answers = tuple(ended)
     reached = {shard_id for each in answers for shard_id in each.reaches}
+    reached |= {each.coinbase_shard for each in answers if each.coinbase_shard is not None}
     if next_lane(Lane.IN_SHARD, answers) == Lane.TICKETS:
         reached |= set(plan.present)
     return tuple(sorted(reached & set(plan.present) - set(plan.participants)))

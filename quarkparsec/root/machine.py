@@ -37,7 +37,7 @@ from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block, coinbase_home, read_summary
 from quarkparsec.root.development.miner import DevMiner
-from quarkparsec.root.epoch_plan import missing_participants, next_lane
+from quarkparsec.root.epoch_plan import missing_participants, next_lane, paid_shard
 from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.orders import (
@@ -447,10 +447,10 @@ class RootMachine:
     def _seal(self, now: AwaitingLane) -> State:
         plan = now.plan
         tips = {shard_id: from_amount(ended.tips) for shard_id, ended in now.ended.items()}
-        home = coinbase_home(self._head)
+        paid = paid_shard(coinbase_home(self._head), now.ended)
         total = Wei(self._head.fees_pending + sum(tips.values()))
         demand = Demand(max((ended.demand for ended in now.ended.values()), default=Demand.MET))
-        fees = {home: total} if home in plan.participants else {}
+        fees = {} if paid is None else {paid: total}
         outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
         awaiting = AwaitingSeals(plan, tips, demand, fees, {}, outlines, {})
         for shard_id in plan.participants:
@@ -486,7 +486,7 @@ class RootMachine:
             demand=now.demand,
             splits=splits,
             roots=list_roots(count, now.list_parts.values()),
-            upcoming=self._rule_changes.record(self._head, now.plan.rules, now.summaries.values()),
+            upcoming=self._rule_changes.record(self._head, now.plan.rules),
         )
         return WritingRootBlock(block, self._write(block, splits=splits))
 

@@ -5,9 +5,6 @@ its first term. An older chain gets it when every process knows true blocks, and
 
 *A change* that an operator asks for is recorded by the next root block, and holds from a later one. Until that block
 is durable, the request lives in memory, so a restarted master has forgotten it. There is one request at a time.
-
-*The coinbase* is paid at the home of its address, so it must not be a contract that lives elsewhere. Once an address
-is the coinbase, no such contract can be created there. If that happens before, the change of the coinbase is dropped.
 """
 
 from __future__ import annotations
@@ -15,16 +12,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
-from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.store import Batch, Reader
-from quarkparsec.types import Epoch, Recipient, home_key
+from quarkparsec.types import Epoch
 
 
 class Outlook(NamedTuple):
@@ -42,7 +38,6 @@ class RuleChanges:
 
     def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
         self._genesis: Final = genesis
-        self._directory: Final = Directory(reader, genesis)
         self._effects: Final = effects
         self.is_upgraded = RootStore(reader).is_upgraded()
         """Whether the mark that allows true blocks is durable."""
@@ -94,7 +89,6 @@ class RuleChanges:
                 f"block {wanted.block} is too soon: block {earliest - 1} records the change, "
                 f"so it can hold from block {earliest} on"
             )
-        self._check_coinbase(wanted.coinbase, last)
         upcoming = still_upcoming(last)
         before = _rules_at(rules, upcoming, wanted.block)
         after = _rules_at(rules, with_change(rules, upcoming, wanted), wanted.block)
@@ -102,42 +96,13 @@ class RuleChanges:
             raise Rejected(f"block {wanted.block} has these rules already")
         return Outlook(wanted.block, before, after, Epoch(earliest - 1))
 
-    def record(
-        self, parent: RootBlock, rules: ChainRules | None, summaries: Iterable[ShardSummary]
-    ) -> tuple[RuleChange, ...]:
-        """The upcoming changes of the block after `parent`, which has these rules and summaries."""
-        upcoming = still_upcoming(parent)
-        if rules is None:
-            return upcoming
-        if self.wanted is not None:
-            upcoming, self.wanted = with_change(rules, upcoming, self.wanted), None
-        if not any(change.coinbase for change in upcoming):
-            return upcoming
-        taken = _created_elsewhere(summaries)
-        kept = (
-            change._replace(coinbase=None) if change.coinbase in taken else change
-            for change in upcoming
-        )
-        return tuple([change for change in kept if change.values])
-
-    def _check_coinbase(self, coinbase: Recipient | None, last: RootBlock) -> None:
-        if coinbase is None:
-            return
-        is_at_home = self._directory.locate(coinbase).shard_key == home_key(coinbase)
-        if not is_at_home or coinbase in _created_elsewhere(last.summaries):
-            raise Rejected(
-                f"0x{coinbase.hex()} is a contract that doesn't live at its home key, "
-                "where tips are credited; choose another coinbase"
-            )
+    def record(self, parent: RootBlock, rules: ChainRules | None) -> tuple[RuleChange, ...]:
+        """The upcoming changes of the block after `parent`, which has these rules."""
+        upcoming, wanted, self.wanted = still_upcoming(parent), self.wanted, None
+        return with_change(rules, upcoming, wanted) if rules and wanted else upcoming
 
 
 def _rules_at(rules: ChainRules, upcoming: Iterable[RuleChange], block: Epoch) -> ChainRules:
     for change in upcoming:
         rules = rules.changed(change) if change.block <= block else rules
     return rules
-
-
-def _created_elsewhere(summaries: Iterable[ShardSummary]) -> set[Recipient]:
-    """The new contracts that don't live at their home key."""
-    created = (address for summary in summaries for address in summary.created)
-    return {recipient for recipient, key in created if key != home_key(recipient)}

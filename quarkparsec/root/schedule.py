@@ -149,7 +149,7 @@ class Pace:
 
 
 def participants(members: Iterable[Member], coinbase_home: ShardId) -> tuple[ShardId, ...]:
-    """The shards that have work, and the coinbase's home, which has to receive all tips."""
+    """The shards that have work, and the coinbase's home, which all tips need."""
     return tuple(
         member.shard_id
         for member in members
@@ -247,7 +247,9 @@ class Schedule:
         taking_part = participants(self._members, coinbase_home(head))
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
         takes_heavy = self._pace.takes_heavy(now_ms, self._members.present, topology)
-        options = self._miner.plan(clock_ms, head) if self._miner else BlockOptions(0, clock_ms)
+        options = BlockOptions(0, clock_ms)
+        if self._miner is not None:
+            options = self._miner.plan(clock_ms, head, is_empty=bool(self._rule_changes.wanted))
         taking_part = taking_part if options.changes is None else tuple(options.changes)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, options.time_ms, takes_heavy)
         return plan._replace(changes=options.changes, rules=self._rule_changes.rules_after(head))

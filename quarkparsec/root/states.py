@@ -53,7 +53,7 @@ class AwaitingSeals(NamedTuple):
     demand: Demand
     """The highest of any participant."""
     fees: dict[ShardId, Wei]
-    """What the coinbase's home credits, if it takes part."""
+    """What the coinbase's shard credits, if it takes part."""
     summaries: dict[ShardId, ShardSummary]
     """The answers so far."""
 

@@ -55,6 +55,11 @@ class BlockContext(NamedTuple):
         """What GASLIMIT gives."""
         return self.cluster_gas_limit or self.gas_limit
 
+    @property
+    def pays_coinbase_at_home(self) -> bool:
+        """Whether tips can't follow the coinbase to another shard, as before the first true block."""
+        return not self.cluster_gas_limit
+
     def history_contract(self) -> HistoryContract | None:
         """The history contract, for the journal on which this block runs; None if the block doesn't have it."""
         if not self.history_since:

@@ -126,6 +126,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
     outline: bytes = b""
     """Of its part of a true block so far (chain/block_order.py)."""
 
+    coinbase_shard: ShardId | None = None
+    """From the coinbase's home, in a true block: where the coinbase lives, if it is a contract in another shard."""
+
 
 class Committed(Struct, frozen=True, tag=True):
     """The shard has applied all root blocks up to `epoch`. `work`: what waits now."""

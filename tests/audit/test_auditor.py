@@ -359,11 +359,11 @@ def test_tampering_is_found(tampering: Tampering) -> None:
     ], found
 
 
-def test_a_finding_names_the_place_and_is_the_only_one() -> None:
+def test_a_finding_names_the_shard_or_only_the_block() -> None:
     made = books()
     other_fees(made)
-    ((epoch, shard_id, check, _, _),) = made.findings()
-    assert (epoch, shard_id, check) == (made.head, made.busy, "block")
+    places = [(epoch, shard_id, check) for epoch, shard_id, check, _, _ in made.findings()]
+    assert places == [(made.head, made.busy, "block"), (made.head, None, "legs")]
 
 
 def test_a_change_that_no_root_covers_is_only_found_by_a_replay() -> None:

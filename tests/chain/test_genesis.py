@@ -171,10 +171,6 @@ def test_a_missing_field_is_named(name: str) -> None:
             "balance",
         ),
         ({"well_known": {"0x44": {"name": "x", "code": "0x00"}}}, "well_known.0x44"),
-        (
-            {"coinbase": CONTRACT, "alloc": {CONTRACT: {"code": "0x00", "shard_key": "0x1"}}},
-            "the coinbase is a contract that doesn't live at its home key",
-        ),
     ],
     ids=lambda value: value[:60] if isinstance(value, str) else None,
 )

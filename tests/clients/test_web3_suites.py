@@ -49,13 +49,11 @@ def cluster(tmp_path_factory):
 def _prepare(request, cluster, mined_txn_hash):
     """Each test leaves the chain as it found it. Those that look into the pool get no blocks."""
     name = request.node.originalname
-    if "offchain_lookup" in name and not name.endswith(("is_disabled", "less_than_4")):
-        pytest.skip("it tests web3.py's client for other servers, and may send requests to them")
-    if "_ens" in name:
-        pytest.skip("web3.py resolves the names itself, which fails with the pinned pyunormalize")
     if name in DIFFERENT:
         request.applymarker(pytest.mark.xfail(reason=DIFFERENT[name], strict=True))
     snapshot = cluster.rpc("evm_snapshot")
+    if name == "test_eth_new_filter":
+        cluster.rpc("evm_mine")  # it wants a latest block without logs
     cluster.rpc(
         "evm_setAutomine",
         "already_mined" in name or not any(part in name for part in NEED_THE_POOL),
@@ -163,6 +161,12 @@ def block_with_txn_with_log(w3, txn_hash_with_log):
     return w3.eth.get_block(w3.eth.get_transaction(txn_hash_with_log)["blockNumber"])
 
 
+def is_about_the_client(name):
+    """Offchain lookups may send requests to other servers. ENS names fail with the pinned pyunormalize."""
+    looks_up = "offchain_lookup" in name and not name.endswith(("is_disabled", "less_than_4"))
+    return name.startswith("test_") and (looks_up or "_ens" in name)
+
+
 class TestEth(suites.EthModuleTest):
     pass
 
@@ -182,3 +186,8 @@ class TestDebug(suites.GoEthereumDebugModuleTest):
 
 class TestTxPool(suites.GoEthereumTxPoolModuleTest):
     pass
+
+
+for suite in (TestEth, TestWeb3):
+    for left_out in filter(is_about_the_client, dir(suite)):
+        setattr(suite, left_out, None)

@@ -2,11 +2,13 @@
 
 import pytest
 
+from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.rules import TRANSACTION_GAS_MIN
+from quarkparsec.types import home_key
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_reshard import archive_without_heartbeats
-from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, send
+from tests.processes.test_wallets import ALICE, BOB, CAROL, DAVE, ERIN, FEES, send
 
 pytestmark = pytest.mark.processes
 
@@ -28,6 +30,8 @@ def cluster(tmp_path_factory):
     [
         ((), 2, "name a new --gas-limit"),
         (("--gas-limit", "lots"), 2, "'lots' is not a whole number"),
+        (("--gas-limit", "6,0"), 2, "'6,0' is not a whole number"),
+        (("--gas-limit", "450000000"), 1, "at most 67108864 under osaka"),
         (("--coinbase", PAYEE.replace("aA", "AA")), 2, "wrong checksum"),
         (("--fork", "Prague"), 1, "can't go back from osaka to prague"),
         (("--gas-limit", "0x5208"), 1, "transaction_gas_limit must be between"),
@@ -91,6 +95,48 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
         send(w3, BOB, to=ALICE.address, gas=TRANSACTION_GAS_MIN, **FEES)
     status, said = Operator(restored).run_script("audit", "--all")
     assert status == 0, said
+
+
+def test_a_contract_gets_its_tips_from_the_block_of_its_creation_on_wherever_it_lives(tmp_path):
+    genesis = str(archive_without_heartbeats(tmp_path))
+    with RunningCluster(tmp_path / "data", "--shards", "2", "--genesis", genesis) as cluster:
+        w3, operator = cluster.web3(), Operator(cluster)
+        creator, payee = next(
+            (one, address)
+            for one in (ALICE, BOB, CAROL, DAVE, ERIN)
+            if home_key(address := create_address(bytes.fromhex(one.address[2:]), 0)) % 2
+            != int(one.address, 16) % 2
+        )
+        operator.request("admin_changeRules", {"coinbase": f"0x{payee.hex()}"})
+        other, earned = BOB if creator is ALICE else ALICE, 0
+        for step in ("before", "creation", "after", "split"):
+            if step == "split":
+                operator.reshard(4)
+                operator.wait_until_swept()
+            if step == "creation":
+                receipt = send(w3, creator, data=TELLS_GAS_LIMIT, **FEES)
+            else:
+                receipt = send(w3, other, to=other.address, **FEES)
+            earned += receipt["gasUsed"] * FEES["maxPriorityFeePerGas"]
+            assert (receipt["status"], w3.eth.get_balance(payee, receipt["blockNumber"])) == (
+                1,
+                earned,
+            )
+        assert w3.eth.get_code(payee)
+        status, said = operator.run_script("audit", "--all")
+        assert status == 0, said
+
+
+def test_on_a_development_chain_a_change_mines_nothing_and_takes_no_time(tmp_path):
+    with RunningCluster(tmp_path / "data", "--dev", "--shards", "2") as cluster:
+        cluster.rpc("evm_setAutomine", False)
+        waiting = cluster.rpc("eth_sendTransaction", {"from": ALICE.address, "to": BOB.address})
+        cluster.rpc("evm_setNextBlockTimestamp", hex(2**32))
+        Operator(cluster).request("admin_changeRules", {"gasLimit": 20_000_000})
+        cluster.rpc("evm_mine")
+        block = cluster.rpc("eth_getBlockByNumber", "0x2", False)
+        shown = block["transactions"], block["timestamp"], block["gasLimit"]
+        assert shown == ([waiting], hex(2**32), hex(40_000_000))
 
 
 def _master_log(cluster):

@@ -144,8 +144,8 @@ def test_the_history_outlasts_forks_jumps_and_a_split(cluster: RunningCluster) -
 
     since, receipts = change_fork(cluster, "prague", HISTORY, BLS_ADD)
     assert {each["status"] for each in receipts} == {"0x0"}
-    assert account(cluster, hex(since - 1)) == ("0x", "0x0", "0x5")
-    for block in (hex(since), "latest", "pending"):
+    assert account(cluster, hex(since - 2)) == ("0x", "0x0", "0x5")
+    for block in (hex(since - 1), hex(since), "latest", "pending"):
         assert account(cluster, block) == ("0x" + HISTORY_CODE.hex(), "0x1", "0x5")
     slots = [
         cluster.rpc("eth_getStorageAt", HISTORY, hex(since - i), hex(since)) for i in range(3)

@@ -2,19 +2,16 @@
 
 import pytest
 
-from quarkparsec.chain.block import ShardSummary
 from quarkparsec.chain.rules import RuleChange, decode_rules
-from quarkparsec.codec import rlp
 from quarkparsec.errors import Rejected
-from quarkparsec.root.directory import Directory
 from quarkparsec.root.genesis import open_root_chain
-from quarkparsec.root.states import AllUpgraded
+from quarkparsec.root.states import AllUpgraded, LinkDown
 from quarkparsec.root.store import term_batch
 from quarkparsec.store import MemoryStore
-from quarkparsec.types import Address, home_key
 from quarkparsec.versions import FORMAT_ROW
 from quarkparsec.wire import epoch as wire
-from tests.root.two_shards import GENESIS, HOME, OTHER, SLAVES, Driven
+from quarkparsec.wire.amounts import from_amount, to_amount
+from tests.root.two_shards import GENESIS, HOME, OTHER, OUTLINE, SLAVES, Driven
 
 PAYEE = b"\xc1" * 19 + b"\x01"
 MORE_GAS = RuleChange(0, gas_limit=2 * GENESIS.gas_limit)
@@ -41,15 +38,13 @@ def open_orders(driven):
     return [each for each in driven.said if isinstance(each, wire.Open) and each.round == now]
 
 
-def block(driven, created=()):
+def block(driven):
     """Make the next block."""
     orders = open_orders(driven)
     for order in orders:
         driven.lane_ended(order)
     for order in orders:
-        sealed = driven.sealed(order)
-        summary = ShardSummary.from_item(rlp.decode(sealed.summary))._replace(created=created)
-        driven.give(wire.Sealed(order.shard_id, order.round, summary.encode(), sealed.list_parts))
+        driven.give(driven.sealed(order))
     for shard_id in (HOME, OTHER):
         driven.catch_up(shard_id)
     return driven.machine.head
@@ -133,17 +128,23 @@ def test_one_change_is_recorded_at_a_time():
         change(driven, RuleChange(0, "osaka"))
 
 
-def test_a_contract_away_from_its_home_never_becomes_the_coinbase():
+def test_tips_go_to_the_shard_that_the_coinbases_home_names():
     driven = joined()
-    change(driven, RuleChange(9, "osaka", coinbase=PAYEE))
-    assert block(driven, (Address(PAYEE, home_key(PAYEE)),)).upcoming[0].coinbase == PAYEE
-    taken = block(driven, (Address(PAYEE, 2),))
-    assert taken.upcoming == (RuleChange(9, "osaka"),)
-    for _ in ("in the last block", "in the directory"):
-        with pytest.raises(Rejected, match="doesn't live at its home key"):
-            change(driven, RuleChange(0, coinbase=PAYEE))
-        driven.store.write(Directory(driven.store, GENESIS).take(taken), sync=False)
-        block(driven)
+    (home,) = open_orders(driven)
+    ended = wire.LaneEnded(HOME, home.round, 1, to_amount(5), (), (), 0, OUTLINE, OTHER)
+    (other,) = driven.give(ended)
+    seals = driven.lane_ended(other, tips=2)
+    assert {each.shard_id: from_amount(each.fees) for each in seals} == {HOME: 0, OTHER: 7}
+
+
+def test_tips_stay_pending_while_that_shard_is_away():
+    driven = joined()
+    driven.give(LinkDown(OTHER))
+    (home,) = open_orders(driven)
+    ended = wire.LaneEnded(HOME, home.round, 1, to_amount(5), (), (), 0, OUTLINE, OTHER)
+    (seal,) = driven.give(ended)
+    driven.give(driven.sealed(home, tips=5))
+    assert (from_amount(seal.fees), driven.machine.head.fees_pending) == (0, 5)
 
 
 def test_an_epoch_whose_parts_give_no_roots_is_aborted():

@@ -44,6 +44,14 @@ class RuleChanger:
         roots = self._world.checker.roots
         return len({change for root in roots for change in root.upcoming}) >= self._wanted
 
+    @property
+    def _contracts(self):
+        """The last ones that transactions have created. Most live away from their homes."""
+        roots = self._world.checker.roots
+        return [
+            one.recipient for root in roots for each in root.summaries for one in each.created
+        ][-3:]
+
     def _ask(self):
         world = self._world
         if self.is_done:
@@ -59,7 +67,7 @@ class RuleChanger:
         block = random.choice((0, 0, machine.head.number + random.randint(1, 6)))
         values = {
             "gas_limit": random.randint(GAS_LIMIT, 3 * GAS_LIMIT),
-            "coinbase": b"\xc1" * 16 + random.randbytes(4),
+            "coinbase": random.choice([b"\xc1" * 16 + random.randbytes(4), *self._contracts]),
             "fork": "osaka",
         }
         chosen = random.sample(sorted(values), random.randint(1, 2))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -17,6 +18,8 @@ from cluster.options import data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.versions import RELEASE
 
 _NAMES: Final = {
     "fork": "fork",
@@ -25,6 +28,9 @@ _NAMES: Final = {
     "coinbase": "coinbase",
 }
 
+_DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
+_HEXADECIMAL: Final = re.compile(r"0[xX][0-9a-fA-F]{1,16}")
+
 
 class _Number(click.ParamType[int]):
     """A positive number as people write it: 60000000, 60_000_000, 60,000,000 or 0x3938700."""
@@ -32,11 +38,11 @@ class _Number(click.ParamType[int]):
     name = "number"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        text = str(value).replace(",", "_")
-        try:
-            number = int(text, 16 if text.lower().startswith("0x") else 10)
-        except ValueError:
-            number = 0
+        text, number = str(value), 0
+        if _DECIMAL.fullmatch(text):
+            number = int(text.replace(",", ""))
+        elif _HEXADECIMAL.fullmatch(text):
+            number = int(text, 16)
         if not 0 < number < 2**63:
             self.fail(f"{value!r} is not a whole number between 1 and 2^63 - 1", param, ctx)
         return number
@@ -76,9 +82,7 @@ def main(
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
     """
     if coinbase is not None and coinbase.shard_key is not None:
-        raise click.UsageError(
-            "--coinbase takes 20 bytes: tips are paid at the address's home key"
-        )
+        raise click.UsageError("--coinbase takes 20 bytes, without a shard key")
     payee = None if coinbase is None else data(coinbase.recipient)
     values = dict(zip(_NAMES, (fork, gas_limit, transaction_gas_limit, payee), strict=True))
     if not any(values.values()):
@@ -86,16 +90,38 @@ def main(
             "name a new --gas-limit, --transaction-gas-limit, --fork or --coinbase"
         )
     wanted = {**values, "atBlock": at_block}
-    plan = asyncio.run(_ask(data_dir, {**wanted, "dryRun": True}))
-    click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:")
-    click.echo(_differences(plan["before"], plan["after"]))
+    plan = _preview(data_dir, wanted)
+    click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
     if dry_run:
         click.echo("Nothing was changed.")
         return
-    if sys.stdin.isatty() and not yes and not click.confirm("Make this change?"):
-        raise click.ClickException("nothing was changed")
-    made = asyncio.run(_ask(data_dir, wanted))
+    if sys.stdin.isatty() and not yes:
+        if not click.confirm("Make this change?"):
+            raise click.ClickException("nothing was changed")
+        if _preview(data_dir, wanted) != plan:
+            raise Rejected("somebody else has changed the rules meanwhile; run the command again")
+    try:
+        made = asyncio.run(_ask(data_dir, wanted))
+    except Unavailable as error:
+        words = "the change may have been recorded all the same, which `quarkparsec status` shows"
+        raise Unavailable(f"{error}; {words}") from error
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
+
+
+def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
+    """What a change would do, in a line for each rule. Raises Rejected, Unavailable."""
+    try:
+        plan = asyncio.run(_ask(data_dir, {**change, "dryRun": True}))
+    except Unavailable as error:
+        raise Unavailable(f"{error}; rules can only change while the cluster runs") from error
+    except Rejected as error:
+        if "admin_changeRules does not exist" not in str(error):
+            raise
+        raise Rejected(
+            f"rules can change once every process runs release {RELEASE} or a later one, "
+            "but the gateway is older; `quarkparsec status` shows who runs which"
+        ) from error
+    return _differences(plan["before"], plan["after"])
 
 
 async def _ask(data_dir: Path, change: Mapping[str, Any]) -> Any:

@@ -101,7 +101,10 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
     if not rules["trueBlocks"] and int(view["epoch"], 16):
-        yield "", "true blocks begin once every process is upgraded and connected"
+        yield (
+            "",
+            "true blocks begin with the first block after every process is upgraded and connected",
+        )
 
 
 def _values(rules: Mapping[str, str]) -> str:

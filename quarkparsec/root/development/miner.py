@@ -6,8 +6,8 @@ is open and all shards are there, so nothing that a later block contains can be 
 *Time.* The chain has a clock of its own, which differs from the one on the wall. Timestamps rise by at least a
 second. Ethereum's do, and tests rely on it. If the owner chooses the time of a block, the clock goes on from there.
 
-*Changes of accounts* make a block without transactions. Its time is that of the block before, so tests that have
-chosen the next time don't notice.
+*Changes of accounts and of rules* make a block without transactions. Its time is that of the block before, so tests
+that have chosen the next time don't notice.
 """
 
 from __future__ import annotations
@@ -203,13 +203,13 @@ class DevMiner:
         """Whether an order needs a block now."""
         return bool(self._tasks) and isinstance(self._tasks[0], _Changing | _Mining)
 
-    def plan(self, clock_ms: int, head: RootBlock) -> BlockOptions:
-        """What the next block is like. `clock_ms` is the clock on the wall."""
+    def plan(self, clock_ms: int, head: RootBlock, *, is_empty: bool = False) -> BlockOptions:
+        """What the next block is like. `clock_ms` is the clock on the wall. An empty one only records new rules."""
         last_ms, settings = 1_000 * head.header.timestamp, self.settings
         changing = self._changing
         mining = self._mining
         is_chosen = settings.next_time is not None
-        if changing:
+        if changing or is_empty:
             changes = self._by_shard(changing, head.shard_count)
             self._planned = BlockOptions(len(changing), last_ms, changes)
         elif mining is not None and mining.is_begun and not is_chosen:

@@ -14,7 +14,7 @@ come next depends only on the last state and the sweep's position, never on a tr
 
 *Fees.* A transaction doesn't credit its tip to the coinbase: otherwise, every transaction of a block would write the
 same account. The shards report the sums of their tips. The master adds them up, and names the total in the `Seal` of
-the coinbase's home shard.
+the coinbase's shard: its home, or the one that its home names if it is a contract.
 """
 
 from __future__ import annotations

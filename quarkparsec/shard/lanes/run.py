@@ -27,7 +27,7 @@ from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.tickets import TicketLane, takes_tickets
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.types import Lane, ShardId
+from quarkparsec.types import Lane, ShardId, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import LaneEnded, OpenLane
 from quarkparsec.wire.lanes import LaneItem, LaneMessages, Outgoing
@@ -150,8 +150,20 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     reaches = tuple(sorted(_reached(open_round))) if wants else ()
     may_be_last = number != Lane.TICKETS and not wants
     outline = open_round.draft.outline if may_be_last and open_round.opening.rules else b""
-    demand = open_round.time.demand
-    return LaneEnded(shard_id, open_round.round, number, tips, wants, reaches, demand, outline)
+    demand, elsewhere = open_round.time.demand, _coinbase_shard(open_round)
+    return LaneEnded(
+        shard_id, open_round.round, number, tips, wants, reaches, demand, outline, elsewhere
+    )
+
+
+def _coinbase_shard(open_round: OpenRound) -> ShardId | None:
+    """The other shard in which the coinbase lives. Only its home knows, even if it has just been created."""
+    lane_router, coinbase = open_round.lane_router, open_round.draft.context.coinbase
+    is_home = lane_router.shard_of_key(home_key(coinbase)) == lane_router.shard_id
+    is_asked = is_home and open_round.opening.rules is not None
+    contract = open_round.draft.journal.contract(coinbase) if is_asked else None
+    shard_id = None if contract is None else lane_router.shard_of_key(contract.shard_key)
+    return None if shard_id == lane_router.shard_id else shard_id
 
 
 def take_early(open_round: OpenRound, number: int) -> list[tuple[ShardId, LaneItem]]:

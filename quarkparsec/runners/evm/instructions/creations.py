@@ -53,10 +53,11 @@ def create2(frame: Frame) -> None:
 def has_collision(world: World, recipient: Recipient) -> bool:
     """Whether the address is already taken (EIP-684, EIP-7610). Its home knows every contract that was created there.
 
-    The coinbase is paid at its home, so a contract can only be created at its address under its home key.
+    If the coinbase is paid at its home, a contract can only be created at its address under its home key.
     """
-    journal = world.journal
-    if recipient == world.block.coinbase and journal.frame_key != home_key(recipient):
+    journal, block = world.journal, world.block
+    is_payee = recipient == block.coinbase and block.pays_coinbase_at_home
+    if is_payee and journal.frame_key != home_key(recipient):
         return True
     return not journal.is_free(recipient)
 

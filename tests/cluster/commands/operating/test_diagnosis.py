@@ -180,4 +180,4 @@ def test_the_rules_are_shown_with_their_changes_and_a_switch_that_waits() -> Non
     assert "prague" in shown
     assert "true blocks" not in shown
     old = {**cluster(replicas=1), "epoch": "0x9", "rules": {**rules, "trueBlocks": False}}
-    assert "true blocks begin once every process is upgraded" in drawn(old)
+    assert "true blocks begin with the first block after every" in drawn(old)
