@@ -288,6 +288,34 @@ ASKING_MS: Final = 0.1
 """What a call's query to another shard costs the slaves. It counts like reading, so a call can ask a thousand a
 second."""
 
+ASKED_BYTES_PER_MS: Final = 8_192
+"""A query for many entries costs more, by its size. So a call can read about 20,000 words a second."""
+
+ANSWERED_BYTES_PER_MS: Final = 2**19
+"""So does a large answer, which has code."""
+
+SINGLE_QUERIES_MAX: Final = 8
+"""Entries of other shards that a run of a call asks for one by one. For so few, another run wouldn't pay off."""
+
+SCOUTING_PASSES_MAX: Final = 8
+"""Runs of a call with stand-ins. Many proxies take six: two to find them, one for their slots, and three more for
+what they point to."""
+
+SCOUTING_MS: Final = 500
+"""CPU time for all of them. It isn't taken from the call's own."""
+
+SCOUTED_ENTRIES_MAX: Final = 25_000
+"""Accounts and words that they find: more than CALL_GAS_MAX pays for in one run."""
+
+SCOUTED_CODE_BYTES_MAX: Final = 16 * 2**20
+"""When they have brought so much code, nothing more is fetched in advance."""
+
+LENT_AT_ONCE_MAX: Final = 512
+"""Accounts and words in one query to a shard. They take some milliseconds of its slave's event loop."""
+
+LENT_CODE_BYTES_MAX: Final = 2**20
+"""The answer ends once it has so much code."""
+
 # --- development chains
 
 DEVELOPMENT_ORDERS_MAX: Final = 1_000

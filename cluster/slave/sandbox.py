@@ -55,10 +55,10 @@ from quarkparsec.calls.messages import (
     Value,
     Words,
 )
-from quarkparsec.calls.remote_reader import DutyCycle
+from quarkparsec.calls.remote_reader import DutyCycle, asking_ms
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.limits import ASKING_MS, FRAME_BYTES_MAX, READ_AHEAD_MS, SCANNED_ROWS_MIN
+from quarkparsec.limits import FRAME_BYTES_MAX, READ_AHEAD_MS, SCANNED_ROWS_MIN
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
 from quarkparsec.state.view import StateView
 from quarkparsec.store import Reader
@@ -190,7 +190,8 @@ class Sandbox(asyncio.Protocol):
     ) -> tuple[Value | Words | Scanned | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
         if isinstance(query, PassedOn):
-            return await self._pass_on(query), ASKING_MS
+            answer = await self._pass_on(query)
+            return answer, asking_ms(query, answer)
         return await _read(snapshot, query)
 
     async def _pass_on(self, query: PassedOn) -> Message:

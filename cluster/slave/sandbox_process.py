@@ -22,6 +22,7 @@ import signal
 import socket
 import sys
 import time
+from functools import partial
 from typing import Any, Final
 
 import msgspec
@@ -29,8 +30,7 @@ import msgspec
 from cluster.lifeline import end_with
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from quarkparsec.calls.batch import execute_quickly
-from quarkparsec.calls.dry_run import dry_run
-from quarkparsec.calls.execution import execute, find
+from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -43,22 +43,19 @@ from quarkparsec.calls.messages import (
     TraceQuery,
 )
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
-from quarkparsec.calls.simulation import simulate
-from quarkparsec.calls.tracing import trace_again, trace_call
+from quarkparsec.calls.scouting import StartTimer, answer_call
+from quarkparsec.calls.tracing import trace_again
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import (
-    CALL_TIME_MS_MAX,
     CALL_WAIT_MS_MAX,
     FAST_PATH_CALLS_MS,
     FRAME_BYTES_MAX,
     TRACE_WAIT_MS_MAX,
 )
-from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import BatchCalls, DryRunTransaction, ReadLogs
-from quarkparsec.wire.simulation import Simulate
-from quarkparsec.wire.traces import TraceCall, TraceTransactions
+from quarkparsec.wire.queries import BatchCalls, ReadLogs
+from quarkparsec.wire.traces import TraceTransactions
 
 RECEIVED_BYTES_MAX: Final = 65_536
 """Bytes that are read from a socket at once."""
@@ -91,23 +88,20 @@ class SandboxProcess:
 
     def _handle(self, chain: ChainParameters, task: SandboxTask) -> SandboxResponse:
         reader = RemoteReader(task, self._known, self._ask)
-        out_of_time = _deadline(task.query)
+        query = task.query
         try:
-            if isinstance(task.query, ReadLogs):
-                return find(reader, task.query)
-            shard_count, block_hash = task.query.shard_count, task.query.environment.block_hash
-            ask = RemoteShards(shard_count, block_hash, self._known, self._ask).request
-            if isinstance(task.query, BatchCalls):
-                return execute_quickly(chain, reader, ask, task.query, out_of_time)
-            if isinstance(task.query, TraceTransactions):
-                return trace_again(chain, reader, ask, task.query, out_of_time)
-            if isinstance(task.query, TraceCall):
-                return trace_call(chain, reader, ask, task.query, out_of_time)
-            if isinstance(task.query, DryRunTransaction):
-                return dry_run(chain, reader, ask, task.query, out_of_time)
-            if isinstance(task.query, Simulate):
-                return simulate(chain, reader, ask, task.query, out_of_time)
-            return execute(chain, reader, ask, task.query, out_of_time)
+            if isinstance(query, ReadLogs):
+                return find(reader, query)
+            start_timer = _timers(query)
+            block_hash = query.environment.block_hash
+            shards = RemoteShards(query.shard_count, block_hash, self._known, self._ask)
+            if isinstance(query, BatchCalls):
+                timer = start_timer(FAST_PATH_CALLS_MS)
+                return execute_quickly(chain, reader, shards.request, query, timer)
+            if isinstance(query, TraceTransactions):
+                timer = start_timer(query.options.time_ms)
+                return trace_again(chain, reader, shards.request, query, timer)
+            return answer_call(chain, reader, shards, query, start_timer)
         except QuarkparsecError as error:
             return to_failure(error)
 
@@ -129,22 +123,17 @@ class SandboxProcess:
         return _decoder.decode(payload)
 
 
-def _deadline(query: SandboxQuery) -> OutOfTime:
-    """Says when the call that begins now has worked for too long. It raises Unavailable after too long a wait."""
-    time_ms, wait_ms = CALL_TIME_MS_MAX, CALL_WAIT_MS_MAX
-    if isinstance(query, TraceQuery):
-        time_ms, wait_ms = query.options.time_ms, TRACE_WAIT_MS_MAX
-    elif isinstance(query, BatchCalls):
-        time_ms = FAST_PATH_CALLS_MS
-    worked_s = time.process_time() + time_ms / 1000
+def _timers(query: SandboxQuery) -> StartTimer:
+    """Timers for the call that begins now. They raise Unavailable once it has taken too long in all."""
+    wait_ms = TRACE_WAIT_MS_MAX if isinstance(query, TraceQuery) else CALL_WAIT_MS_MAX
     waited_s = time.monotonic() + wait_ms / 1000
 
-    def is_over() -> bool:
+    def is_over(worked_s: float) -> bool:
         if time.monotonic() > waited_s:
             raise Unavailable(WAITED_TOO_LONG)
         return time.process_time() > worked_s
 
-    return is_over
+    return lambda time_ms: partial(is_over, time.process_time() + time_ms / 1000)
 
 
 class ForkServer:

@@ -7,6 +7,7 @@ time and memory, and the slave spends only a fixed share of its time on each san
 
 messages       what a slave and a sandbox send to each other
 execution      answers the queries, in the sandbox
+scouting       finds what a call needs of other shards, and fetches it at once
 batch          answers batches of simple calls there
 dry_run        finds out there what a waiting transaction needs of other shards
 simulation     answers eth_simulateV1 there

@@ -8,7 +8,7 @@
     Value or Scanned    ─>
                         <─    GetWords             for storage words that it will probably need
     Words               ─>
-                        <─    QueryRequest                  for each account of another shard
+                        <─    QueryRequest         for accounts and words of another shard
     Response or Failure   ─>
                         <─    ReadRootHashes       for each block hash that the shard no longer has
     RootHashes, Failure ─>

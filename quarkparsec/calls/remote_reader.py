@@ -7,7 +7,7 @@ A shard keeps only the hashes of the last root blocks, so older ones come from t
 
 *In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
 share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because
-switching threads would cost as much as they save. A query to another shard counts, too (`ASKING_MS`). So a call
+switching threads would cost as much as they save. A query to another shard counts, too (`asking_ms`). So a call
 can't keep other slaves busy either.
 """
 
@@ -16,10 +16,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
+from msgspec import msgpack
+
 from quarkparsec.cache import Cache
 from quarkparsec.calls.messages import (
     Get,
     GetWords,
+    PassedOn,
     SandboxRead,
     SandboxTask,
     Scan,
@@ -29,6 +32,9 @@ from quarkparsec.calls.messages import (
 )
 from quarkparsec.errors import InvalidInput, InvariantBroken, PrunedHistory
 from quarkparsec.limits import (
+    ANSWERED_BYTES_PER_MS,
+    ASKED_BYTES_PER_MS,
+    ASKING_MS,
     CODE_CACHE_MAX,
     KNOWN_ROWS_MAX,
     READING_REST_MS_MIN,
@@ -37,13 +43,14 @@ from quarkparsec.limits import (
     SCANNED_ROWS_MAX,
     SCANNED_ROWS_MIN,
 )
-from quarkparsec.queries.accounts import Lend
+from quarkparsec.queries.accounts import Lend, LendMany
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.state.tables import ACCOUNT, CODE, HEAD_KEY, PLACE_KEY, STORAGE
 from quarkparsec.types import Epoch, shard_of
+from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.queries import QueryRequest, Response
 
@@ -144,28 +151,51 @@ class RemoteShards:
     ) -> None:
         """`block_hash`: that of the task's block. Answers about another one are never used."""
         self._block_hash: Final = block_hash
-        self._shard_count: Final = shard_count
+        self.shard_count: Final = shard_count
         self._known: Final = known
         self._ask: Final = ask
 
     def request(self, query: Query[Any, Result]) -> Result:
         """The answer of the shard with the query's key. Raises Elsewhere, Unavailable."""
-        encoded, key = encode_query(query), query.place
+        known = self.known(query)
+        if known is not None:
+            return known
+        key = query.place
         if not isinstance(key, int):
             raise InvariantBroken("only a gateway knows where an account lives")
+        shard_id = shard_of(key, self.shard_count)
+        answer = self._ask(QueryRequest(shard_id, self.shard_count, encode_query(query)))
+        if not isinstance(answer, Response):
+            raise InvalidInput(f"a query was answered with {type(answer).__name__}")
+        # The cache counts entries, and these may have megabytes.
+        if not isinstance(query, ReadBlock | LendMany):
+            self._cache_of(query).put(self._name_of(query), answer.value)
+        return read_response(query, answer.value)
+
+    def known(self, query: Query[Any, Result]) -> Result | None:
+        """The answer if it is cached."""
+        value = self._cache_of(query).get(self._name_of(query))
+        return None if value is None else read_response(query, value)
+
+    def remember(self, query: Lend, copy: EntryCopy) -> None:
+        """Cache an answer that was a part of a larger one."""
+        self._cache_of(query).put(self._name_of(query), msgpack.encode(copy))
+
+    def _cache_of(self, query: Query[Any, Any]) -> Cache[bytes, bytes]:
         is_large = not isinstance(query, Lend) or query.with_code
-        cache = self._known.codes if is_large else self._known.rows
-        value = cache.get(self._block_hash + encoded)
-        if value is None:
-            shard_id = shard_of(key, self._shard_count)
-            answer = self._ask(QueryRequest(shard_id, self._shard_count, encoded))
-            if not isinstance(answer, Response):
-                raise InvalidInput(f"a query was answered with {type(answer).__name__}")
-            value = answer.value
-            # The cache counts entries, and a block may have megabytes.
-            if not isinstance(query, ReadBlock):
-                cache.put(self._block_hash + encoded, value)
-        return read_response(query, value)
+        return self._known.codes if is_large else self._known.rows
+
+    def _name_of(self, query: Query[Any, Any]) -> bytes:
+        return self._block_hash + encode_query(query)
+
+
+def asking_ms(query: PassedOn, answer: object) -> float:
+    """What a query that was passed on has cost the slaves."""
+    asked_bytes = len(query.query) if isinstance(query, QueryRequest) else 0
+    answered_bytes = len(answer.value) if isinstance(answer, Response) else 0
+    return max(
+        ASKING_MS, asked_bytes / ASKED_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS
+    )
 
 
 _SHARE: Final = READING_SHARE_PERCENT / 100

@@ -10,6 +10,7 @@ from msgspec import Struct
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
+from quarkparsec.limits import LENT_AT_ONCE_MAX, LENT_CODE_BYTES_MAX
 from quarkparsec.queries.query import (
     AccountQuery,
     KeyQuery,
@@ -204,6 +205,32 @@ class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
         return Journal(view, view.place).lend(address, self.slots, with_code=self.with_code)
 
     def read(self, sent: EntryCopy) -> EntryCopy:
+        return sent
+
+
+class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
+    """Answer several `Lend`s of one shard: at least the first, and the others until there is much code."""
+
+    wanted: list[Lend]
+
+    @property
+    def since(self) -> Epoch:
+        return max((each.epoch for each in self.wanted), default=Epoch(0))
+
+    def handle(self, shard: Shard) -> list[EntryCopy]:
+        if sum(len(each.slots) or 1 for each in self.wanted) > LENT_AT_ONCE_MAX:
+            raise Rejected(f"a shard lends at most {LENT_AT_ONCE_MAX} entries at once")
+        views = {epoch: shard.view(epoch) for epoch in {each.epoch for each in self.wanted}}
+        copies: list[EntryCopy] = []
+        code_bytes = 0
+        for each in self.wanted:
+            copies.append(each.lent_by(views[each.epoch]))
+            code_bytes += len(copies[-1].code)
+            if code_bytes >= LENT_CODE_BYTES_MAX:
+                break
+        return copies
+
+    def read(self, sent: list[EntryCopy]) -> list[EntryCopy]:
         return sent
 
 

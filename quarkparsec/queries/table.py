@@ -10,6 +10,7 @@ import msgspec
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.queries.accounts import (
     Lend,
+    LendMany,
     Prove,
     ProveBeforeSplit,
     ReadAccount,
@@ -43,6 +44,7 @@ QUERIES: Final = (
     ReadStorage,
     ReadPendingNonce,
     Lend,
+    LendMany,
     Prove,
     ProveBeforeSplit,
     ReadBlock,

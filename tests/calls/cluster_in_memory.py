@@ -9,11 +9,9 @@ import msgspec
 import orjson
 
 from quarkparsec.calls.cluster_state import ClusterState
-from quarkparsec.calls.dry_run import dry_run
-from quarkparsec.calls.execution import execute
-from quarkparsec.calls.messages import parameters_of
+from quarkparsec.calls.messages import SandboxResponse, parameters_of
 from quarkparsec.calls.remote_reader import KnownRows, RemoteShards
-from quarkparsec.calls.simulation import simulate
+from quarkparsec.calls.scouting import ScoutedQuery, StartTimer, answer_call
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.queries.shard import Shard
@@ -31,12 +29,12 @@ from quarkparsec.wire.queries import (
     DryRunTransaction,
     EstimateGas,
     ListAccesses,
+    NeedsResponse,
     QueryRequest,
     ReadOnlyCall,
     Response,
     UnsignedCall,
 )
-from quarkparsec.wire.simulation import Simulate, Simulated
 from tests.cluster.local.test_layout import DEVNET
 
 GAS: Final = 3_000_000
@@ -78,6 +76,7 @@ class ClusterInMemory:
         self._known: Final = KnownRows()
         self.asked = 0
         """How many queries calls have sent to other shards."""
+        self.start_timer: StartTimer = lambda _: lambda: False
 
     def state(self, shard_id: int, *named: Address) -> ClusterState:
         """What a call sees that runs in this shard."""
@@ -102,15 +101,11 @@ class ClusterInMemory:
         assert isinstance(answer, AccessesResponse)
         return answer
 
-    def request(
-        self, query: ReadOnlyCall | EstimateGas | ListAccesses | Simulate
-    ) -> CallResponse | AccessesResponse | Simulated:
+    def request(self, query: ScoutedQuery) -> SandboxResponse:
         """Answer a query as the sandbox of its shard does."""
         reader = self.stores[ShardId(query.shard_id)].snapshot()
-        chain, ask = parameters_of(self._genesis), self._shards().request
-        if isinstance(query, Simulate):
-            return simulate(chain, reader, ask, query, lambda: False)
-        return execute(chain, reader, ask, query, lambda: False)
+        chain = parameters_of(self._genesis)
+        return answer_call(chain, reader, self._shards(), query, self.start_timer)
 
     def _execute(
         self,
@@ -130,9 +125,9 @@ class ClusterInMemory:
         raw, sender = transaction.raw, transaction.sender
         count = len(self.stores)
         query = DryRunTransaction(shard_id, count, raw, sender, frame_key, environment, "client")
-        reader = self.stores[ShardId(shard_id)].snapshot()
-        chain = parameters_of(self._genesis)
-        return dry_run(chain, reader, self._shards().request, query, lambda: False).needs
+        answer = self.request(query)
+        assert isinstance(answer, NeedsResponse)
+        return answer.needs
 
     def key_of(self, to: Recipient) -> ShardKey:
         """The key of a call's frames."""
