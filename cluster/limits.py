@@ -278,7 +278,13 @@ FOLLOW_INTERVAL_MS: Final = 50
 # --- JSON-RPC
 
 FAST_PATH_CALL_MS: Final = 100
-"""Twenty times an ordinary call. A call that takes longer is a long one, and gets only idle time of the cores."""
+"""Twenty times an ordinary call. A call that takes longer is a long one, and is checked at this interval."""
+
+LONG_COMPUTING_MS: Final = 50
+"""A long call that has used so much more CPU time may lose its priority. Waiting doesn't count."""
+
+STARVING_MS: Final = 20
+"""A call starves if it is ready to run, but has got less CPU time since the last check."""
 
 CALL_GRACE_MS: Final = 500
 """Extra time for code that doesn't check the clock, such as a slow precompiled contract. After that, its process is

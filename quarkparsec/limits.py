@@ -241,8 +241,9 @@ READ_AHEAD_WORDS_MAX: Final = 8
 READ_AHEAD_MS: Final = 0.5
 """How long a slave goes on reading words for one query of a sandbox. That blocks its event loop."""
 
-CALL_WAIT_MS_MAX: Final = 5_000
-"""How long one may take in all, with waiting for a core and for the state of other shards."""
+CALL_WAIT_MS_MAX: Final = 8_000
+"""How long a call may take in all, with waiting for a core and for the state of other shards. A sandbox that shares a
+core with a busy process gets a quarter of it, and so CALL_TIME_MS_MAX in this time."""
 
 TRACE_TIME_MS_MAX: Final = 5_000
 """CPU time of one trace, and of the transactions before it in its block; also geth's default."""

@@ -1,8 +1,8 @@
 """Calls, gas estimates and log searches in a slave. Each runs in a sandbox when it gets a turn.
 
 If a call takes too long, or its caller disconnects, its sandbox is killed. So code from clients never has to
-cooperate, and a new sandbox takes only milliseconds. Calls only read. If one has to stop for others, it starts over
-later, and its caller only notices the delay.
+cooperate, and a new sandbox takes only milliseconds. Calls only read. If one has to stop, it starts over, and its
+caller only notices the delay.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SANDBOXES_MAX
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.sandbox import AskCluster, Sandbox, fork_server
+from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server
 from quarkparsec.calls.fair_queue import FairQueue
 from quarkparsec.calls.messages import SandboxQuery, SandboxResponse, TraceQuery, parameters_of
 from quarkparsec.chain.genesis import Genesis
@@ -54,15 +54,13 @@ class Calls:
             is_trace = isinstance(query, TraceQuery)
             time_ms = (TRACE_WAIT_MS_MAX if is_trace else CALL_WAIT_MS_MAX) + CALL_GRACE_MS
         await host.reached(last)
-        answer: SandboxResponse | None = None
         is_long = False
-        while answer is None:
+        while True:
             async with self._turn(client, is_long=is_long) as turn:
-                with self._sandbox(is_long=self._queue.is_long(turn)) as sandbox:
-                    may_go_on = partial(self._may_go_on, turn)
-                    answer = await sandbox.handle(query, host.store.snapshot(), time_ms, may_go_on)
+                answer = await self._run(turn, host, query, _now_ms() + time_ms)
+            if not isinstance(answer, Stopped):
+                return raise_failure(answer)
             is_long = True
-        return raise_failure(answer)
 
     def close(self) -> None:
         """Kill all sandboxes, and the calls in them."""
@@ -91,6 +89,19 @@ class Calls:
                 self._queue.ended(turn, _now_ms())
                 self._start_next()
 
+    async def _run(
+        self, turn: Turn, host: OpenShard, query: SandboxQuery, end_ms: float
+    ) -> SandboxResponse | Stopped:
+        """Run a call in its turn. If it starves, it starts over at once, in another sandbox."""
+        may_go_on = partial(self._may_go_on, turn)
+        has_priority = partial(self._queue.has_priority, turn)
+        while True:
+            with self._sandbox(is_long=self._queue.is_long(turn)) as sandbox:
+                snapshot, time_ms = host.store.snapshot(), end_ms - _now_ms()
+                answer = await sandbox.handle(query, snapshot, time_ms, may_go_on, has_priority)
+            if answer is not Stopped.STARVING:
+                return answer
+
     def _start_next(self) -> None:
         """Start the calls that may run now."""
         while (turn := self._queue.next(_now_ms())) is not None:
@@ -113,7 +124,7 @@ class Calls:
                 self._end(sandbox)
 
     def _free_sandbox(self, *, is_long: bool) -> Sandbox:
-        """Prefer a used sandbox, which is faster. A long call spoils its sandbox, so it gets a new one if it can."""
+        """Prefer a used sandbox, which is faster. A long call may spoil it, so that gets a new one if it can."""
         for sandbox in [each for each in self._sandboxes if each.is_lost]:
             self._end(sandbox)
         free = [each for each in self._sandboxes if each.is_free]

@@ -7,10 +7,11 @@ that happens is measured and limited.
 A call can need accounts of other shards, or old block hashes of the master. The slave passes such a query on, and
 its answer or error back. It never waits longer than a call may take, so a shard that is away can't keep a sandbox.
 
-Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it may
-continue, its process gets the lowest priority on the machine. A process can't raise its priority again, so this
-sandbox isn't reused. Searches always end by themselves, so they keep their priority. So do dry runs: without one,
-a transaction runs again and again in its shard, and may be given up.
+Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it has
+also computed for long, its process gets the lowest priority on the machine, unless it is the one call that keeps its
+priority (`calls.fair_queue`). A process can't raise its priority again, so this sandbox isn't reused, and a call that
+starves in it has to start over in another to get its priority back. Searches always end by themselves, so they keep
+their priority. So do dry runs: without one, a transaction runs again and again in its shard, and may be given up.
 """
 
 from __future__ import annotations
@@ -25,18 +26,22 @@ import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable
+from enum import Enum, auto
 from functools import cache
 from typing import Any, Final, cast
 
 import msgspec
+import psutil
 
 from cluster import ROOT
 from cluster.limits import (
     ASKING_TIMEOUT_MS,
     FAST_PATH_CALL_MS,
     FORK_ORDER_BYTES,
+    LONG_COMPUTING_MS,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
+    STARVING_MS,
 )
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
@@ -77,6 +82,37 @@ AskCluster = Callable[[PassedOn], Awaitable[Message]]
 """Asks any shard of the cluster, or the master. Raises Elsewhere, Unavailable."""
 
 
+class Stopped(Enum):
+    """Why a call has to start over."""
+
+    FOR_OTHERS = auto()
+    STARVING = auto()
+    """It is entitled to a priority that its process can't get back."""
+
+
+class _CpuUse:
+    """The CPU time of a process, counted from the first check. So quick calls don't pay for measuring."""
+
+    def __init__(self, pid: int) -> None:
+        self.is_long = False
+        self.is_starving = False
+        self._pid: Final = pid
+        self._first_ms: float | None = None
+        self._last_ms = 0.0
+
+    def check(self) -> None:
+        with contextlib.suppress(psutil.Error):  # it has died, which its socket reports
+            process = psutil.Process(self._pid)
+            times = process.cpu_times()
+            used_ms = (times.user + times.system) * 1000
+            if self._first_ms is None:
+                self._first_ms = used_ms
+            self.is_long = used_ms - self._first_ms >= LONG_COMPUTING_MS
+            is_ready = process.status() == psutil.STATUS_RUNNING
+            self.is_starving = is_ready and used_ms - self._last_ms < STARVING_MS
+            self._last_ms = used_ms
+
+
 class Sandbox(asyncio.Protocol):
     """One sandbox. It answers one query at a time."""
 
@@ -89,6 +125,7 @@ class Sandbox(asyncio.Protocol):
         self._chain: Final = chain
         self._ask_cluster: Final = ask
         self._number = 0
+        self._pid = 0
         self._transport: asyncio.Transport | None = None
         self._frames: Final = FrameBuffer(FRAME_BYTES_MAX)
         self._said: asyncio.Future[FromSandbox] = asyncio.get_running_loop().create_future()
@@ -99,26 +136,33 @@ class Sandbox(asyncio.Protocol):
         self,
         query: SandboxQuery,
         snapshot: Reader,
-        time_ms: int,
+        time_ms: float,
         may_go_on: Callable[[], bool],
-    ) -> SandboxResponse | None:
-        """Answer a query from a snapshot. If that takes long and `may_go_on` says no, stop and return None.
+        has_priority: Callable[[], bool],
+    ) -> SandboxResponse | Stopped:
+        """Answer a query from a snapshot.
 
+        While that takes long, `may_go_on` is asked at intervals. Once it has computed for long, so is `has_priority`.
         Raises Rejected if the sandbox dies, Unavailable if it isn't done in time.
         """
         self.is_free = False
         if self._transport is None:
             await self._begin()
         work = asyncio.create_task(self._work(query, snapshot))
-        end_ms = _now_ms() + time_ms
+        end_ms, use = _now_ms() + time_ms, _CpuUse(self._pid)
         try:
             while not await _is_done(work, min(FAST_PATH_CALL_MS, end_ms - _now_ms())):
                 if _now_ms() >= end_ms:
                     raise Unavailable(WAITED_TOO_LONG)
                 if not may_go_on():
-                    return None
-                if not isinstance(query, ReadLogs | DryRunTransaction):
+                    return Stopped.FOR_OTHERS
+                use.check()
+                if isinstance(query, ReadLogs | DryRunTransaction) or not use.is_long:
+                    continue
+                if not has_priority():
                     self._lower()
+                elif self._is_lowered and use.is_starving:
+                    return Stopped.STARVING
             answer = work.result()
         finally:
             if not work.cancel() and not work.cancelled():
@@ -161,7 +205,7 @@ class Sandbox(asyncio.Protocol):
         await asyncio.get_running_loop().create_connection(lambda: self, sock=ours)
         try:
             async with asyncio.timeout(START_TIMEOUT_MS / 1000):
-                await self._ask(self._chain)
+                self._pid = cast("SandboxReady", await self._ask(self._chain)).pid
         except TimeoutError as error:
             raise Unavailable(
                 "no call can run: its process didn't start in time; the slave's log may say why"

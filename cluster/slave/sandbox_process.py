@@ -80,7 +80,7 @@ class SandboxProcess:
         """Answer tasks until the slave is gone or the memory runs out."""
         with contextlib.suppress(ConnectionError, MemoryError):
             chain = self._receive()
-            self._send(SandboxReady())
+            self._send(SandboxReady(os.getpid()))
             while isinstance(chain, ChainParameters) and isinstance(
                 task := self._receive(), SandboxTask
             ):

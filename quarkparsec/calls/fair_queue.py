@@ -9,6 +9,8 @@
 - A call that turns out to be long continues if a place for long calls is free, or while no quick call waits.
   Otherwise it stops, waits for a place for long calls, and starts again. It is counted as if it had used all the
   time that a call may take. Otherwise its client could repeat this at once.
+- Of the calls that compute for long, one keeps its priority on the machine, so it gets on however busy the cores are.
+  It is that of the client who had used least when it began, and among equals the oldest. The others get idle time.
 - A client that already has a place never gets the last free one of its kind. So the first call of another client
   starts at once.
 - When the queue is full, the client with the most waiting calls loses its latest one.
@@ -69,6 +71,9 @@ class _Turn:
     is_long: bool
     counted_until_ms: float = 0
     """For a running call: its time up to here is already in the client's use."""
+    use_before_ms: float = 0
+    """For a running call: the client's use when it began."""
+    wants_priority: bool = False
 
 
 class _Places:
@@ -130,13 +135,13 @@ class FairQueue(Generic[Call]):
             return None
         counts = Counter(ready.values())
         client = min(
-            reversed(ready.values()),
-            key=lambda each: (max(self._use.of(each, now_ms), LIGHT_USE_MS_MAX), counts[each]),
+            reversed(ready.values()), key=lambda each: (self._use_ms(each, now_ms), counts[each])
         )
         call = next(each for each, caller in ready.items() if caller == client)
         turn = self._running[call] = self._waiting.pop(call)
         turn.is_long = self._is_long(turn, now_ms)
         turn.counted_until_ms = now_ms
+        turn.use_before_ms = self._use_ms(client, now_ms)
         self._places.take(turn.client)
         if turn.is_long:
             self._long_places.take(turn.client)
@@ -158,6 +163,13 @@ class FairQueue(Generic[Call]):
         self._use.add(turn.client, CALL_TIME_MS_MAX, now_ms)
         return False
 
+    def has_priority(self, call: Call) -> bool:
+        """Whether a call that has computed for long is now the one that isn't left with idle time."""
+        turn = self._running[call]
+        turn.wants_priority = True
+        rivals = (each for each in self._running.values() if each.wants_priority)
+        return turn is min(rivals, key=lambda each: each.use_before_ms)
+
     def ended(self, call: Call, now_ms: float) -> None:
         """Free the places of a call that has ended."""
         turn = self._running.pop(call)
@@ -169,6 +181,10 @@ class FairQueue(Generic[Call]):
     def _is_long(self, turn: _Turn, now_ms: float) -> bool:
         """Whether a call is long, or has to be assumed so."""
         return turn.is_long or self._use.of(turn.client, now_ms) > LIGHT_USE_MS_MAX
+
+    def _use_ms(self, client: str, now_ms: float) -> float:
+        """A client's recent use. It is the same for all that have little."""
+        return max(self._use.of(client, now_ms), LIGHT_USE_MS_MAX)
 
     def _count(self, turn: _Turn, now_ms: float) -> None:
         self._use.add(turn.client, now_ms - turn.counted_until_ms, now_ms)

@@ -108,6 +108,8 @@ def environment_in(block: ShardBlock, shard_count: int) -> BlockEnvironment:
 class SandboxReady(msgspec.Struct, frozen=True, tag=True):
     """The sandbox has started. This is sent once, and only then does the time of the first task begin."""
 
+    pid: int
+
 
 class SandboxTask(msgspec.Struct, frozen=True, tag=True):
     """A query to answer from one snapshot of its shard's database."""

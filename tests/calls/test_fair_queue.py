@@ -159,3 +159,27 @@ def test_every_call_finishes_once_in_any_order_of_events(steps: list[str]) -> No
         assert sum(map(some.is_long, running)) <= LONG_PLACES
         assert not waiting or len(running) >= LONG_PLACES - 1
     assert not waiting
+
+
+def test_the_oldest_call_that_computes_for_long_has_priority_and_then_the_next() -> None:
+    some = queue("a1", "b1", "c1")
+    _only_waits, older, younger = begun(some)
+    assert some.has_priority(younger)
+    assert some.has_priority(older)
+    assert not some.has_priority(younger)
+    some.ended(older, 0)
+    assert some.has_priority(younger)
+
+
+def test_a_client_that_has_used_much_loses_the_priority_to_a_later_one() -> None:
+    some = queue("a1")
+    assert begun(some) == ["a1"]
+    assert some.may_go_on("a1", 2_000)
+    some.ended("a1", 2_000)
+    for call in ("a2", "b1"):
+        some.enter(call[0], call)
+        assert begun(some, 2_000) == [call]
+        assert some.has_priority(call)
+    assert some.may_go_on("b1", 9_000)
+    assert some.has_priority("b1"), "its own time doesn't count against it"
+    assert not some.has_priority("a2")

@@ -7,14 +7,14 @@ from itertools import islice
 import pytest
 
 from quarkparsec.calls.messages import Get, SandboxRead, SandboxTask, Scan, Scanned, Value
-from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
+from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards, asking_ms
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import SCANNED_ROWS_MAX
+from quarkparsec.limits import ASKING_MS, SCANNED_ROWS_MAX
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY, account_key, code_key, storage_key
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot
-from quarkparsec.wire.queries import ReadLogs
+from quarkparsec.wire.queries import QueryRequest, ReadLogs, Response
 
 WHO, SLOT, CODE_HASH = Recipient(b"w" * 20), Slot(bytes(32)), Hash32(b"c" * 32)
 
@@ -99,3 +99,11 @@ def test_an_answer_to_another_query_is_refused() -> None:
         next(confused.scan(b"a", b"b"))
     with pytest.raises(InvalidInput):
         RemoteShards(4, b"", KnownRows(), lambda _: None).request(Lend(WHO, ShardKey(1), Epoch(0)))
+
+
+def test_a_large_query_or_answer_costs_the_call_more_than_a_small_one() -> None:
+    small, large = QueryRequest(0, 1, bytes(80)), QueryRequest(0, 1, bytes(2**14))
+    assert asking_ms(small, Response(bytes(80))) == ASKING_MS
+    assert (
+        asking_ms(large, Response(b"")) > 10 * ASKING_MS < asking_ms(small, Response(bytes(2**20)))
+    )

@@ -112,6 +112,31 @@ def test_a_long_call_that_had_to_stop_for_others_is_answered_later() -> None:
     play(scene)
 
 
+def test_a_starving_call_starts_over_when_it_gets_the_priority(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", 0)
+    monkeypatch.setattr(sandbox_module, "STARVING_MS", 60_000)
+
+    async def scene(calls: Calls, host: Any) -> None:
+        def lowered() -> list[bool]:
+            return sorted(each._is_lowered for each in calls._sandboxes if not each.is_free)
+
+        async def until(wanted: list[bool]) -> None:
+            async with asyncio.timeout(10):
+                while lowered() != wanted:  # noqa: ASYNC110 - no event says when
+                    await asyncio.sleep(0.01)
+
+        first, second = endless(calls, host, 2)
+        await until([False, True])
+        await cancel([first])
+        await until([False])
+        assert not second.done()
+        await cancel([second])
+
+    play(scene)
+
+
 def test_a_call_makes_room_at_once_when_its_caller_disconnects() -> None:
     async def scene(calls: Calls, host: Any) -> None:
         for _ in range(3):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import os
 import resource
 import signal
@@ -12,7 +13,7 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from cluster.slave import sandbox as sandbox_module
-from cluster.slave.sandbox import Sandbox, fork_server
+from cluster.slave.sandbox import Sandbox, Stopped, fork_server
 from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import CALL_TIME_MS_MAX
@@ -37,6 +38,14 @@ from tests.simulation.wallet import wallets
 AMPLE_MS = 60_000
 
 
+def yes() -> bool:
+    return True
+
+
+def no() -> bool:
+    return False
+
+
 def fork_server_pid() -> int:
     process = fork_server()._process
     assert process is not None
@@ -45,7 +54,7 @@ def fork_server_pid() -> int:
 
 async def ask(sandbox: Sandbox, init_code: bytes, time_ms: int = AMPLE_MS) -> int:
     """Run init code and return its output as a number."""
-    answer = await sandbox.handle(creation(init_code), fresh_store(), time_ms, lambda: True)
+    answer = await sandbox.handle(creation(init_code), fresh_store(), time_ms, yes, no)
     assert isinstance(answer, CallResponse)
     assert not answer.error
     return int.from_bytes(answer.output, "big")
@@ -89,12 +98,51 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
     async def scene(sandbox: Sandbox, pid: int) -> None:
         ordinary = os.getpriority(os.PRIO_PROCESS, pid)
         began = time.monotonic()
-        answer = await sandbox.handle(creation(ENDLESS), fresh_store(), AMPLE_MS, lambda: True)
+        answer = await sandbox.handle(creation(ENDLESS), fresh_store(), AMPLE_MS, yes, no)
         starved = Failure("Unavailable", WAITED_TOO_LONG)  # on busy cores, at its low priority
         assert answer in (Failure("Rejected", "execution aborted (timeout = 2s)"), starved)
         assert time.monotonic() - began >= CALL_TIME_MS_MAX / 1000
         assert os.getpriority(os.PRIO_PROCESS, pid) > ordinary > 0
         assert not sandbox.is_free
+
+    play(scene)
+
+
+def test_a_call_that_only_waits_keeps_its_priority() -> None:
+    async def scene(sandbox: Sandbox, pid: int) -> None:
+        checks = itertools.count(1)
+
+        def wake_it_later() -> bool:
+            if next(checks) == 3:
+                os.kill(pid, signal.SIGCONT)
+            return True
+
+        os.kill(pid, signal.SIGSTOP)
+        answer = await sandbox.handle(creation(SEVEN), fresh_store(), AMPLE_MS, wake_it_later, no)
+        assert isinstance(answer, CallResponse)
+        assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
+
+    play(scene)
+
+
+def test_a_call_with_priority_is_neither_lowered_nor_stopped(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(sandbox_module, "STARVING_MS", AMPLE_MS)
+
+    async def scene(sandbox: Sandbox, pid: int) -> None:
+        priorities: list[int] = []
+        ordinary = os.getpriority(os.PRIO_PROCESS, pid)
+
+        def has_priority() -> bool:
+            priorities.append(os.getpriority(os.PRIO_PROCESS, pid))
+            return True
+
+        answer = await sandbox.handle(
+            creation(ENDLESS), fresh_store(), AMPLE_MS, lambda: len(priorities) < 3, has_priority
+        )
+        assert answer is Stopped.FOR_OTHERS
+        assert priorities == [ordinary] * 3
 
     play(scene)
 
@@ -110,8 +158,9 @@ def test_a_long_dry_run_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) -> N
             return True
 
         monkeypatch.setattr(sandbox_module, "FAST_PATH_CALL_MS", 1)
+        monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", 0)
         os.kill(pid, signal.SIGSTOP)  # until the dry run counts as long
-        answer = await sandbox.handle(query, fresh_store(), AMPLE_MS, wake_it)
+        answer = await sandbox.handle(query, fresh_store(), AMPLE_MS, wake_it, no)
         assert isinstance(answer, NeedsResponse)
         assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
@@ -121,7 +170,7 @@ def test_a_long_dry_run_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) -> N
 def test_a_long_call_that_may_not_continue_stops_without_an_answer() -> None:
     async def scene(sandbox: Sandbox, _: int) -> None:
         query = creation(ENDLESS)
-        assert await sandbox.handle(query, fresh_store(), AMPLE_MS, lambda: False) is None
+        assert await sandbox.handle(query, fresh_store(), AMPLE_MS, no, no) is Stopped.FOR_OTHERS
         assert not sandbox.is_free
 
     play(scene)
