@@ -65,6 +65,12 @@ DEPENDENCIES_MAX: Final = 64
 """How many accounts of a creation's access list are checked for a contract whose key it can take. The lookups cost
 the sender nothing."""
 
+MENTIONS_MAX: Final = 32
+"""How many words of a creation's data are checked for such a contract, and how many pushed addresses."""
+
+MENTIONED_CODE_TIMEOUT_MS: Final = 1_000
+"""How long a gateway waits for the code of those contracts. Other transactions of the same batch wait, too."""
+
 LOCATION_CACHE_MAX: Final = 200_000
 """Accounts whose shard key a gateway caches: about 40 MB."""
 

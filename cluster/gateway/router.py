@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 
 from cluster.bus.connection import Credentials
@@ -25,6 +26,7 @@ from quarkparsec.gateway.placement import Placement
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
+    MENTIONED_CODE_TIMEOUT_MS,
 )
 from quarkparsec.queries.accounts import ReadAccount, ReadCode
 from quarkparsec.queries.query import Query
@@ -83,16 +85,22 @@ class Router:
         self, transactions: Sequence[Transaction], shard_count: int
     ) -> list[Submission]:
         """Where each transaction goes. Later ones may call contracts that earlier ones create."""
+        await self._find_anchors(transactions)
         locations = await self.locate(self.placement.recipients_of(transactions))
         return self.placement.submissions(transactions, locations, shard_count)
 
     async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
         """The key of the frames of each call."""
-        deciding = (self.placement.deciding(call.to, call.access_list) for call in calls)
+        await self._find_anchors(calls)
+        deciding = (
+            self.placement.deciding(call.to, call.access_list, call.data) for call in calls
+        )
         recipients = dict.fromkeys(recipient for some in deciding for recipient in some)
         locations = await self.locate(list(recipients))
         return [
-            self.placement.key_of_call(call.to, call.key, call.sender, call.access_list, locations)
+            self.placement.key_of_call(
+                call.to, call.key, call.sender, call.access_list, locations, call.data
+            )
             for call in calls
         ]
 
@@ -155,6 +163,34 @@ class Router:
             raise Unavailable("shards are being moved, try again in a moment") from error
 
     # --- within
+
+    async def _find_anchors(self, sent: Sequence[Transaction | CallMessage]) -> None:
+        """Read the code of the contracts that creations mention, up to the first anchor of each. Raises Unavailable.
+
+        A contract whose shard doesn't answer is passed over: a mention must not make a creation wait for that shard.
+        """
+        placement = self.placement
+        mentioned = [some for each in sent if (some := placement.mentioned(each.to, each.data))]
+        if not mentioned:
+            return
+        locations = await self.locate(list({each for some in mentioned for each in some}))
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(MENTIONED_CODE_TIMEOUT_MS / 1000):
+                for recipients in mentioned:
+                    await self._find_first_anchor(recipients, locations)
+
+    async def _find_first_anchor(
+        self, recipients: Sequence[Recipient], locations: Mapping[Recipient, Location]
+    ) -> None:
+        for recipient in recipients:
+            key, is_contract = locations[recipient]
+            if is_contract and self.placement.is_anchor(recipient) is None:
+                query = ReadCode(recipient, self.root.head().number)
+                with contextlib.suppress(Unavailable):
+                    answer = await self.settled(partial(self._ask_at, key, query))
+                    self.placement.learn_code(recipient, read_response(query, answer))
+            if is_contract and self.placement.is_anchor(recipient):
+                return
 
     async def _ask_at(self, key: ShardKey, query: Query[Any, Any]) -> bytes:
         """Ask the shard with a key, once. Raises Elsewhere, Unavailable."""

@@ -7,6 +7,9 @@ transaction's frames:
    contract. If the contract's code is portable, the shard takes the sender's key instead.
 2. A creation has the key of the first contract in its access list, or else the key that the genesis file says. The
    same applies to a call of a contract that can run in every shard, because it has no storage.
+   Under `any_key` with `contract_key: home`, the sender counts as a contract in that list, with its home key. If the
+   list decides nothing there, a creation has the key of the first *anchor* that its init code mentions
+   (`mentions.py`): a contract that only runs where it lives, and isn't well-known.
 3. A transaction that names a key keeps it. There is one exception: if any contract can call any other, a call runs
    where its contract lives, whatever key it names.
 
@@ -17,11 +20,14 @@ caches the answer. A block that creates a contract there makes the answer outdat
 5. If a block arrives before the directory's answer, the answer is used once but not cached.
 6. A contract that an admitted transaction will create can be called and named at once, in the nonce order of its
    creator, before a block contains it.
+
+The directory doesn't know which contracts are anchors. The gateway reads the code of each once, to see that.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final
 
 from quarkparsec.cache import Cache
@@ -30,7 +36,9 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import AccessList, Transaction
+from quarkparsec.gateway.mentions import mentions
 from quarkparsec.limits import DEPENDENCIES_MAX, LOCATION_CACHE_MAX, SUBMITTED_CACHE_MAX
+from quarkparsec.state.account import delegate_of, is_portable
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Submission
@@ -39,6 +47,12 @@ from quarkparsec.wire.root_queries import Location
 COMMON_KEY: Final = ShardKey(0)
 """The key of all contracts if the genesis file says `contract_key: common`."""
 
+_DEPLOYER_CODE: Final = bytes.fromhex(
+    "7f" + "ff" * 31 + "e03601600081602082378035828234f58015156039578182fd5b8082525050506014600cf3"
+)
+"""Of the deterministic deployer and Safe's factory. They are called with a salt and init code."""
+_SALT_BYTES: Final = 32
+
 
 class Placement:
     """The keys of contracts that one gateway knows, and its decisions about transactions."""
@@ -46,6 +60,10 @@ class Placement:
     def __init__(self, genesis: Genesis) -> None:
         self._is_common: Final = genesis.contract_key == "common"
         self._any_key: Final = genesis.contract_calls == "any_key"
+        self._follows_mentions: Final = self._any_key and not self._is_common
+        self._deployers: Final = frozenset(
+            each for each in genesis.everywhere if genesis.well_known[each].code == _DEPLOYER_CODE
+        )
         self._genesis: Final = genesis
         self._everywhere = genesis.everywhere | PRECOMPILES[genesis.fork]
         self._head = Epoch(0)
@@ -53,6 +71,7 @@ class Placement:
         self._locations: Cache[Recipient, Location] = Cache(LOCATION_CACHE_MAX)
         self._expected: Cache[Recipient, Location] = Cache(SUBMITTED_CACHE_MAX)
         """Contracts of admitted transactions that aren't in a block yet."""
+        self._is_anchor: Cache[Recipient, bool] = Cache(LOCATION_CACHE_MAX)
         self._admitted: Final[Cache[Hash32, tuple[ShardKey, ShardKey]]] = Cache(
             SUBMITTED_CACHE_MAX
         )
@@ -62,7 +81,7 @@ class Placement:
 
     def recipients_of(self, transactions: Iterable[Transaction]) -> list[Recipient]:
         """The recipients whose locations `submissions` needs."""
-        deciding = (self.deciding(each.to, each.access_list) for each in transactions)
+        deciding = (self.deciding(each.to, each.access_list, each.data) for each in transactions)
         return list(dict.fromkeys(recipient for some in deciding for recipient in some))
 
     def submissions(
@@ -73,29 +92,46 @@ class Placement:
     ) -> list[Submission]:
         """Where each transaction goes. Later ones may call contracts that earlier ones create."""
         known = self._or_expected(locations)
+        created: dict[Recipient, bool] = {}
         submissions = []
         for transaction in transactions:
-            frame_key, runs_code = self._destination(
-                transaction.to,
-                transaction.to_key,
-                transaction.sender,
-                transaction.access_list,
-                known,
-            )
+            to, key, sender = transaction.to, transaction.to_key, transaction.sender
+            if to is not None and to not in self._everywhere:
+                frame_key, runs_code = self._called(known[to], key)
+            elif key is not None:
+                frame_key, runs_code = key, True
+            else:
+                anchors = self._anchors(to, transaction.data, created)
+                frame_key = self._chosen_key(sender, transaction.access_list, anchors, known)
+                runs_code = True
             shard_id = shard_of(transaction.origin_key, shard_count)
-            submissions.append(
-                Submission(shard_id, transaction.raw, transaction.sender, frame_key, runs_code)
-            )
-            if transaction.to is None:
-                known[_created_by(transaction)] = Location(frame_key, True)
+            submissions.append(Submission(shard_id, transaction.raw, sender, frame_key, runs_code))
+            if to is None:
+                contract = _created_by(transaction)
+                known[contract] = Location(frame_key, True)
+                created[contract] = not is_portable(transaction.data)
         return submissions
 
-    def deciding(self, to: Recipient | None, access_list: AccessList) -> Sequence[Recipient]:
+    def deciding(
+        self, to: Recipient | None, access_list: AccessList, data: bytes = b""
+    ) -> Sequence[Recipient]:
         """The recipients whose locations decide the key of a transaction's frames."""
         if to is not None and to not in self._everywhere:
             return (to,)
         named = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
-        return [recipient for recipient in named if recipient not in self._everywhere]
+        listed = [recipient for recipient in named if recipient not in self._everywhere]
+        return [*listed, *self.mentioned(to, data)]
+
+    def mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
+        """The recipients that a creation follows if they are anchors, best first. Other transactions have none."""
+        if not self._follows_mentions or not (to is None or to in self._deployers):
+            return ()
+        well_known = self._genesis.well_known
+        return [
+            recipient
+            for recipient in mentions(data if to is None else data[_SALT_BYTES:])
+            if recipient not in self._everywhere and recipient not in well_known
+        ]
 
     def key_of_call(
         self,
@@ -104,14 +140,19 @@ class Placement:
         sender: Recipient,
         access_list: AccessList,
         locations: Mapping[Recipient, Location],
+        data: bytes = b"",
     ) -> ShardKey:
         """The key of the frames of an unsigned call.
 
         The call runs on committed state. So it uses a contract's present location, not the one that an admitted
         creation will give it.
         """
+        if to is not None and to not in self._everywhere:
+            return self._called(locations[to], key).shard_key
+        if key is not None:
+            return key
         known = locations if to in locations else self._or_expected(locations)
-        return self._destination(to, key, sender, access_list, known).shard_key
+        return self._chosen_key(sender, access_list, self._anchors(to, data, {}), known)
 
     # --- what the gateway knows
 
@@ -125,6 +166,15 @@ class Placement:
         if asked_at == self._head:
             for recipient, location in locations.items():
                 self._locations.put(recipient, location)
+
+    def is_anchor(self, contract: Recipient) -> bool | None:
+        """Whether creations follow a contract that they mention. None if its code has to be read first."""
+        return self._is_anchor.get(contract)
+
+    def learn_code(self, contract: Recipient, code: bytes) -> None:
+        """Note whether a contract is an anchor. No code says nothing: the creation may be in a later block."""
+        if code:
+            self._is_anchor.put(contract, not is_portable(code) and delegate_of(code) is None)
 
     def take(self, block: RootBlock) -> None:
         """Follow the root chain by one block."""
@@ -143,13 +193,16 @@ class Placement:
     def go_back(self, block: RootBlock) -> None:
         """Follow a development chain back to an earlier block. What was expected may never happen now."""
         self._expected = Cache(SUBMITTED_CACHE_MAX)
+        self._is_anchor = Cache(LOCATION_CACHE_MAX)
         self.take(block)
 
     def remember(self, admitted: Transaction, frame_key: ShardKey) -> None:
         """Remember an admitted transaction and the key of its frames."""
         self._admitted.put(admitted.hash, (admitted.origin_key, frame_key))
         if admitted.to is None:
-            self._expected.put(_created_by(admitted), Location(frame_key, True))
+            contract = _created_by(admitted)
+            self._expected.put(contract, Location(frame_key, True))
+            self._is_anchor.put(contract, not is_portable(admitted.data))
 
     def keys_of(self, transaction_hash: Hash32) -> Sequence[ShardKey]:
         """The keys of the sender and of the frames, if this gateway has admitted the transaction."""
@@ -157,36 +210,36 @@ class Placement:
 
     # --- within
 
-    def _destination(
-        self,
-        to: Recipient | None,
-        key: ShardKey | None,
-        sender: Recipient,
-        access_list: AccessList,
-        known: Mapping[Recipient, Location],
-    ) -> Location:
-        """The key of the frames, and whether a contract is known there. `key` is the one that is named, if any."""
-        if to is not None and to not in self._everywhere:
-            location = known[to]
-            if key is None or (location.is_contract and self._any_key):
-                return location
-            return Location(key, location.is_contract)
-        if key is None:
-            key = self._chosen_key(home_key(sender), access_list, known)
-        return Location(key, True)
+    def _called(self, location: Location, key: ShardKey | None) -> Location:
+        """The key of a call's frames, and whether a contract is known there. `key` is the named one, if any."""
+        if key is None or (location.is_contract and self._any_key):
+            return location
+        return Location(key, location.is_contract)
+
+    def _anchors(
+        self, to: Recipient | None, data: bytes, created: Mapping[Recipient, bool]
+    ) -> Iterator[Recipient]:
+        """The anchors that a creation mentions. `created` says which contracts of the same batch are anchors."""
+        for recipient in self.mentioned(to, data):
+            if created.get(recipient) or self.is_anchor(recipient):
+                yield recipient
 
     def _chosen_key(
         self,
-        sender_key: ShardKey,
+        sender: Recipient,
         access_list: AccessList,
+        anchors: Iterable[Recipient],
         known: Mapping[Recipient, Location],
     ) -> ShardKey:
-        """The key of the first contract in the access list, or else the one that the genesis file says."""
-        for recipient, _ in access_list[:DEPENDENCIES_MAX]:
+        """The key of the first contract in the access list or among the anchors, or else the genesis file's."""
+        listed = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
+        for recipient in chain(listed, anchors):
+            if recipient == sender and self._follows_mentions:
+                break
             location = known.get(recipient)
             if location is not None and location.is_contract:
                 return location.shard_key
-        return COMMON_KEY if self._is_common else sender_key
+        return COMMON_KEY if self._is_common else home_key(sender)
 
     def _or_expected(self, locations: Mapping[Recipient, Location]) -> dict[Recipient, Location]:
         """The locations of recipients, including contracts that admitted transactions will create."""

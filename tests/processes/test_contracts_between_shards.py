@@ -130,9 +130,30 @@ def needed(cluster: RunningCluster, request: pytest.FixtureRequest) -> str:
     return address
 
 
+def shard_of_contract(cluster: RunningCluster, contract: str) -> int:
+    return int(cluster.rpc("qp_getAddress", contract)["shardId"], 16)
+
+
+def test_a_contract_lives_beside_the_one_that_its_code_mentions(
+    cluster: RunningCluster, needed: str
+) -> None:
+    w3: Any = cluster.web3()
+    initcode = calling(needed)
+    plain = send(w3, CAROL, data=initcode, **FEES)["contractAddress"]
+    send(w3, CAROL, to=DEPLOYER, data=word(1) + initcode, **FEES)
+    for contract in plain, spelled(create2_address(unspelled(DEPLOYER), 1, initcode)):
+        assert shard_of_contract(cluster, contract) == ALICE_SHARD
+        assert send(w3, ERIN, to=contract, data=word(42), **FEES)["logs"]
+
+
 def test_a_contract_can_call_one_on_another_shard(cluster: RunningCluster, needed: str) -> None:
     w3: Any = cluster.web3()
-    contract = send(w3, CAROL, data=calling(needed), **FEES)["contractAddress"]
+    at_home = [{"address": CAROL.address, "storageKeys": []}]
+    wanted = {"from": CAROL.address, "data": "0x" + calling(needed).hex(), "accessList": at_home}
+    suggested = cluster.rpc("eth_createAccessList", wanted)["accessList"]
+    assert suggested[0]["address"] == CAROL.address.lower()
+    contract = send(w3, CAROL, data=calling(needed), accessList=at_home, **FEES)["contractAddress"]
+    assert shard_of_contract(cluster, contract) == CAROL_SHARD
     call = {"from": ERIN.address, "to": contract, "data": word(42)}
     assert w3.eth.call(call) == b""
     gas = w3.eth.estimate_gas(call)
@@ -146,7 +167,8 @@ def test_an_access_list_puts_a_contract_on_the_shard_of_the_one_that_it_needs(
 ) -> None:
     w3: Any = cluster.web3()
     beside = [{"address": needed, "storageKeys": []}]
-    created = send(w3, CAROL, data=calling(needed), accessList=beside, **FEES)
+    elsewhere = send(w3, ERIN, data=counter_code(), **FEES)["contractAddress"]
+    created = send(w3, CAROL, data=calling(needed) + padded(elsewhere), accessList=beside, **FEES)
     contract = created["contractAddress"]
     places = [cluster.rpc("qp_getAddress", one)["shardKey"] for one in (needed, contract)]
     assert places[0] == places[1]
@@ -159,10 +181,12 @@ def test_an_access_list_also_works_through_the_well_known_deployer(
 ) -> None:
     w3: Any = cluster.web3()
     beside = [{"address": needed, "storageKeys": []}]
-    initcode = calling(needed)
+    elsewhere = send(w3, ERIN, data=counter_code(), **FEES)["contractAddress"]
+    initcode = calling(needed) + padded(elsewhere)
     contract = spelled(create2_address(unspelled(DEPLOYER), 0, initcode))
     deployed = send(w3, CAROL, to=DEPLOYER, data=bytes(32) + initcode, accessList=beside, **FEES)
     assert deployed["status"] == 1
+    assert shard_of_contract(cluster, contract) == ALICE_SHARD
     assert send(w3, ERIN, to=contract, data=word(42), **FEES)["status"] == 1
     assert w3.eth.call({"to": needed}) == word(42)
 

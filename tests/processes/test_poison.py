@@ -74,7 +74,8 @@ def test_a_contract_that_needs_something_new_in_every_run_is_given_up_and_pays(
     elsewhere = next(one for one in (CAROL, DAVE, ERIN) if home_of(one) != home_of(BOB))
     oracle = send(w3, elsewhere, data=ORACLE_INIT_CODE, **FEES)["contractAddress"]
     code = BURN + restless(Recipient(bytes.fromhex(oracle[2:])))
-    contract = send(w3, BOB, data=deploying(code), **FEES)["contractAddress"]
+    at_home = [{"address": BOB.address, "storageKeys": []}]
+    contract = send(w3, BOB, data=deploying(code), accessList=at_home, **FEES)["contractAddress"]
     before = w3.eth.get_balance(BOB.address)
     with Payers(cluster, CAROL) as payers:
         receipt = wait(w3, start(w3, BOB, to=contract, gas=GAS, **FEES))

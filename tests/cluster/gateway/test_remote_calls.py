@@ -178,7 +178,7 @@ def test_a_creation_has_the_senders_nonce_and_sees_contracts_of_other_shards(
     async def scene(calls: RemoteCalls) -> list[list[int]]:
         creations = [
             request(CAROL_AT, None, data=says_where, access_list=accessed)
-            for accessed in ((), ((PLACED, ()),))
+            for accessed in (((CAROL_AT, ()),), ((PLACED, ()),))
         ]
         assert await calls.estimate_gas(creations[1], GENESIS) > 53_000
         return [words(await calls.call(one, GENESIS)) for one in creations]

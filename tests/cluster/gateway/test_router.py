@@ -20,6 +20,7 @@ from quarkparsec.limits import DEPENDENCIES_MAX
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.lua import deployable
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.queries import Admitted, Nothing, QueryRequest, Response
@@ -134,6 +135,108 @@ def test_a_call_of_a_contract_that_runs_everywhere_gets_its_key_like_a_creation(
                 wanted = CallMessage(sender, IDENTITY_PRECOMPILE, Gas(0), access_list=names)
                 (key,) = await router.keys_of_calls([wanted])
                 assert key == target.to_key
+
+    asyncio.run(scene())
+
+
+OTHER, OTHER_KEY = Recipient(b"\x66" * 20), ShardKey(7)
+IN_LUA, DELEGATING = Recipient(b"\x44" * 20), Recipient(b"\x33" * 20)
+PERMIT2 = Recipient(bytes.fromhex("000000000022d473030f116ddee9f6b43ac78ba3"))
+MENTIONABLE = {
+    **PLACEMENT,
+    OTHER: contract(b"\x00", OTHER_KEY),
+    IN_LUA: contract(b"\xef\x4c\x55\x41"),
+    DELEGATING: {"nonce": "0x1", "code": "0x" + (DELEGATION_PREFIX + PLACED).hex()},
+}
+ALICE_AT = recipient_of(ALICE)
+
+
+def with_arguments(*arguments: Recipient, code: bytes = b"\x00") -> bytes:
+    return code + b"".join(each.rjust(32, b"\0") for each in arguments)
+
+
+async def key_of_creation(router: Router, data: bytes, *names: Recipient) -> int:
+    """The key of Alice's creation, on which a call and a transaction must agree."""
+    listed = tuple((name, ()) for name in names)
+    wanted = CallMessage(ALICE_AT, None, Gas(0), data=data, access_list=listed)
+    (key,) = await router.keys_of_calls([wanted])
+    assert await targets(router, creation(ALICE, *names, data=data)) == [Target(key, True)]
+    return key
+
+
+def test_a_creation_follows_the_first_anchor_that_it_mentions(tmp_path: Path) -> None:
+    async def scene() -> None:
+        async with running(make_identity(tmp_path, MENTIONABLE)) as (router, _):
+            home, pushing = home_key(ALICE_AT), b"\x73" + PLACED
+            no_anchors = IDENTITY_PRECOMPILE, PERMIT2, IN_LUA, DELEGATING, NOBODY, ALICE_AT
+            for data, names, key in (
+                (pushing, (), PLACED_KEY),
+                (with_arguments(OTHER, PLACED), (), OTHER_KEY),
+                (with_arguments(OTHER, code=pushing), (), OTHER_KEY),
+                (with_arguments(*no_anchors), (), home),
+                (with_arguments(*no_anchors, OTHER), (), OTHER_KEY),
+                (pushing, (NOBODY,), PLACED_KEY),
+                (pushing, (OTHER, ALICE_AT), OTHER_KEY),
+                (pushing, (ALICE_AT, OTHER), home),
+            ):
+                assert await key_of_creation(router, data, *names) == key, (data, names)
+
+    asyncio.run(scene())
+
+
+@pytest.mark.parametrize(
+    ("chain", "key"),
+    [({"contract_calls": "same_key"}, home_key(ALICE_AT)), ({"contract_key": "common"}, 0)],
+)
+def test_on_other_chains_neither_mentions_nor_the_listed_sender_count(
+    tmp_path: Path, chain: dict[str, str], key: int
+) -> None:
+    async def scene() -> None:
+        async with running(make_identity(tmp_path, PLACEMENT, **chain)) as (router, _):
+            assert await key_of_creation(router, with_arguments(PLACED)) == key
+            assert await key_of_creation(router, b"\x00", ALICE_AT) == key
+            assert await key_of_creation(router, b"\x00", ALICE_AT, PLACED) == PLACED_KEY
+
+    asyncio.run(scene())
+
+
+@pytest.mark.parametrize(("code", "leader"), [(b"\x00", BOB), (deployable(b""), ALICE)])
+def test_a_pending_contract_is_followed_unless_it_is_in_lua(
+    tmp_path: Path, code: bytes, leader: bytes
+) -> None:
+    made, key = creation(BOB, data=code), home_key(recipient_of(leader))
+    data = with_arguments(create_address(recipient_of(BOB), 0))
+
+    async def scene() -> None:
+        async with running(make_identity(tmp_path)) as (router, _):
+            first, second = await targets(router, made, creation(ALICE, data=data))
+            assert second.to_key == key
+            router.placement.remember(decode_transaction(made), ShardKey(first.to_key))
+            assert await key_of_creation(router, data) == key
+
+    asyncio.run(scene())
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+def test_a_contract_is_passed_over_until_its_shard_has_answered_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hangs: bool
+) -> None:
+    async def down(*_: object) -> None:
+        if hangs:
+            await asyncio.Event().wait()
+        raise Unavailable("down")
+
+    async def key_while_down(router: Router) -> int:
+        with monkeypatch.context() as patch:
+            patch.setattr(router.slaves, "request_replica", down)
+            patch.setattr(router_module, "MENTIONED_CODE_TIMEOUT_MS", 10)
+            return await key_of_creation(router, with_arguments(PLACED))
+
+    async def scene() -> None:
+        async with running(make_identity(tmp_path, PLACEMENT)) as (router, _):
+            assert await key_while_down(router) == home_key(ALICE_AT)
+            assert await key_of_creation(router, with_arguments(PLACED)) == PLACED_KEY
+            assert await key_while_down(router) == PLACED_KEY
 
     asyncio.run(scene())
 

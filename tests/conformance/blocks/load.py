@@ -114,7 +114,10 @@ class Load:
         raws = []
         for deployer, third in zip(self._deployers, [*thirds, b"", b""], strict=True):
             codes = deploying(RELAY), deploying(self._program()), third
-            raws += [self._sign(deployer, b"", code, exchange.DEPLOY_GAS) for code in codes]
+            raws += [
+                self._sign(deployer, b"", code, exchange.DEPLOY_GAS, at_home=True)
+                for code in codes
+            ]
         self._send(raws)
         receipts += self.settle()
         holders = [one.address for one in self._senders]
@@ -202,9 +205,11 @@ class Load:
             pass
         return program
 
-    def _sign(self, sender, to, data=b"", gas=21_000, value=0, authorizations=None):
-        """A transaction of a random type."""
-        kind = 4 if authorizations else self._dice.choice((0, 1, 2, 2))
+    def _sign(
+        self, sender, to, data=b"", gas=21_000, value=0, authorizations=None, *, at_home=False
+    ):
+        """A transaction of a random type. `at_home`: a creation stays in its sender's shard, whatever it mentions."""
+        kind = 4 if authorizations else self._dice.choice((1 if at_home else 0, 1, 2, 2))
         prices = [FEE_CAP] if kind < 2 else [self._dice.randint(0, 10**9), FEE_CAP]
         fields = [sender.nonce, *prices, gas, to, value, data]
         sender.nonce += 1
@@ -212,6 +217,7 @@ class Load:
             parity, r, s = sender.signature(rlp.encode([*fields, self._chain_id, 0, 0]))
             return rlp.encode([*fields, 2 * self._chain_id + 35 + parity, r, s])
         listed = [[to, [bytes(32)]]] if kind == 1 and to and gas > 21_000 else []
+        listed += [[sender.address, []]] if at_home else []
         fields = [self._chain_id, *fields, listed, *([authorizations] if authorizations else [])]
         prefix = bytes((kind,))
         return prefix + rlp.encode([*fields, *sender.signature(prefix + rlp.encode(fields))])
