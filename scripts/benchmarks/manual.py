@@ -66,5 +66,5 @@ def batched_writes(page: str) -> dict[str, dict[str, str]]:
     return {
         row["load"]: row
         for row in rows
-        if row["load"].endswith("transfer") and row["in a request"] != "1"
+        if row["load"].endswith("transfer") and row.get("in a request", "1") != "1"
     }

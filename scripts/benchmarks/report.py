@@ -43,7 +43,7 @@ MODEL_PICTURE: Final = Path("bench-results/scale.svg")
 """Where `scale` draws, from its working directory."""
 
 COMMANDS: Final = {
-    "against-anvil": "--rounds 1 --transactions 20000 --questions 5000",
+    "against-anvil": "--rounds 1 --transactions 20000 --questions 5000 --uses 2000",
     "cluster": "",
     "rpc": "--questions 3000 --blocks 2000 --heads 20",
     "cross-shard": "--transactions 2000 --probes 0",
@@ -54,7 +54,7 @@ COMMANDS: Final = {
     "store": "--blocks 5 --rounds 1",
     "scale": "--epochs 15",
 }
-"""The options of each benchmark. With them, all together take less than eight minutes on two cores."""
+"""The options of each benchmark. With them, all together take about ten minutes on two cores."""
 
 
 class PagePart(NamedTuple):
@@ -98,7 +98,7 @@ class Run(NamedTuple):
 def report() -> None:
     """Run the benchmarks in turn, and write the figures and charts of the manual.
 
-    This takes up to eight minutes on two cores, and the machine should do nothing else. It changes
+    This takes about ten minutes on two cores, and the machine should do nothing else. It changes
     docs/performance.md, two pictures and the README, and none of them if a benchmark fails. anvil takes part if
     it is installed; against-anvil installs it.
     """

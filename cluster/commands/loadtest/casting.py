@@ -9,7 +9,7 @@ from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.placement import settle, spread
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.signing import Wallet, wallets
-from cluster.commands.loadtest.workload import TRANSFER_GAS, VALUE
+from cluster.commands.loadtest.workload import TRANSFER_GAS, VALUE, Workload
 from quarkparsec.types import Recipient, ShardId
 
 PROBERS: Final = 2
@@ -34,14 +34,16 @@ class Cast(NamedTuple):
         """The accounts of all wallets."""
         return [wallet.recipient for wallet in self.counts]
 
-    def gas(self, gas_limit: int) -> int:
+    def gas(self, workload: Workload) -> int:
         """The most gas that all transactions can use, including the transfers that fund the senders."""
-        return sum(self.counts.values()) * gas_limit + len(self.counts) * TRANSFER_GAS
+        counts = self.counts
+        transactions = sum(counts.values()) + len(counts) * workload.set_up_calls
+        return transactions * workload.gas_limit + len(counts) * TRANSFER_GAS
 
-    def amounts(self, gas_limit: int, fees: Fees) -> dict[Recipient, int]:
+    def amounts(self, workload: Workload, fees: Fees) -> dict[Recipient, int]:
         """Wei that each sender must hold."""
-        most = gas_limit * fees.cap + VALUE
-        return {wallet.recipient: count * most for wallet, count in self.counts.items()}
+        most, before = workload.gas_limit * fees.cap + VALUE, workload.set_up_calls
+        return {wallet.recipient: (before + count) * most for wallet, count in self.counts.items()}
 
 
 def cast_senders(plan: LoadPlan, shards: Sequence[ShardId], shard_count: int) -> list[Cast]:

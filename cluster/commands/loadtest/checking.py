@@ -32,7 +32,8 @@ async def wrong_nonces(client: RpcClient, streams: Sequence[Stream], committed: 
         ("eth_getTransactionCount", [data(stream.sender), "latest"]) for stream in streams
     )
     expected = [
-        sum(data(transaction.hash) in committed for transaction in stream.transactions)
+        stream.first_nonce
+        + sum(data(transaction.hash) in committed for transaction in stream.transactions)
         for stream in streams
     ]
     return sum(int(count, 16) != wanted for count, wanted in zip(counts, expected, strict=True))

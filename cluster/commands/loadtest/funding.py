@@ -1,19 +1,21 @@
 """The funder of each shard gives money to the new senders there, and creates the contracts of the load.
 
-This is not measured. It uses small batches, and waits for the last receipt of each.
+This is not measured. It uses small batches, and waits for the receipts of each.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import count
+from typing import Any
 
-from cluster.commands.loadtest.signing import CREATION, Signed, Wallet
+from cluster.commands.loadtest.signing import CREATION, Wallet
 from cluster.commands.loadtest.workload import (
     TRANSFER_GAS,
     Action,
     CommonFields,
     Contract,
+    Step,
     chunks,
     unsigned,
 )
@@ -40,13 +42,12 @@ async def set_up(
     client: RpcClient, funder: Wallet, contract: Contract, common: CommonFields
 ) -> Recipient:
     """Create a contract and set it up. Returns its address. Raises Rejected, Unavailable."""
-    nonce = await _next_nonce(client, funder)
-    address = create_address(funder.recipient, nonce)
+    address = create_address(funder.recipient, await _next_nonce(client, funder))
     creation = Action(CREATION, contract.gas_limit, call=contract.creation_code)
-    await _carry_out(client, funder, nonce, [creation], common)
+    await carry_out(client, common, [(funder, creation)])
     # The shard of a contract is known only once the contract is committed, so the calls come later.
-    calls = [Action(address, gas_limit, call=call) for call, gas_limit in contract.calls]
-    await _carry_out(client, funder, nonce + 1, calls, common)
+    calls = [(funder, Action(address, gas_limit, call=call)) for call, gas_limit in contract.calls]
+    await carry_out(client, common, calls)
     return address
 
 
@@ -55,33 +56,29 @@ async def fund(
 ) -> None:
     """Send the senders their money. Raises Rejected, Unavailable."""
     transfers = [Action(to, TRANSFER_GAS, amount) for to, amount in amounts.items() if amount]
-    await _carry_out(client, funder, await _next_nonce(client, funder), transfers, common)
+    await carry_out(client, common, [(funder, transfer) for transfer in transfers])
 
 
-async def _next_nonce(client: RpcClient, funder: Wallet) -> int:
-    answer = await client.call("eth_getTransactionCount", data(funder.recipient), "pending")
-    return int(answer, 16)
-
-
-async def _carry_out(
-    client: RpcClient, funder: Wallet, nonce: int, actions: Sequence[Action], common: CommonFields
-) -> None:
-    """Send transactions of a funder, and wait until all of them have succeeded. Raises Rejected, Unavailable."""
+async def carry_out(
+    client: RpcClient, common: CommonFields, steps: Sequence[Step]
+) -> list[dict[str, Any]]:
+    """Send transactions, and return their receipts once all have succeeded. Raises Rejected, Unavailable."""
+    wallets = dict.fromkeys(wallet for wallet, _ in steps)
+    nonces = {wallet: count(await _next_nonce(client, wallet)) for wallet in wallets}
     signed = [
-        funder.sign(unsigned(action, number, common))
-        for action, number in zip(actions, count(nonce), strict=False)
+        wallet.sign(unsigned(action, next(nonces[wallet]), common)) for wallet, action in steps
     ]
+    receipts = []
     for chunk in chunks(signed, SENDS_PER_BATCH):
-        await _send(client, chunk)
-    receipts = await client.all(
-        ("eth_getTransactionReceipt", [data(transaction.hash)]) for transaction in signed
-    )
-    failed = sum(receipt is None or receipt["status"] != "0x1" for receipt in receipts)
+        await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in chunk)
+        for each in chunk:
+            receipts.append(await wait_for_receipt(client, each.hash, POLL_S, RECEIPT_TIMEOUT_S))
+    failed = sum(receipt["status"] != "0x1" for receipt in receipts)
     if failed:
         raise Rejected(f"{failed} of {len(signed)} funding transactions failed")
+    return receipts
 
 
-async def _send(client: RpcClient, signed: Sequence[Signed]) -> None:
-    calls = [("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in signed]
-    await client.all(calls)
-    await wait_for_receipt(client, signed[-1].hash, POLL_S, RECEIPT_TIMEOUT_S)
+async def _next_nonce(client: RpcClient, wallet: Wallet) -> int:
+    answer = await client.call("eth_getTransactionCount", data(wallet.recipient), "pending")
+    return int(answer, 16)

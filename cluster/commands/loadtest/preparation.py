@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import zip_longest
 from typing import Final, NamedTuple
@@ -14,7 +15,7 @@ from rich.progress import Progress
 from cluster.commands.loadtest import placement
 from cluster.commands.loadtest.casting import Cast, cast_senders
 from cluster.commands.loadtest.fees import Fees, choose_fees
-from cluster.commands.loadtest.funding import contract_gas, fund, set_up
+from cluster.commands.loadtest.funding import carry_out, contract_gas, fund, set_up
 from cluster.commands.loadtest.placement import Funder
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.signing import Signed, Wallet
@@ -23,7 +24,9 @@ from cluster.commands.loadtest.workload import (
     Contract,
     Party,
     Population,
+    Stage,
     Stream,
+    Workload,
     sign_streams,
 )
 from cluster.commands.sending.asking import ask_base_fee
@@ -78,18 +81,24 @@ async def prepare(client: RpcClient, plan: LoadPlan, found: ChainInfo, progress:
     recipients = {cast.shard_id: cast.recipients for cast in casts}
     contracts = {each: workload.contract(each, recipients) for each in recipients}
     base_fee = await ask_base_fee(client)
-    common = CommonFields(
-        found.chain_id, _fees(base_fee, workload.gas_limit, casts, contracts, found)
-    )
+    common = CommonFields(found.chain_id, _fees(base_fee, workload, casts, contracts, found))
     task = progress.add_task("funding", total=None)
 
     async def fund_shard(cast: Cast) -> Recipient | None:
         funder, contract = found.funders[cast.shard_id].wallet, contracts[cast.shard_id]
         address = contract and await set_up(client, funder, contract, common)
-        await fund(client, funder, cast.amounts(workload.gas_limit, common.fees), common)
+        await fund(client, funder, cast.amounts(workload, common.fees), common)
         return address
 
     addresses = await asyncio.gather(*map(fund_shard, casts))
+    stage = Stage(
+        client,
+        found.shard_count,
+        {shard_id: funder.wallet for shard_id, funder in found.funders.items()},
+        [wallet for cast in casts for wallet in cast.counts],
+        partial(carry_out, client, common),
+    )
+    plan = replace(plan, workload=await workload.set_up(stage))
     progress.update(task, description="signing")
     made = {shard: each for shard, each in zip(recipients, addresses, strict=True) if each}
     load = await asyncio.to_thread(_sign, plan, found.shard_count, casts, made, common)
@@ -99,16 +108,17 @@ async def prepare(client: RpcClient, plan: LoadPlan, found: ChainInfo, progress:
 
 def _fees(
     base_fee: int,
-    gas_limit: int,
+    workload: Workload,
     casts: Sequence[Cast],
     contracts: Mapping[ShardId, Contract | None],
     found: ChainInfo,
 ) -> Fees:
     """Fees that the poorest funder can back."""
     offers = []
+    set_up_gas = workload.set_up_gas(sum(len(cast.counts) for cast in casts))
     for cast in casts:
         budget = int(found.funders[cast.shard_id].balance * BALANCE_SHARE)
-        gas = cast.gas(gas_limit) + contract_gas(contracts[cast.shard_id])
+        gas = cast.gas(workload) + contract_gas(contracts[cast.shard_id]) + set_up_gas
         offers.append(choose_fees(base_fee, gas, budget))
     return min(offers, key=lambda fees: fees.cap)
 
@@ -126,19 +136,26 @@ def _sign(
         _receivers(source, shard_count),
         contracts,
     )
+
+    def party(shard_id: ShardId, wallet: Wallet) -> Party:
+        seen = population._replace(sender=wallet.recipient)
+        return Party(wallet, plan.workload.script(shard_id, seen))
+
     load: list[tuple[Party, int]] = []
     idle: list[tuple[Party, int]] = []
     loaded: list[tuple[Party, int]] = []
     for cast in casts:
-        played = partial(plan.workload.script, cast.shard_id, population)
-        load += [(Party(wallet, played()), count) for wallet, count in cast.load.items()]
+        load += [(party(cast.shard_id, wallet), count) for wallet, count in cast.load.items()]
         for probes, (wallet, count) in ((idle, cast.idle_prober), (loaded, cast.loaded_prober)):
-            probes.append((Party(wallet, played()), count))
+            probes.append((party(cast.shard_id, wallet), count))
+    signed = partial(
+        sign_streams, common=common, source=source, first_nonce=plan.workload.set_up_calls
+    )
     return Load(
         [cast.shard_id for cast in casts if cast.load],
-        sign_streams(load, common, source),
-        _in_turn(sign_streams(idle, common, source)),
-        sign_streams(loaded, common, source),
+        signed(load),
+        _in_turn(signed(idle)),
+        signed(loaded),
     )
 
 

@@ -38,6 +38,8 @@ class DynamicFeeTransaction(NamedTuple):
     to: bytes
     value: int
     data: bytes = b""
+    listed: tuple[Recipient, ...] = ()
+    """The accounts in its access list, which has no slots."""
 
 
 class Signed(NamedTuple):
@@ -102,5 +104,9 @@ def _encode_fields(unsigned: DynamicFeeTransaction) -> list[bytes]:
         rlp.encode_bytes(unsigned.to),
         rlp.encode_scalar(unsigned.value),
         rlp.encode_bytes(unsigned.data),
-        rlp.encode_sequence([]),
+        rlp.encode_sequence([_encode_listed(each) for each in unsigned.listed]),
     ]
+
+
+def _encode_listed(recipient: Recipient) -> bytes:
+    return rlp.encode_sequence([rlp.encode_bytes(recipient), rlp.encode_sequence([])])

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any, NamedTuple, TypeVar
 
 from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.placement import spread
 from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed, Wallet, sign_all
+from cluster.local.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
 
@@ -32,10 +33,14 @@ class Action(NamedTuple):
     gas_limit: int
     value: int = 0
     call: bytes = b""
+    listed: tuple[Recipient, ...] = ()
+    """The accounts in its access list."""
 
+
+Step = tuple[Wallet, Action]
 
 Script = Callable[[int, random.Random], Action]
-"""Returns the transaction of a sender for a nonce."""
+"""Returns a sender's transaction with this number in the load, counted from 0."""
 
 
 class Contract(NamedTuple):
@@ -54,6 +59,19 @@ class Population(NamedTuple):
     receivers: ByShard
     """Accounts without known keys."""
     contracts: Mapping[ShardId, Recipient]
+    sender: Recipient | None = None
+    """The account whose script is asked for."""
+
+
+class Stage(NamedTuple):
+    """What a workload can use for its own set-up."""
+
+    client: RpcClient
+    shard_count: int
+    funders: Mapping[ShardId, Wallet]
+    senders: Sequence[Wallet]
+    carry_out: Callable[[Sequence[Step]], Awaitable[list[dict[str, Any]]]]
+    """Sends transactions, and returns their receipts. Raises Rejected unless all succeed."""
 
 
 class Workload(ABC):
@@ -61,6 +79,8 @@ class Workload(ABC):
 
     gas_limit = TRANSFER_GAS
     """Of its most expensive transaction."""
+    set_up_calls = 0
+    """The transactions that `set_up` sends from each sender. The load's nonces follow theirs."""
 
     @property
     @abstractmethod
@@ -74,6 +94,14 @@ class Workload(ABC):
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         """The contract that a shard needs before the load, if any."""
         return None
+
+    def set_up_gas(self, senders: int) -> int:
+        """The most gas that `set_up` takes from one funder."""
+        return 0
+
+    async def set_up(self, stage: Stage) -> Workload:
+        """Do what takes more than `contract`, once the senders have money. Returns the workload that knows of it."""
+        return self
 
     @abstractmethod
     def script(self, shard_id: ShardId, population: Population) -> Script:
@@ -95,31 +123,40 @@ class Party(NamedTuple):
 
 
 class Stream(NamedTuple):
-    """One sender's signed transactions, in nonce order from 0."""
+    """One sender's signed transactions, in nonce order."""
 
     sender: Recipient
     transactions: list[Signed]
+    first_nonce: int = 0
 
 
 def sign_streams(
-    counts: Sequence[tuple[Party, int]], common: CommonFields, source: random.Random
+    counts: Sequence[tuple[Party, int]],
+    common: CommonFields,
+    source: random.Random,
+    first_nonce: int = 0,
 ) -> list[Stream]:
     """Sign the given number of transactions for each party."""
     jobs = [
-        (party.wallet, [unsigned(party.script(n, source), n, common) for n in range(count)])
+        (
+            party.wallet,
+            [unsigned(party.script(n, source), first_nonce + n, common) for n in range(count)],
+        )
         for party, count in counts
     ]
     return [
-        Stream(wallet.recipient, transactions)
+        Stream(wallet.recipient, transactions, first_nonce)
         for (wallet, _), transactions in zip(jobs, sign_all(jobs), strict=True)
     ]
 
 
 def unsigned(action: Action, nonce: int, common: CommonFields) -> DynamicFeeTransaction:
     """The transaction for an action, with its nonce and fees."""
-    to, gas_limit, value, call = action
+    to, gas_limit, value, call, listed = action
     tip, cap = common.fees
-    return DynamicFeeTransaction(common.chain_id, nonce, tip, cap, gas_limit, to, value, call)
+    return DynamicFeeTransaction(
+        common.chain_id, nonce, tip, cap, gas_limit, to, value, call, listed
+    )
 
 
 def is_due(index: int, percent: int) -> bool:

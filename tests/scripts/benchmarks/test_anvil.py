@@ -6,9 +6,10 @@ import sys
 from pathlib import Path
 
 import pytest
-from benchmarks.anvil import find_anvil, install_anvil, medians
+from benchmarks.anvil import costs, find_anvil, install_anvil, medians
 from benchmarks.reads import Served
 
+from cluster.commands.loadtest.report import Latency
 from quarkparsec.errors import Unavailable
 from tests.scripts.benchmarks.small_run import results_of
 
@@ -28,9 +29,18 @@ def test_one_lucky_run_does_not_change_the_ratio() -> None:
     assert medians(ours, theirs) == [2, 0, 4, 0, "0.50"]
 
 
+def test_the_costs_are_medians_but_the_wait_is_the_longest() -> None:
+    ours = [Served(9, us, Latency(1, 0, 0, ms)) for us, ms in ((400, 5), (800, 70), (1, 6))]
+    assert costs(ours, [Served(3, 100, None)]) == [9, 400, 70, 3, 100, "0.250"]
+
+
 @pytest.mark.processes
-def test_the_cluster_can_take_every_load_alone(tmp_path: Path) -> None:
-    saved = results_of(
-        "against-anvil --alone --rounds 1 --transactions 8 --questions 100 --shards 2", tmp_path
-    )
-    assert [list(row) for row in saved["against-anvil"]] == 12 * [["load", "batch", "ours"]]
+def test_without_npm_the_cluster_takes_every_load_but_the_swaps(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    sizes = "--rounds 1 --transactions 8 --questions 100 --uses 8 --shards 2"
+    saved = results_of(f"against-anvil --alone {sizes}", tmp_path)
+    assert [list(row) for row in saved["against-anvil"]] == 14 * [["load", "batch", "ours"]]
+    assert [row[0] for row in saved["tables"][1]["rows"]] == ["payment", "one ERC-20 token"]

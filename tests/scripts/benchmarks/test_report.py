@@ -7,6 +7,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from benchmarks.anvil import COST_HEADINGS
 from benchmarks.manual import PAGE, PART, PICTURES, README, markdown, parts_of, rows_of, tables_of
 from benchmarks.report import (
     COMMANDS,
@@ -19,6 +20,7 @@ from benchmarks.report import (
 )
 from benchmarks.results import Figures
 from benchmarks.standings import PICTURE, standings
+from benchmarks.workloads.applications import APPLICATIONS
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
@@ -30,7 +32,14 @@ WRITES = [
     ("ERC-20 transfer", "100", "3,333"),
 ]
 TABLES = {
-    "against-anvil": [Figures("alone", ("load", "in a request", "QuarkParsec/s"), WRITES)],
+    "against-anvil": [
+        Figures("alone", ("load", "in a request", "QuarkParsec/s"), WRITES),
+        Figures(
+            "applications",
+            COST_HEADINGS,
+            [(each.title, "7", "8", "9") for each in APPLICATIONS.values()],
+        ),
+    ],
     "cluster": [
         Figures(
             "waits",
@@ -79,6 +88,7 @@ def test_the_figures_are_replaced_and_the_prose_stays(root: Path) -> None:
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
     assert "scripts/bench cluster --now" in parts_of(page)["latency"]
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
+    assert len(tables_of(parts_of(page)["throughput"])["applications"]) == 6
     assert list(tables_of(parts_of(page)["model"])) == ["model: a token"]
     assert re.findall(r"\| (\d.*) \|", parts_of(readme)[""]) == ["2,222", "3,333", "44 ms"]
     assert {"2,222", "3,333", "118,000", "880,000"} <= set(words(root / PICTURE))

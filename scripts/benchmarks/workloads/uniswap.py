@@ -1,0 +1,256 @@
+"""Swaps on Uniswap v2 and v3. All pairs share one coin, the *hub*, as they share WETH on Ethereum.
+
+The contracts have four owners: of the router, of the factory with its pairs, of the hub, and of the other coins.
+These are one account, or the funders of four shards. Each creation names its sender in its access list, so that it
+stays in that shard, and doesn't follow the contracts in its arguments.
+"""
+
+from __future__ import annotations
+
+import random
+from abc import abstractmethod
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from itertools import cycle, islice
+from typing import Final, NamedTuple
+
+from benchmarks.workloads.uniswap_code import creation_code
+from cluster.commands.loadtest import token
+from cluster.commands.loadtest.placement import home_shard
+from cluster.commands.loadtest.signing import CREATION, Wallet
+from cluster.commands.loadtest.workload import (
+    Action,
+    Population,
+    Script,
+    Stage,
+    Step,
+    Workload,
+    spread_senders,
+)
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
+
+SUPPLY, LIQUIDITY, HOLDING, AMOUNT = 10**33, 10**27, 10**24, 10**18
+"""Units of a coin: in all, in each pair, with each sender, and at least in a swap."""
+UNLIMITED: Final = 2**256 - 1
+"""An allowance that is never written again, and a deadline that never comes."""
+POOL_FEE: Final = 3_000
+TICK_MAX: Final = 887_220
+FIRST_PRICE: Final = 2**96 + 2**80
+"""Its square root, as v3 counts. It is just above 1, so that swaps don't cross a word of the tick bitmap."""
+
+COIN_CALL_GAS: Final = 70_000
+LIQUIDITY_GAS: Final = 900_000
+CREATION_GAS: Final = 6_500_000
+
+
+class Owners(NamedTuple):
+    """Who creates which contracts."""
+
+    router: Wallet
+    factory: Wallet
+    hub: Wallet
+    coins: Wallet
+
+
+class Market(NamedTuple):
+    """The contracts that senders name."""
+
+    router: Recipient
+    hub: Recipient
+    coins: Sequence[Recipient]
+
+
+@dataclass(frozen=True)
+class Uniswap(Workload):
+    """Each sender swaps the hub for one coin and back, in turn."""
+
+    deployers: int = 1
+    pairs: int = 1
+    market: Market | None = None
+    """Known after the set-up."""
+
+    gas_limit = 220_000
+    set_up_calls = 2
+
+    def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
+        return spread_senders(count, shards, 1)
+
+    def set_up_gas(self, senders: int) -> int:
+        return (4 + 3 * self.pairs) * CREATION_GAS + 2 * senders * COIN_CALL_GAS
+
+    async def set_up(self, stage: Stage) -> Workload:
+        funders = list(stage.funders.values())[: self.deployers]
+        owners = Owners(*islice(cycle(funders), len(Owners._fields)))
+        code = creation_code("v2-periphery", "ERC20") + _words(SUPPLY)
+        minters = [owners.hub, *[owners.coins] * self.pairs]
+        hub, *coins = await _create(stage, [(minter, code) for minter in minters])
+        factory, router, lender = await self._deploy(stage, owners, hub)
+        market = Market(router, hub, coins)
+        placed = {router: owners.router, factory: owners.factory}
+        placed |= dict(zip((hub, *coins), minters, strict=True))
+        await _check_places(stage, placed)
+        await stage.carry_out(_handing_out(stage, owners, market, lender))
+        await self._open_pairs(stage, owners, market, factory, lender)
+        return replace(self, market=market)
+
+    def script(self, shard_id: ShardId, population: Population) -> Script:
+        market, sender = self.market, population.sender
+        if market is None or sender is None:
+            raise InvalidInput("a script of swaps needs a market and a sender")
+        pair = market.hub, _coin_of(sender, market)
+
+        def swap(number: int, source: random.Random) -> Action:
+            sold, bought = pair[::-1] if (number + sender[4]) % 2 else pair
+            call = self._swap_call(sold, bought, source.randrange(AMOUNT, 2 * AMOUNT), sender)
+            return Action(market.router, self.gas_limit, call=call)
+
+        return swap
+
+    @abstractmethod
+    async def _deploy(self, stage: Stage, owners: Owners, hub: Recipient) -> Sequence[Recipient]:
+        """Create the factory, the router, and the contract that takes liquidity."""
+
+    @abstractmethod
+    async def _open_pairs(
+        self, stage: Stage, owners: Owners, market: Market, factory: Recipient, lender: Recipient
+    ) -> None:
+        """Create the pairs, and fill them with the coins of the router's owner."""
+
+    @abstractmethod
+    def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
+        """Calldata for the router."""
+
+
+class UniswapV2(Uniswap):
+    """A swap uses the router, a pair and two coins."""
+
+    name = "Uniswap v2"
+
+    async def _deploy(self, stage: Stage, owners: Owners, hub: Recipient) -> Sequence[Recipient]:
+        code = creation_code("v2-core", "UniswapV2Factory") + _words(0)
+        (factory,) = await _create(stage, [(owners.factory, code)])
+        code = creation_code("v2-periphery", "UniswapV2Router02") + _words(factory, hub)
+        (router,) = await _create(stage, [(owners.router, code)])
+        return factory, router, router
+
+    async def _open_pairs(
+        self, stage: Stage, owners: Owners, market: Market, factory: Recipient, lender: Recipient
+    ) -> None:
+        pairs = [(market.hub, coin) for coin in market.coins]
+        calls = [_call("createPair(address,address)", *pair) for pair in pairs]
+        await stage.carry_out(_steps(owners.factory, factory, CREATION_GAS, calls))
+        adding = "addLiquidity(address,address,uint256,uint256,uint256,uint256,address,uint256)"
+        calls = [_call(adding, *pair, *_deposit(owners.router)) for pair in pairs]
+        await stage.carry_out(_steps(owners.router, lender, LIQUIDITY_GAS, calls))
+
+    def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
+        signature = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
+        path_offset = 5 * 32
+        return _call(signature, amount, 1, path_offset, to, UNLIMITED, 2, sold, bought)
+
+
+class UniswapV3(Uniswap):
+    """The same with pools that have one position over all prices. A pool calls the router back for its payment."""
+
+    name = "Uniswap v3"
+
+    async def _deploy(self, stage: Stage, owners: Owners, hub: Recipient) -> Sequence[Recipient]:
+        code = creation_code("v3-core", "UniswapV3Factory")
+        (factory,) = await _create(stage, [(owners.factory, code)])
+        codes = (
+            creation_code("v3-periphery", "SwapRouter") + _words(factory, hub),
+            creation_code("v3-periphery", "NonfungiblePositionManager") + _words(factory, hub, 0),
+        )
+        return factory, *await _create(stage, [(owners.router, code) for code in codes])
+
+    async def _open_pairs(
+        self, stage: Stage, owners: Owners, market: Market, factory: Recipient, lender: Recipient
+    ) -> None:
+        pools = [(min(market.hub, coin), max(market.hub, coin), POOL_FEE) for coin in market.coins]
+        calls = [_call("createPool(address,address,uint24)", *pool) for pool in pools]
+        receipts = await stage.carry_out(_steps(owners.factory, factory, CREATION_GAS, calls))
+        pricing = _call("initialize(uint160)", FIRST_PRICE)
+        created = [_last_address(receipt["logs"][0]["data"]) for receipt in receipts]
+        await stage.carry_out(
+            [(owners.factory, Action(pool, LIQUIDITY_GAS, call=pricing)) for pool in created]
+        )
+        minting = "mint((address,address,uint24,int24,int24,uint256,uint256,uint256,uint256,address,uint256))"
+        terms = -TICK_MAX, TICK_MAX, *_deposit(owners.router)
+        calls = [_call(minting, *pool, *terms) for pool in pools]
+        await stage.carry_out(_steps(owners.router, lender, LIQUIDITY_GAS, calls))
+
+    def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
+        signature = (
+            "exactInputSingle((address,address,uint24,address,uint256,uint256,uint256,uint160))"
+        )
+        return _call(signature, sold, bought, POOL_FEE, to, UNLIMITED, amount, 1, 0)
+
+
+async def _create(stage: Stage, codes: Sequence[tuple[Wallet, bytes]]) -> list[Recipient]:
+    """Create contracts, each in the shard of its creator."""
+    steps = [
+        (owner, Action(CREATION, CREATION_GAS, call=code, listed=(owner.recipient,)))
+        for owner, code in codes
+    ]
+    return [_last_address(each["contractAddress"]) for each in await stage.carry_out(steps)]
+
+
+async def _check_places(stage: Stage, owners: dict[Recipient, Wallet]) -> None:
+    """Raise Rejected unless each contract is in its owner's shard. The load would be an easier one."""
+    if stage.shard_count == 1:
+        return
+    for contract, owner in owners.items():
+        found = int((await stage.client.call("qp_getAddress", data(contract)))["shardId"], 16)
+        wanted = home_shard(owner.recipient, stage.shard_count)
+        if found != wanted:
+            raise Rejected(f"{data(contract)} lives in shard {found}, not in shard {wanted}")
+
+
+def _handing_out(stage: Stage, owners: Owners, market: Market, lender: Recipient) -> list[Step]:
+    """The steps that give everybody coins, and let the exchange take them."""
+    holdings = [
+        (owners.router, coin, SUPPLY // 100, lender) for coin in (market.hub, *market.coins)
+    ]
+    for sender in stage.senders:
+        for coin in market.hub, _coin_of(sender.recipient, market):
+            holdings.append((sender, coin, HOLDING, market.router))
+    steps = []
+    for holder, coin, amount, spender in holdings:
+        minter = owners.hub if coin == market.hub else owners.coins
+        giving = token.transfer_call(holder.recipient, amount)
+        allowing = _call("approve(address,uint256)", spender, UNLIMITED)
+        steps += _steps(minter, coin, COIN_CALL_GAS, [giving])
+        steps += _steps(holder, coin, COIN_CALL_GAS, [allowing])
+    return steps
+
+
+def _coin_of(sender: Recipient, market: Market) -> Recipient:
+    """The first bytes of an address say nothing about its shard, so each pair has senders everywhere."""
+    return market.coins[int.from_bytes(sender[:4]) % len(market.coins)]
+
+
+def _deposit(owner: Wallet) -> tuple[int | bytes, ...]:
+    """The arguments with which both versions take liquidity: two amounts, two minimums, owner and deadline."""
+    return LIQUIDITY, LIQUIDITY, 0, 0, owner.recipient, UNLIMITED
+
+
+def _steps(sender: Wallet, to: Recipient, gas_limit: int, calls: Sequence[bytes]) -> list[Step]:
+    return [(sender, Action(to, gas_limit, call=call)) for call in calls]
+
+
+def _call(signature: str, *arguments: int | bytes) -> bytes:
+    return keccak(signature.encode())[:4] + _words(*arguments)
+
+
+def _words(*values: int | bytes) -> bytes:
+    return b"".join(
+        (each % 2**256).to_bytes(32) if isinstance(each, int) else each.rjust(32, b"\0")
+        for each in values
+    )
+
+
+def _last_address(text: str) -> Recipient:
+    return Recipient(bytes.fromhex(text[-2 * RECIPIENT_BYTES :]))
