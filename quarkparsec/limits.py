@@ -111,9 +111,6 @@ STACK_WORDS_MAX: Final = 1024
 CODE_BYTES_MAX: Final = 24_576
 """EIP-170."""
 
-BLOCK_INSTRUCTIONS_MAX: Final = 128
-"""Instructions of one compiled block. Compiling it takes about 2 ms, so nothing waits long."""
-
 UNWATCHED_GAS_MAX: Final = 50_000
 """Gas that a frame may use before it checks the time again: a few milliseconds, whatever it does."""
 

@@ -5,12 +5,14 @@ import signal
 import hypothesis
 import pytest
 
+from cluster.engine import start_engine
 from cluster.open_files import allow_open_files
 from tests import tiers
 from tests.settings import IS_QUICK, setting
 
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+start_engine()
 allow_open_files()  # attackers hold thousands of connections
 
 hypothesis.settings.register_profile("quick", max_examples=20, deadline=None)

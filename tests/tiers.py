@@ -33,7 +33,6 @@ SLOW = (
     "tests/releases",
     "tests/replication/test_leader_group.py",
     "tests/reshard",
-    "tests/runners/evm/jit/test_operations.py",
     "tests/runners/lua/test_machine_determinism.py",
     "tests/scripts",
     "tests/shard/lanes/test_tickets_shuffled.py",

@@ -24,6 +24,7 @@ from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
 from cluster.disk.free_space import check_room, shortage
 from cluster.driver import clock_ahead_ms, now_ms
+from cluster.engine import start_engine
 from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
@@ -102,6 +103,15 @@ class Slave:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
         self._calls.start()  # its process loads the EVM while this one does
         the_evm()
+        engine = start_engine()
+        if engine.obstacle:
+            log.warning(
+                "contracts run in the plain interpreter, which is much slower: %s; "
+                "docs/installing.md says what the native one needs",
+                engine.obstacle,
+            )
+        else:
+            log.info("contracts run in the %s interpreter", engine.name)
         if self._remembered is not None:
             self.follow(self._remembered)
 

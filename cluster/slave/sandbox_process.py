@@ -27,6 +27,7 @@ from typing import Any, Final
 
 import msgspec
 
+from cluster.engine import start_engine
 from cluster.lifeline import end_with
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from quarkparsec.calls.batch import execute_quickly
@@ -52,6 +53,7 @@ from quarkparsec.limits import (
     FRAME_BYTES_MAX,
     TRACE_WAIT_MS_MAX,
 )
+from quarkparsec.runners.evm.native.layout import ARENA_BYTES
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import BatchCalls, ReadLogs
@@ -170,7 +172,7 @@ class ForkServer:
         self._control.close()
         os.nice(NICENESS)
         if sys.platform == "linux":  # macOS counts memory that is only reserved, and would refuse
-            resource.setrlimit(resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX,) * 2)
+            resource.setrlimit(resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX + ARENA_BYTES,) * 2)
         SandboxProcess(end).work()
         sys.exit()  # not back into the fork server's loop
 
@@ -182,6 +184,7 @@ class ForkServer:
 def main(control: int) -> None:
     """Be the fork server of the slave that speaks over the socket `control`, until the slave's end of it closes."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the slave
+    start_engine()
     gc.freeze()  # memory is shared until somebody writes to it, and so would a collection
     ForkServer(socket.socket(fileno=control)).work()
 

@@ -20,9 +20,8 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.types import Gas
 
 ABANDONED_RUNS_MAX: Final = 8
-"""Abandoned runs of a transaction, if each uses all its gas. There may be more of shorter ones. Six can happen to an
-innocent one: it misses its label twice, needs another shard, and lacks something twice before its dry run and once
-afterwards."""
+"""Abandoned runs of a transaction, if each uses all its gas. There may be more of shorter ones. An innocent one
+uses at most five before its dry run (shard/lanes/decider.py)."""
 
 OutOfTime = Callable[[], bool]
 """Whether a run has used up its time."""

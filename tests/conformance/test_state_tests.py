@@ -17,7 +17,7 @@ from tests.conformance.four_shards import run_on_four_shards
 from tests.conformance.spread import RUN_ALL, spread
 from tests.conformance.state_case import Result, StateCase, run
 from tests.conformance.vectors import json_files
-from tests.runners.evm.jit.heating import AT_ONCE, heat
+from tests.runners.evm.engines import plain
 
 pytestmark = ETHEREUM_TESTS.needed
 
@@ -33,17 +33,19 @@ def all_cases() -> list[StateCase]:
 
 CASES = all_cases()
 SLOW = [case for case in CASES if "loopMul.json" in case.name]
-"""Loops with millions of multiplications. Each takes minutes in Python."""
+"""Loops with millions of multiplications. Each takes minutes in the plain interpreter."""
 LONG_POWERS = [case for case in CASES if "randomStatetest650.json" in case.name]
 """They call MODEXP with a number of more than 1,024 bytes. EIP-7823 forbids that; Cancun doesn't."""
 CHOSEN = spread([case for case in CASES if case not in SLOW + LONG_POWERS], one_in=7)
 
 
-def run_compiled(case: StateCase) -> Result:
-    """Hardly any code of a state test gets hot by itself."""
-    with pytest.MonkeyPatch.context() as patch:
-        heat(patch, AT_ONCE)
-        return run(case)
+def run_in_both(case: StateCase) -> Result:
+    """The plain interpreter must agree with the native one, also on the error."""
+    result = run(case)
+    if case not in SLOW:
+        with plain():
+            assert run(case) == result
+    return result
 
 
 def test_the_suite_is_not_empty() -> None:
@@ -52,7 +54,7 @@ def test_the_suite_is_not_empty() -> None:
 
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(
-    "run", [run_compiled, run_on_four_shards], ids=["one shard, compiled", "four shards"]
+    "run", [run_in_both, run_on_four_shards], ids=["one shard", "four shards"]
 )
 @pytest.mark.parametrize("case", [*CHOSEN, *(SLOW if RUN_ALL else [])], ids=lambda case: case.name)
 def test_a_state_test_ends_in_the_expected_state(

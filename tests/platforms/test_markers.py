@@ -17,6 +17,7 @@ X86, ARM, MAC = MACHINES = (("linux", "x86_64"), ("linux", "aarch64"), ("darwin"
 WHEELS: Final = {
     "blake2b-py==0.4.0": set(product((X86, MAC), PYTHONS)),
     "coincurve==21.0.0": set(product(MACHINES, ("3.11", "3.12", "3.13"))),
+    "llvmlite==0.50.0": set(product(MACHINES, PYTHONS)),
     "mclbn256==1.3.5": set(product((X86, MAC), PYTHONS)),
     "pyrevm==0.3.7": set(product((X86, MAC), ("3.11", "3.12"))),
     "safe-pysha3==1.0.7": set(product((X86, ARM), PYTHONS)),

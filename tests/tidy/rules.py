@@ -1,7 +1,7 @@
 """The house rules. Each is a function that returns complaints about a source file, so each has its own small test.
 
 A rule that needs many exceptions is a bad rule. The only exceptions are the places that may catch any exception,
-the one that runs generated source, and those that write files on which no start depends.
+and those that write files on which no start depends.
 """
 
 from __future__ import annotations
@@ -30,10 +30,6 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
     "cluster/driver.py",  # a broken machine stops alone
     "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
-}
-
-EXEC_FILES: Final = {
-    "quarkparsec/runners/evm/jit/program.py",  # compiled contracts: an attacker could stall an interpreter
 }
 
 DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}
@@ -116,8 +112,6 @@ def _nesting(node: ast.AST) -> int:
 
 def _calls(source: Source, node: ast.AST) -> Iterator[str]:
     match node:
-        case ast.Call(func=ast.Name(id="exec")) if str(source.path) in EXEC_FILES:
-            pass
         case ast.Call(func=ast.Name(id=name)) if name in BANNED_CALLS:
             yield f"{source.path}:{node.lineno}: {name}() doesn't belong here"
     if isinstance(node, ast.Import):

@@ -9,8 +9,9 @@ authorizations  delegations that a transaction sets (EIP-7702)
 
 world           what all frames of a transaction share
 frame           one running call: stack, memory, gas
-interpreter     runs frames
-jit/            runs frequently used code faster
+interpreter     the plain interpreter, and how a frame starts and ends
+native/         the interpreter in machine code
+destinations    where jumps may lead
 instructions/   what each opcode does
 precompiles/    precompiled contracts
 call_data       the input of a call

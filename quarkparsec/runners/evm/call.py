@@ -16,6 +16,7 @@ from quarkparsec.chain.log import Log
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import rules_in
@@ -141,7 +142,10 @@ def _begin(
     out_of_time: Callable[[], bool],
 ) -> World:
     journal.begin_transaction(call.frame_key)
-    return World(journal, block, rules_in(block), call.sender, terms.gas_price, out_of_time)
+    world = World(journal, block, rules_in(block), call.sender, terms.gas_price, out_of_time)
+    if journal.hashed is not None:  # machine code doesn't tell what it hashes
+        world.run = interpreter.run
+    return world
 
 
 def _run(world: World, call: CallMessage, terms: GasTerms) -> CallResult:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from quarkparsec.chain.fork import Fork
@@ -9,40 +10,25 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.frame_host import run_reserved
 from quarkparsec.runners.evm.instructions import table
 from quarkparsec.runners.evm.instructions.creations import run_creation
-from quarkparsec.runners.evm.interpreter import run_call
-from quarkparsec.runners.evm.jit.program import Programs
+from quarkparsec.runners.evm.interpreter import run, run_call
+from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.precompiles import table as precompiles
 from quarkparsec.runners.evm.rules import Rules
 
 RULES: Final[dict[Fork, Rules]] = {
     "cancun": Rules(
-        table.CANCUN,
-        Programs(table.CANCUN),
-        precompiles.CANCUN,
-        run_call,
-        run_creation,
-        run_reserved,
-        delegates=False,
+        table.CANCUN, precompiles.CANCUN, run, run_call, run_creation, run_reserved, False
     ),
     "prague": Rules(
-        table.PRAGUE,
-        Programs(table.PRAGUE),
-        precompiles.PRAGUE,
-        run_call,
-        run_creation,
-        run_reserved,
-        delegates=True,
+        table.PRAGUE, precompiles.PRAGUE, run, run_call, run_creation, run_reserved, True
     ),
-    "osaka": Rules(
-        table.OSAKA,
-        Programs(table.OSAKA),
-        precompiles.OSAKA,
-        run_call,
-        run_creation,
-        run_reserved,
-        delegates=True,
-    ),
+    "osaka": Rules(table.OSAKA, precompiles.OSAKA, run, run_call, run_creation, run_reserved, True),
 }
+
+
+def use_interpreter(run_frame: Callable[[Frame], None]) -> None:
+    """Run all code of this process with this interpreter from now on. At first, it is the plain one."""
+    RULES.update({fork: rules._replace(run=run_frame) for fork, rules in RULES.items()})
 
 
 def rules_in(block: BlockContext) -> Rules:

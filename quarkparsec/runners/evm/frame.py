@@ -13,13 +13,11 @@ from msgspec import Struct
 
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.jit.program import Program
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import OutOfGas
 from quarkparsec.types import Recipient
 
 WORD_BYTES: Final = 32
-_ZERO_WORD: Final = bytes(WORD_BYTES)
 
 
 class Message(Struct, frozen=True):
@@ -47,7 +45,6 @@ class Frame:
         "msg",
         "output",
         "pc",
-        "program",
         "return_data",
         "stack",
         "state",
@@ -61,7 +58,6 @@ class Frame:
         self.pc = 0
         self.stack: list[int] = []
         self.memory = bytearray()
-        self.program = _program(world, code)
         self.floor = 0
         """With less gas than this, a loop checks the time. 0 if there is no time limit."""
         if world.out_of_time is not None:
@@ -92,10 +88,17 @@ class Frame:
 
     def extend_memory(self, start: int, size: int) -> None:
         """Grow the memory so that it includes [start, start + size), and pay for that."""
-        before, words = len(self.memory) // WORD_BYTES, (start + size + 31) // WORD_BYTES
-        if size and words > before:
-            self.consume_gas(3 * (words - before) + words * words // 512 - before * before // 512)
-            self.memory += _ZERO_WORD * (words - before)
+        had = len(self.memory)
+        if size and start + size > had:
+            self.memory += bytes(self.pay_for_memory(had, start, size) - had)
+
+    def pay_for_memory(self, had: int, start: int, size: int) -> int:
+        """Pay for what a memory of `had` bytes lacks of a range. Returns its new size."""
+        before, words = had // WORD_BYTES, (start + size + 31) // WORD_BYTES
+        if not size or words <= before:
+            return had
+        self.consume_gas(3 * (words - before) + words * words // 512 - before * before // 512)
+        return words * WORD_BYTES
 
     def memory_read_bytes(self, start: int, size: int) -> bytes:
         return bytes(self.memory[start : start + size])
@@ -123,15 +126,3 @@ class Frame:
 
     def stack_push_bytes(self, word: bytes) -> None:
         self.stack.append(int.from_bytes(word, "big"))
-
-
-def _program(world: World, code: bytes) -> Program:
-    """The program for `code`, looked up once per transaction.
-
-    The first call of a contract costs 2,600 gas, and each further one only 100. That is too little to analyse the
-    code again, and a transaction can call more contracts than the cache of programs holds.
-    """
-    program = world.programs.get(code)
-    if program is None:
-        program = world.programs[code] = world.rules.programs.of(code)
-    return program

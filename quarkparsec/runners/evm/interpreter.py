@@ -1,4 +1,4 @@
-"""The loop that runs a frame's code, and how a frame starts and ends.
+"""The plain interpreter, which runs a frame's code in Python, and how a frame starts and ends.
 
 A frame ends in one of three ways. It *halts*: the caller gets its output and the remaining gas. It *reverts*: the
 same, but its effects are undone. Or it *fails*: its effects are undone, and all its gas is lost.
@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.frame import Frame
-from quarkparsec.runners.evm.jit.switch import go_on
+from quarkparsec.runners.evm.world import World
+from quarkparsec.types import Recipient
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.py_evm import (
     FullStack,
@@ -24,11 +25,9 @@ from quarkparsec.state.missing import KeysNeeded
 
 def run(frame: Frame) -> None:
     """Execute the frame's code until it halts. Raises VMError."""
-    rules = frame.state.rules
-    instructions, programs = rules.instructions, rules.programs
+    instructions = frame.state.rules.instructions
     code, stack, size = frame.code, frame.stack, len(frame.code)
     try:
-        go_on(frame, 0)
         while (pc := frame.pc) < size:
             execute, gas, stack_min, stack_max = instructions[code[pc]]
             if not stack_min <= len(stack) <= stack_max:
@@ -38,7 +37,6 @@ def run(frame: Frame) -> None:
                 raise OutOfGas
             frame.gas = gas
             frame.pc = pc + 1
-            programs.credit += 1
             execute(frame)
     except Halt:
         return
@@ -53,17 +51,17 @@ def run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VMEr
     world = frame.state
     if world.out_of_time is not None:
         world.check_time()
-    checkpoint = world.checkpoint()
+    checkpoint, message = world.checkpoint(), frame.msg
     try:
         if pays:
-            _pay(frame)
+            pay(world, message.sender, message.storage_address, message.value)
         if precompile is not None:
             run_precompile(frame, precompile)
         elif frame.code:
             if frame.code[0] == RESERVED_BYTE:
                 world.rules.run_reserved(frame)
             else:
-                run(frame)
+                world.run(frame)
     except VMError as fault:
         world.rollback(checkpoint)
         if not isinstance(fault, Revert):
@@ -87,15 +85,15 @@ def run_precompile(frame: Frame, precompile: Precompile) -> None:
         raise VMError(str(error)) from error
 
 
-def _pay(frame: Frame) -> None:
-    journal = frame.state.journal
-    sender, recipient, value = frame.msg.sender, frame.msg.storage_address, frame.msg.value
+def pay(world: World, sender: Recipient, recipient: Recipient, value: int) -> None:
+    """Transfer the value of a call."""
+    journal = world.journal
     if value:
         journal.add_balance(sender, -value)
         journal.add_balance(recipient, value)
-        if frame.state.traces_transfers:
-            frame.state.log_transfer(sender, recipient, value)
-    elif recipient not in frame.state.rules.precompiles:
+        if world.traces_transfers:
+            world.log_transfer(sender, recipient, value)
+    elif recipient not in world.rules.precompiles:
         journal.touch(recipient)
 
 

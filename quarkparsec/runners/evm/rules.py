@@ -6,9 +6,10 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.jit.operations import Instruction
-from quarkparsec.runners.evm.jit.program import Programs
 from quarkparsec.types import Recipient
+
+Instruction = tuple[Callable[..., None], int, int, int]
+"""An opcode: a function, its constant gas, and the fewest and most words that the stack may hold before it."""
 
 
 class Precompile(NamedTuple):
@@ -25,9 +26,9 @@ class Rules(NamedTuple):
 
     instructions: tuple[Instruction, ...]
     """One for each of the 256 opcodes."""
-    programs: Programs
-    """The cache of analysed and compiled code."""
     precompiles: Mapping[Recipient, Precompile]
+    run: Callable[..., None]
+    """Runs the code of a frame: the plain interpreter, or the native one."""
     run_call: Callable[..., Any]
     """Runs the frame of a call (`interpreter`)."""
     run_creation: Callable[..., Any]

@@ -1,8 +1,8 @@
 """Lets a *watcher* see an execution: each call as it begins and ends, and each instruction if it wants to.
 
 A watched execution has rules of its own. They report what happens, and let the fork's rules do it. So an execution
-without a watcher has nothing to check and nothing to pay. A watched one is never compiled, because compiled code
-skips the functions of the table.
+without a watcher has nothing to check and nothing to pay. A watched one runs in the plain interpreter,
+because machine code skips the functions of the table.
 
 The watcher learns what geth tells its tracers (core/tracing): a call that can't begin, for want of money or because
 it is nested too deeply, is reported as one that failed. A contract that destroys itself counts as a call.
@@ -19,8 +19,8 @@ from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS, recipient_of
 from quarkparsec.runners.evm.interpreter import check_stack
-from quarkparsec.runners.evm.jit.operations import Instruction
-from quarkparsec.runners.evm.jit.program import Block, Program, Programs
+from quarkparsec.runners.evm.rules import Instruction
+from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.rules import Precompile, Rules
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import Halt, VMError
@@ -92,10 +92,9 @@ def watched(rules: Rules, watcher: Watcher) -> Rules:
     )
     if watcher.sees_steps:
         instructions = [_step(watcher, *each) for each in enumerate(instructions)]
-    table = tuple(instructions)
     return rules._replace(
-        instructions=table,
-        programs=NeverCompiled(table),
+        instructions=tuple(instructions),
+        run=interpreter.run,
         run_call=reports.run_call,
         run_creation=reports.run_creation,
     )
@@ -233,17 +232,3 @@ class _Reports:
                 raise
 
         return run
-
-
-class NeverCompiled(Programs):
-    """Programs that are always interpreted, as those of a watched execution must be."""
-
-    def of(self, code: bytes) -> Program:
-        return _Interpreted(code, self)
-
-
-class _Interpreted(Program):
-    __slots__ = ()
-
-    def heat(self, entry: int) -> Block | None:
-        return None

@@ -14,7 +14,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.evm.jit.program import Program
+from quarkparsec.runners.evm.destinations import Destinations
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Hash32, Recipient
@@ -26,6 +26,7 @@ MONEY = Recipient(b"\xee" * 20)
 """The address that stands for the chain's own money, as if that were a token (ERC-7528)."""
 
 TRANSFER_TOPIC = keccak(b"Transfer(address,address,uint256)")
+
 
 _PAIR_BYTES = 64
 
@@ -44,16 +45,16 @@ class World:
     __slots__ = (
         "block",
         "burned",
+        "destinations",
         "destroyed",
         "gas_price",
-        "hashed",
         "journal",
         "logs",
         "origin",
         "out_of_time",
-        "programs",
         "refund",
         "rules",
+        "run",
         "run_call",
         "stubs",
         "traces_transfers",
@@ -71,13 +72,13 @@ class World:
         self.journal = journal
         self.block = block
         self.rules = rules
+        self.run = rules.run
         self.run_call = rules.run_call
         self.origin = origin
         self.gas_price = gas_price
         self.out_of_time = out_of_time
-        self.hashed = journal.hashed
-        self.programs: dict[bytes, Program] = {}
-        """The programs of all codes that have run."""
+        self.destinations: dict[bytes, Destinations] = {}
+        """For each code in which the plain interpreter has jumped."""
         self.logs: list[Log] = []
         self.destroyed: list[Recipient] = []
         """Contracts to delete when the transaction ends (EIP-6780)."""
@@ -108,10 +109,11 @@ class World:
         del self.destroyed[destroyed:]
 
     def hash(self, data: bytes) -> int:
-        """KECCAK256. Under a ticket, pairs of words are remembered: their hashes are often storage slots."""
-        hashed = int.from_bytes(keccak(data), "big")
-        if self.hashed is not None and len(data) == _PAIR_BYTES:
-            self.hashed[hashed] = bytes(data)
+        """KECCAK256 outside of machine code. Pairs of words can be remembered: their hashes are often storage
+        slots."""
+        hashed, pairs = int.from_bytes(keccak(data), "big"), self.journal.hashed
+        if pairs is not None and len(data) == _PAIR_BYTES:
+            pairs[hashed] = bytes(data)
         return hashed
 
     def log_transfer(self, sender: Recipient, recipient: Recipient, value: int) -> None:

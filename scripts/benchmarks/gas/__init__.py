@@ -2,7 +2,6 @@
 
 loops      a loop for each opcode and precompiled contract, with the worst arguments
 programs   the same for contracts in Lua: each operation, library function and kind of source
-wasted     loops for which compiling is wasted
 measuring  one loop, run until the gas is gone
 command    the command line
 """

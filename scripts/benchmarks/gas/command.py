@@ -12,26 +12,24 @@ from rich.progress import track
 from benchmarks.gas.loops import loops
 from benchmarks.gas.measuring import Bench
 from benchmarks.gas.programs import programs
-from benchmarks.gas.wasted import wasted
 from benchmarks.local_cluster import scratch_folder
 from benchmarks.results import Results, benchmark, console
 from cluster.__main__ import GARBAGE_THRESHOLDS
-from quarkparsec.runners.evm.jit.program import Programs
-from quarkparsec.runners.evm.watched import NeverCompiled
+from cluster.engine import start_engine
 
-BLOCK_GAS: Final = 30_000_000
-SLOW_S: Final = 2.0
-"""For BLOCK_GAS. A loop that takes longer is marked."""
+TRANSACTION_GAS: Final = 2**24
+SLOW_S: Final = 0.5
+"""For TRANSACTION_GAS. A loop that takes longer is marked."""
 
 
 @benchmark("gas")
 @click.option(
-    "--gas", "limit", type=click.IntRange(100_000), default=BLOCK_GAS, help="Gas for each loop."
+    "--gas", "limit", type=click.IntRange(100_000), default=TRANSACTION_GAS, help="Gas for each loop."
 )
 @click.option(
     "--only", default="", help="Run only loops whose name contains this text.", show_default=False
 )
-@click.option("--interpreted", is_flag=True, help="Compile no EVM code, for comparison.")
+@click.option("--interpreted", is_flag=True, help="Use the plain interpreter, for comparison.")
 def gas(results: Results, limit: int, only: str, interpreted: bool) -> None:
     """Find what is slow for its gas: opcodes, precompiles, and whatever contracts in Lua can do.
 
@@ -39,19 +37,19 @@ def gas(results: Results, limit: int, only: str, interpreted: bool) -> None:
     """
     chosen = [
         loop
-        for loop in (*loops(), *programs(), *wasted())
+        for loop in (*loops(), *programs())
         if only.casefold() in loop.name.casefold()
     ]
+    engine = "plain" if interpreted else start_engine().name
     with scratch_folder() as folder, closing(Bench(folder)) as bench:
         gc.freeze()
         gc.set_threshold(*GARBAGE_THRESHOLDS)  # as in a node
         tracked = track(chosen, "loops", console=console, transient=True)
-        cache = NeverCompiled if interpreted else Programs
         timed = sorted(
-            (bench.measure(loop, limit, cache) for loop in tracked), key=lambda each: -each.seconds
+            (bench.measure(loop, limit) for loop in tracked), key=lambda each: -each.seconds
         )
     results.saved.update(gas=limit, loops=timed)
-    slow_s = SLOW_S * limit / BLOCK_GAS
+    slow_s = SLOW_S * limit / TRANSACTION_GAS
     rows = [
         (
             name,
@@ -63,7 +61,7 @@ def gas(results: Results, limit: int, only: str, interpreted: bool) -> None:
         for name, seconds, error in timed
     ]
     results.show(
-        f"processor time for {limit:,} gas, slowest first",
+        f"processor time for {limit:,} gas in the {engine} interpreter, slowest first",
         ("loop", "s", "ns/gas", "", "error"),
         rows,
     )

@@ -11,7 +11,6 @@ from benchmarks.gas.loops import CALLEES, PROGRAMS, SLOTS, Loop, account, cold_c
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import RULES
-from quarkparsec.runners.evm.jit.program import Programs
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
 from quarkparsec.runners.evm.world import World
 from quarkparsec.state.entry import GenesisEntry
@@ -50,8 +49,8 @@ class Bench:
         }
         create_state(self._store, GENESIS_HASH, Place(ShardId(0), 1), accounts)
 
-    def measure(self, loop: Loop, gas: int, cache: type[Programs] = Programs) -> Result:
-        """Let a loop spend `gas`, with an empty cache of programs."""
+    def measure(self, loop: Loop, gas: int) -> Result:
+        """Let a loop spend `gas`."""
         state = ShardState(self._store, ShardId(0), GENESIS_HASH, history=1, archive=False)
         journal = state.journal()
         journal.begin_transaction(KEY)
@@ -60,10 +59,8 @@ class Bench:
         if loop.program is not None:
             for number, program in enumerate(programs):
                 journal.set_code(program, loop.program(number))
-        rules = RULES["osaka"]
-        rules = rules._replace(programs=cache(rules.instructions))
         block = block_context(5)._replace(gas_limit=Gas(gas), base_fee=Wei(0), fork="osaka")
-        world = World(journal, block, rules, SENDER, 0)
+        world = World(journal, block, RULES["osaka"], SENDER, 0)
         make_warm(world, CONTRACT, tuple((program, ()) for program in programs))
         before = time.process_time()
         outermost = run_outermost(world, CONTRACT, 0, loop.data, gas)

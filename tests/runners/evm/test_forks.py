@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.chain.fork import FORKS, PRECOMPILES
 from quarkparsec.runners.evm.forks import RULES
 from tests.runners.assembler import assemble, returning
-from tests.runners.evm.jit.heating import AT_ONCE, NEVER, heat
+from tests.runners.evm.engines import in_both
 from tests.runners.scene import Scene, recipient
 
 CONTRACT = recipient(1)
@@ -43,14 +43,12 @@ def test_the_bls_contracts_only_exist_from_prague() -> None:
     ]  # without the contract, the call can't fail; an empty input is invalid for it
 
 
-@pytest.mark.parametrize("turns", [NEVER, AT_ONCE], ids=["interpreted", "compiled"])
+@in_both
 @pytest.mark.parametrize(("word", "zeros"), [(0, 256), (1, 255), (2**255 - 1, 1), (2**255, 0)])
-def test_leading_zeros_are_only_counted_from_osaka(
-    monkeypatch: pytest.MonkeyPatch, turns: int, word: int, zeros: int
-) -> None:
-    heat(monkeypatch, turns)
+def test_leading_zeros_are_only_counted_from_osaka(engine, word: int, zeros: int) -> None:
     prague, osaka = Scene(fork="prague"), Scene(fork="osaka")
     for stage in (prague, osaka):
         stage.contract(CONTRACT, assemble(f"{word} CLZ {returning(1)}"))
-    assert prague.execute(CONTRACT).error == "invalid opcode: opcode 0x1e not defined"
-    assert osaka.execute(CONTRACT).output == zeros.to_bytes(32, "big")
+    with engine():
+        assert prague.execute(CONTRACT).error == "invalid opcode: opcode 0x1e not defined"
+        assert osaka.execute(CONTRACT).output == zeros.to_bytes(32, "big")

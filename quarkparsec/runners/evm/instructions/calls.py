@@ -47,9 +47,9 @@ def call(frame: Frame) -> None:
         raise WriteProtection
     recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = _load(frame, recipient)
-    extra = (CALL_VALUE_GAS + _new_account_gas(frame, recipient)) if value else 0
-    gas = _gas_for_callee(frame, gas, extra)
+    code, precompile = load_code(frame, recipient)
+    extra = value_gas(frame, recipient, may_create=True) if value else 0
+    gas = gas_for_callee(frame, gas, extra)
     own, depth = message.storage_address, message.depth + 1
     called = Message(own, recipient, value, data, depth, message.is_static)
     _call(frame, called, code, precompile, gas, window, spent=value)
@@ -60,8 +60,8 @@ def callcode(frame: Frame) -> None:
     gas, to, value, *window = frame.stack_pop_ints(7)
     message = frame.msg
     data = _open_window(frame, window)
-    code, precompile = _load(frame, recipient_of(to))
-    gas = _gas_for_callee(frame, gas, CALL_VALUE_GAS if value else 0)
+    code, precompile = load_code(frame, recipient_of(to))
+    gas = gas_for_callee(frame, gas, CALL_VALUE_GAS if value else 0)
     own, depth = message.storage_address, message.depth + 1
     called = Message(own, own, value, data, depth, message.is_static)
     _call(frame, called, code, precompile, gas, window, spent=value, pays=False)
@@ -71,8 +71,8 @@ def delegatecall(frame: Frame) -> None:
     """DELEGATECALL: the callee's code on the caller's storage, with the caller's own sender and value (EIP-7)."""
     gas, to, *window = frame.stack_pop_ints(6)
     data = _open_window(frame, window)
-    code, precompile = _load(frame, recipient_of(to))
-    gas = _gas_for_callee(frame, gas, 0)
+    code, precompile = load_code(frame, recipient_of(to))
+    gas = gas_for_callee(frame, gas, 0)
     called = replace(frame.msg, data=data, depth=frame.msg.depth + 1)
     _call(frame, called, code, precompile, gas, window, pays=False)
 
@@ -82,8 +82,8 @@ def staticcall(frame: Frame) -> None:
     gas, to, *window = frame.stack_pop_ints(6)
     recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = _load(frame, recipient)
-    gas = _gas_for_callee(frame, gas, 0)
+    code, precompile = load_code(frame, recipient)
+    gas = gas_for_callee(frame, gas, 0)
     called = Message(frame.msg.storage_address, recipient, 0, data, frame.msg.depth + 1, True)
     _call(frame, called, code, precompile, gas, window)
 
@@ -98,7 +98,7 @@ def _open_window(frame: Frame, window: list[int]) -> CallData:
     return call_data(frame.memory, input_start, input_size) if input_size else b""
 
 
-def _load(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
+def load_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
     """Pay for access to the code at `recipient`, and return it. Follows one delegation (EIP-7702)."""
     world = frame.state
     charge_access(frame, recipient)
@@ -113,12 +113,13 @@ def _load(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]
     return visible_code(world, delegate), None
 
 
-def _new_account_gas(frame: Frame, recipient: Recipient) -> int:
-    """The extra price if the payment creates the account (EIP-161)."""
-    return NEW_ACCOUNT_GAS if frame.state.journal.is_dead(recipient) else 0
+def value_gas(frame: Frame, recipient: Recipient, *, may_create: bool) -> int:
+    """The price of a call's value. It is higher if the payment creates the account (EIP-161)."""
+    creates = may_create and frame.state.journal.is_dead(recipient)
+    return CALL_VALUE_GAS + (NEW_ACCOUNT_GAS if creates else 0)
 
 
-def _gas_for_callee(frame: Frame, wanted: int, extra: int) -> int:
+def gas_for_callee(frame: Frame, wanted: int, extra: int) -> int:
     """Pay `extra`, then take the callee's gas from the frame: at most all but one 64th (EIP-150)."""
     available = frame.gas - extra
     if available < 0:

@@ -12,16 +12,16 @@ from typing import Final
 from gmpy2 import powmod
 
 from quarkparsec.chain.log import Log
+from quarkparsec.runners.evm.destinations import Destinations
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
-from quarkparsec.runners.evm.jit.switch import go_on
-from quarkparsec.runners.py_evm import Halt, Revert, WriteProtection
+from quarkparsec.runners.py_evm import Halt, InvalidJumpDestination, Revert, WriteProtection
 from quarkparsec.types import Hash32
 
 _MAX: Final = 2**256 - 1
-_HASH_WORD_GAS: Final = 6
-_EXPONENT_BYTE_GAS: Final = 50
-_LOG_BYTE_GAS: Final = 8
-_LOG_TOPIC_GAS: Final = 375
+HASH_WORD_GAS: Final = 6
+EXPONENT_BYTE_GAS: Final = 50
+LOG_BYTE_GAS: Final = 8
+LOG_TOPIC_GAS: Final = 375
 
 # --- arithmetic
 
@@ -51,7 +51,7 @@ def power(frame: Frame) -> None:
     """EXP."""
     stack = frame.stack
     base, exponent = stack.pop(), stack[-1]
-    frame.consume_gas(_EXPONENT_BYTE_GAS * ((exponent.bit_length() + 7) // 8))
+    frame.consume_gas(EXPONENT_BYTE_GAS * ((exponent.bit_length() + 7) // 8))
     stack[-1] = int(powmod(base, exponent, _MAX + 1))
 
 
@@ -113,7 +113,7 @@ def count_leading_zeros(frame: Frame) -> None:
 
 def keccak256(frame: Frame) -> None:
     start, size = frame.stack.pop(), frame.stack.pop()
-    frame.consume_gas(_HASH_WORD_GAS * ((size + 31) // WORD_BYTES))
+    frame.consume_gas(HASH_WORD_GAS * ((size + 31) // WORD_BYTES))
     frame.extend_memory(start, size)
     frame.stack.append(frame.state.hash(frame.memory_read_bytes(start, size)))
 
@@ -157,7 +157,7 @@ def log(topic_count: int) -> Callable[[Frame], None]:
             raise WriteProtection
         stack = frame.stack
         start, size = stack.pop(), stack.pop()
-        frame.consume_gas(_LOG_TOPIC_GAS * topic_count + _LOG_BYTE_GAS * size)
+        frame.consume_gas(LOG_TOPIC_GAS * topic_count + LOG_BYTE_GAS * size)
         frame.extend_memory(start, size)
         topics = [Hash32(stack.pop().to_bytes(WORD_BYTES, "big")) for _ in range(topic_count)]
         data = frame.memory_read_bytes(start, size)
@@ -191,15 +191,26 @@ def memory_size(frame: Frame) -> None:
 
 
 def jump(frame: Frame) -> None:
-    go_on(frame, frame.program.land(frame.stack.pop()))
+    _land(frame, frame.stack.pop())
 
 
 def jump_if(frame: Frame) -> None:
     destination, condition = frame.stack.pop(), frame.stack.pop()
     if condition:
-        go_on(frame, frame.program.land(destination))
-    else:
-        frame.program.note_passed(frame.pc)
+        _land(frame, destination)
+
+
+def _land(frame: Frame, position: int) -> None:
+    """No loop runs without a jump, so the time is checked here."""
+    known = frame.state.destinations
+    destinations = known.get(frame.code)
+    if destinations is None:
+        destinations = known[frame.code] = Destinations(frame.code)
+    if position not in destinations:
+        raise InvalidJumpDestination
+    if frame.gas < frame.floor:
+        frame.check_time()
+    frame.pc = position
 
 
 def jump_destination(frame: Frame) -> None:

@@ -15,7 +15,7 @@ from quarkparsec.errors import invariant
 from quarkparsec.limits import STACK_WORDS_MAX
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions import calls, codes, copies, creations, frequent, storage
-from quarkparsec.runners.evm.jit.operations import Instruction
+from quarkparsec.runners.evm.rules import Instruction
 from quarkparsec.runners.py_evm import (
     CANCUN_OPCODES,
     PRAGUE_OPCODES,

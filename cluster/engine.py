@@ -1,0 +1,122 @@
+"""Chooses the interpreter of a process that runs contracts, and keeps the native one's machine code between starts.
+
+The cache is code that the node runs. So it is only used in a folder that belongs to the user, and to which nobody
+else can write. Without such a folder, each process compiles for itself.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import os
+import stat
+from collections.abc import Callable
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from cluster.disk.durable import make_folder, write_file
+from quarkparsec.errors import InvalidInput
+
+VARIABLE: Final = "QUARKPARSEC_ENGINE"
+CACHED_MAX: Final = 16
+"""Files in the cache, one for each release and kind of processor. The oldest ones go."""
+
+_SUFFIX: Final = ".evm"
+
+
+class Engine(NamedTuple):
+    """The interpreter in use."""
+
+    name: str
+    """"native" or "plain"."""
+    obstacle: str = ""
+    """Why the native one can't run."""
+
+
+@cache
+def start_engine() -> Engine:
+    """Load the EVM, and make it use the native interpreter if that can run here. Raises InvalidInput."""
+    from quarkparsec.runners.evm.forks import use_interpreter
+
+    if wanted_engine() == "plain":
+        return Engine("plain")
+    try:
+        from quarkparsec.runners.evm.native import compiler
+        from quarkparsec.runners.evm.native.host import NativeInterpreter
+
+        sources = sorted(Path(compiler.__file__).parent.parent.rglob("*.py"))
+        name = _digest(compiler.target().encode(), *map(Path.read_bytes, sources)).hex()
+        machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
+        use_interpreter(NativeInterpreter(machine).run)
+    except (ImportError, OSError) as error:
+        return Engine("plain", str(error).splitlines()[0])
+    return Engine("native")
+
+
+def wanted_engine() -> str:
+    """What the environment asks for. Raises InvalidInput."""
+    wanted = os.environ.get(VARIABLE) or "native"
+    if wanted not in ("native", "plain"):
+        raise InvalidInput(f"{VARIABLE} must be native or plain, not {wanted!r}")
+    return wanted
+
+
+def cache_folder() -> Path:
+    """The folder that systemd gives the service, or else one among the user's caches."""
+    for variable, name in (("CACHE_DIRECTORY", ""), ("XDG_CACHE_HOME", "quarkparsec")):
+        if (folder := Path(os.environ.get(variable, ""), name)).is_absolute():
+            return folder
+    return Path(os.path.expanduser("~/.cache/quarkparsec"))  # noqa: PTH111 - it raises no error
+
+
+def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
+    """What `make` gives. Of processes that start together, one makes it and the others wait."""
+    try:
+        if not folder.is_absolute():  # the user has no home
+            return make()
+        make_folder(folder, private=True)
+        descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    except OSError:
+        return make()
+    try:
+        if not _is_private(descriptor):
+            return make()
+        with suppress(OSError):
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        with suppress(OSError):
+            return _read(descriptor, name)
+        made = make()
+        with suppress(OSError):
+            _write(folder, name, made)
+        return made
+    finally:
+        os.close(descriptor)
+
+
+def _read(folder: int, name: str) -> bytes:
+    """Raises OSError unless the file is the user's own, and whole."""
+    descriptor = os.open(name + _SUFFIX, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
+    with os.fdopen(descriptor, "rb") as file:
+        stored = file.read() if _is_private(descriptor) else b""
+    digest, made = stored[:32], stored[32:]
+    if digest != _digest(name.encode(), made):
+        raise OSError("the cached machine code is damaged")
+    return made
+
+
+def _write(folder: Path, name: str, made: bytes) -> None:
+    write_file(folder / (name + _SUFFIX), [_digest(name.encode(), made), made], private=True)
+    newest_first = sorted(folder.glob("*" + _SUFFIX), key=lambda path: -path.stat().st_mtime)
+    for path in newest_first[CACHED_MAX:]:
+        path.unlink()
+
+
+def _is_private(descriptor: int) -> bool:
+    status = os.fstat(descriptor)
+    return status.st_uid == os.geteuid() and not status.st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+
+
+def _digest(*parts: bytes) -> bytes:
+    return hashlib.sha256(b"".join(parts)).digest()

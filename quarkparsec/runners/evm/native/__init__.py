@@ -1,0 +1,19 @@
+"""The native interpreter: Python writes it as LLVM IR, and llvmlite turns that into machine code once.
+
+The machine code knows nothing but an *arena*, one piece of memory with all frames of a transaction. It runs until an
+instruction needs the state, and returns to Python. The *host* does that instruction on the journal, with the plain
+interpreter's own functions, and lets the machine go on. Machine code never calls Python, so no exception has to pass
+through it, and it never sees a Python object.
+
+Both interpreters give the same results, errors and accessed keys. The plain one is the oracle in tests.
+
+layout    where things are in an arena, and what host and machine tell each other
+arena     the memory itself, between guard pages
+host      runs a frame, and does what the machine asks for
+
+opcodes   what each instruction does, a line each
+machine   the loop around them: gas, stack, memory, calls
+routines  Keccak, division, powers, and the search for jump destinations
+writer    Python's operators on values of LLVM
+compiler  from IR to machine code, and from there into the process
+"""

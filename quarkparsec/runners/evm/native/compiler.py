@@ -1,0 +1,75 @@
+"""From IR to machine code, and from there into the process. Importing this raises ImportError or OSError on a
+machine where llvmlite is missing or can't be loaded.
+
+The machine code is for this very processor. `cluster.engine` keeps it between starts.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import sys
+from typing import Any
+
+import llvmlite
+from llvmlite import binding, ir
+
+from quarkparsec.errors import invariant
+from quarkparsec.runners.evm.instructions.table import CANCUN, CLZ, OSAKA, PRAGUE
+from quarkparsec.runners.evm.native import routines
+from quarkparsec.runners.evm.native.host import MachineCode
+from quarkparsec.runners.evm.native.machine import Machine
+from quarkparsec.runners.evm.native.opcodes import IN_PLACE, MEANINGS
+
+
+def target() -> str:
+    """Everything but our own source on which the machine code depends: compiler, system, processor, and prices."""
+    prices = [instruction[1:] for instruction in OSAKA]
+    return repr((llvmlite.__version__, binding.get_process_triple(), *_processor(), prices))
+
+
+def compile_machine() -> bytes:
+    """The machine as an object file. This takes about a second."""
+    for table in (CANCUN, PRAGUE):
+        differing = [n for n in range(256) if table[n][1:] != OSAKA[n][1:]]
+        invariant(differing == [CLZ], "one machine fits all forks", opcodes=differing)
+    module = ir.Module()
+    routines.analyse(module)
+    Machine(module).write(OSAKA, MEANINGS, IN_PLACE)
+    machine, parsed = _target_machine(), binding.parse_assembly(str(module))
+    parsed.triple, parsed.data_layout = machine.triple, str(machine.target_data)
+    parsed.verify()
+    passes = binding.create_pass_builder(machine, binding.create_pipeline_tuning_options(1))
+    passes.getModulePassManager().run(parsed, passes)
+    compiled: bytes = machine.emit_object(parsed)
+    return compiled
+
+
+def load(compiled: bytes) -> MachineCode:
+    """Make an object file from `compile_machine` callable. Raises OSError if the system forbids that."""
+    if sys.byteorder != "little":
+        raise OSError("the machine code needs a little-endian processor")
+    binding.check_jit_execution()
+    loader = binding.create_mcjit_compiler(binding.parse_assembly(""), _target_machine())
+    loader.add_object_file(binding.ObjectFileRef.from_data(compiled))
+    loader.finalize_object()
+    # PYFUNCTYPE keeps the GIL. Most steps take a microsecond, and getting it back could take milliseconds.
+    address = ctypes.c_void_p
+    step = ctypes.PYFUNCTYPE(ctypes.c_int, address)(loader.get_function_address("step"))
+    analyse = ctypes.PYFUNCTYPE(address, address, address)(loader.get_function_address("analyse"))
+    return MachineCode(step, analyse, loader)
+
+
+def _processor() -> tuple[str, str]:
+    try:
+        return binding.get_host_cpu_name(), binding.get_host_cpu_features().flatten()
+    except RuntimeError:  # LLVM can't tell on every system
+        return "", ""
+
+
+def _target_machine() -> Any:
+    binding.initialize_native_target()
+    binding.initialize_native_asmprinter()
+    name, features = _processor()
+    return binding.Target.from_triple(binding.get_process_triple()).create_target_machine(
+        cpu=name, features=features, opt=2, jit=True
+    )

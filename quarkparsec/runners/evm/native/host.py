@@ -1,0 +1,396 @@
+"""Runs frames in machine code, and does for the machine whatever needs the state.
+
+Storage, logs and calls have short ways here. Any other instruction is the plain interpreter's own, on a frame whose
+memory is in the arena. Calls between EVM contracts stay in the machine: the host only finds the code, pays, and undoes
+a callee that has failed. Creations, precompiled contracts and other machines run through Python, and may come back
+here with a new frame on top of the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from struct import Struct
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.cache import Cache
+from quarkparsec.chain.log import TOPICS_MAX, Log
+from quarkparsec.limits import BLOCK_HASH_WINDOW, CALL_DEPTH_MAX
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm import interpreter
+from quarkparsec.runners.evm.call_data import call_data
+from quarkparsec.runners.evm.frame import Frame, Message
+from quarkparsec.runners.evm.instructions import calls, storage
+from quarkparsec.runners.evm.native import layout as at
+from quarkparsec.runners.evm.native.arena import KEPT_BYTES, Arena
+from quarkparsec.runners.evm.native.layout import REGISTER, WORD
+from quarkparsec.runners.evm.world import Checkpoint, World
+from quarkparsec.runners.py_evm import (
+    Halt,
+    InvalidJumpDestination,
+    OutOfBoundsRead,
+    OutOfGas,
+    Revert,
+    VMError,
+    WriteProtection,
+)
+from quarkparsec.runners.py_evm import opcode_values as op
+from quarkparsec.state.account import RESERVED_BYTE
+from quarkparsec.state.missing import KeysNeeded
+
+ANALYSES_MAX: Final = 512
+"""Codes whose jump destinations are cached. With its code, one takes at most 55 KB, so all take 28 MB."""
+
+GAS_MAX: Final = 2**62
+"""A frame with more gas than a register holds is left to the plain interpreter. Only test vectors have such."""
+
+_LARGE_GAS: Final = KEPT_BYTES // 2
+"""With less gas, a transaction can't touch much more of the arena than is kept, unless it nests calls deeply."""
+
+# Indexes into `Arena.registers`. A frame's are counted from that of its gas.
+_FRAME, _RESUME, _RETURNED_BYTES, _HAS_CLZ = (
+    each // REGISTER for each in (at.FRAME, at.RESUME, at.RETURNED_BYTES, at.HAS_CLZ)
+)
+_CODE_BYTES, _PARENT, _DEPTH, _PC, _HEIGHT = (
+    each // REGISTER for each in (at.CODE_BYTES, at.PARENT, at.DEPTH, at.PC, at.HEIGHT)
+)
+_MEMORY, _MEMORY_BYTES, _HAS_BALANCE = (
+    each // REGISTER for each in (at.MEMORY, at.MEMORY_BYTES, at.HAS_BALANCE)
+)
+
+_RESULT: Final = slice(at.RESULT, at.RESULT + WORD)
+_read_slot: Final = Struct(f"<{at.OWNER + 12}x20s32x32s32s").unpack_from
+_read_call: Final = Struct(f"<{at.CALLEE}x2q12x20s32x12x20s32s").unpack_from
+_read_log: Final = [
+    Struct(f"<{at.LOG}x2q28x20s32x" + "32s" * count).unpack_from for count in range(TOPICS_MAX + 1)
+]
+_read_arguments: Final = [Struct(f"<{at.ARGUMENTS}x" + "32s" * n).unpack_from for n in range(8)]
+_MESSAGE: Final = Struct("<8q12x20s12x20s32s")
+_TRANSACTION: Final = Struct("<12x20s32s")
+_NO_HASHES: Final = bytes(BLOCK_HASH_WINDOW)
+_CALLS: Final = frozenset((op.CALL, op.CALLCODE, op.DELEGATECALL, op.STATICCALL))
+_FAULTS: Final[dict[int, type[Exception]]] = {
+    at.REVERTED: Revert,
+    at.NO_ROOM: MemoryError,
+    at.OUT_OF_GAS: OutOfGas,
+    at.BAD_JUMP: InvalidJumpDestination,
+    at.OUT_OF_BOUNDS: OutOfBoundsRead,
+    at.WRITE_PROTECTION: WriteProtection,
+}
+_SLOAD, _SSTORE, _LOG0, _LOG4, _CALL = op.SLOAD, op.SSTORE, op.LOG0, op.LOG4, op.CALL
+_number: Final = int.from_bytes
+
+
+class MachineCode(NamedTuple):
+    """The compiled functions."""
+
+    step: Callable[[int], int]
+    analyse: Callable[[int, int], object]
+    owner: object
+    """They are valid as long as this lives."""
+
+
+class NativeInterpreter:
+    """Runs frames for any number of threads. Each running transaction has a host and an arena of its own."""
+
+    def __init__(self, machine: MachineCode) -> None:
+        """Raises OSError if there is no room for an arena."""
+        self._machine: Final = machine
+        self._idle: Final = [_Host(machine)]
+
+    def run(self, frame: Frame) -> None:
+        """Execute the frame's code until it halts. Raises VMError."""
+        try:
+            host = self._idle.pop()
+        except IndexError:
+            host = _Host(self._machine)
+        world, gas = frame.state, frame.gas
+        host.prepare(world)
+        world.run = host.run
+        try:
+            host.run(frame)
+        finally:
+            world.run = self.run
+            host.release(gas - frame.gas)
+            self._idle.append(host)
+
+
+class _Host:
+    """The Python side of one arena."""
+
+    def __init__(self, machine: MachineCode) -> None:
+        self._has_grown = False
+        self._step, self._analyse, _ = machine
+        self._arena: Final = Arena()
+        self._memory: Final[Any] = self._arena.bytes
+        self._registers: Final = self._arena.registers
+        self._block: BlockContext | None = None
+        """The block that the mailbox describes."""
+        self._analyses: Final[Cache[bytes, bytes]] = Cache(ANALYSES_MAX)
+        self._analysed: Final[dict[bytes, bytes]] = {}
+        """Those of this transaction. It can call more contracts than the cache holds, each again for 100 gas."""
+        self._checkpoints: Final[dict[int, Checkpoint]] = {}
+        """By depth, for the frames that the machine has begun."""
+        self._hosted: Final[dict[int, _HostedFrame]] = {}
+        """By depth, for the frames that have needed an instruction of the plain interpreter."""
+
+    def prepare(self, world: World) -> None:
+        """Tell the machine about a transaction and its block."""
+        memory, block = self._memory, world.block
+        _TRANSACTION.pack_into(memory, at.ORIGIN, world.origin, world.gas_price.to_bytes(WORD))
+        memory[at.HAS_HASH : at.HASHES] = _NO_HASHES
+        if block is not self._block:
+            self._registers[_HAS_CLZ] = block.fork == "osaka"
+            words = {
+                at.COINBASE: _number(world.coinbase),
+                at.TIMESTAMP: world.timestamp,
+                at.NUMBER: world.block_number,
+                at.PREVRANDAO: _number(world.mix_hash),
+                at.GAS_LIMIT: world.gas_limit,
+                at.CHAIN_ID: block.chain_id,
+                at.BASE_FEE: world.base_fee,
+                at.BLOB_BASE_FEE: world.blob_base_fee,
+            }
+            self._block = None
+            for place, word in words.items():
+                memory[place : place + WORD] = word.to_bytes(WORD)
+            self._block = block
+
+    def release(self, gas_used: int) -> None:
+        """Forget a transaction."""
+        self._analysed.clear()
+        self._hosted.clear()
+        if self._has_grown or gas_used >= _LARGE_GAS:
+            self._has_grown = False
+            self._arena.shrink()
+
+    # --- frames that Python has made
+
+    def run(self, frame: Frame) -> None:
+        """Execute a frame on top of those that are running. Raises VMError."""
+        if len(frame.code) > at.CODE_BYTES_MAX or frame.gas > GAS_MAX:
+            interpreter.run(frame)
+            return
+        registers, message, data = self._registers, frame.msg, frame.msg.data[:]
+        below = registers[_FRAME]
+        index = below // REGISTER
+        start = registers[index + _MEMORY] + registers[index + _MEMORY_BYTES] if below else at.FRAMES
+        base = start + -len(data) % WORD + len(data)
+        self._check_room(base)
+        self._memory[start : start + len(data)] = data
+        _MESSAGE.pack_into(
+            self._memory,
+            base,
+            *(0, 0, 0, start, len(data), message.depth, message.is_static, 0),
+            *(message.storage_address, message.sender, message.value.to_bytes(WORD)),
+        )
+        self._begin(base, message.depth, frame.code, frame.gas)
+        try:
+            self._finish(frame, base)
+        except KeysNeeded:
+            self._add_gas_of_callers(frame)
+            raise
+        finally:
+            registers[_FRAME] = below
+
+    def _check_room(self, base: int) -> None:
+        if base > at.FRAMES + KEPT_BYTES:
+            self._has_grown = True
+            if base > at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX:
+                raise MemoryError
+
+    def _begin(self, base: int, depth: int, code: bytes, gas: int) -> None:
+        """Give a frame its code and its gas, and make it the running one."""
+        memory, registers, size = self._memory, self._registers, len(code)
+        end = base + at.CODE + size
+        memory[end - size : end] = code
+        analysis = self._analysed.get(code)
+        if analysis is None:
+            analysis = self._analyses.get(code)
+            if analysis is None:
+                self._analyse(self._arena.address + end - size, size)
+                analysis = bytes(memory[end : end + at.CODE_PADDING + size // 8 + 1])
+                self._analyses.put(code, analysis)
+            self._analysed[code] = analysis
+        memory[end : end + len(analysis)] = analysis
+        index = base // REGISTER
+        registers[index], registers[index + _CODE_BYTES] = gas, size
+        registers[_FRAME], registers[_RESUME] = base, at.BEGIN
+        if self._hosted:
+            self._hosted.pop(depth, None)
+
+    def _finish(self, frame: Frame, base: int) -> None:
+        """Run the frame at `base` to its end. Meanwhile, `frame.gas` is the gas of whichever frame is running."""
+        registers = self._registers
+        while True:
+            try:
+                self._serve(frame)
+            except Halt:
+                registers[_RETURNED_BYTES] = 0
+                if registers[_FRAME] != base:
+                    self._return_to_caller(frame.gas, at.CALL_SUCCEEDED)
+                    continue
+            except VMError as fault:
+                if registers[_FRAME] == base:
+                    frame.output = self._output() if isinstance(fault, Revert) else b""
+                    raise
+                self._undo_callee(frame, fault)
+                continue
+            frame.output = self._output()
+            return
+
+    def _output(self) -> bytes:
+        return bytes(self._memory[at.RETURNED : at.RETURNED + self._registers[_RETURNED_BYTES]])
+
+    def _set_return_data(self, output: bytes) -> None:
+        if len(output) > at.MEMORY_BYTES_MAX:
+            raise MemoryError
+        self._memory[at.RETURNED : at.RETURNED + len(output)] = output
+        self._registers[_RETURNED_BYTES] = len(output)
+
+    def _add_gas_of_callers(self, frame: Frame) -> None:
+        """An abandoned run is charged what all its frames have used."""
+        registers = self._registers
+        base = registers[_FRAME]
+        while base := registers[base // REGISTER + _PARENT]:
+            frame.gas += registers[base // REGISTER]
+
+    # --- what the machine asks for
+
+    def _serve(self, frame: Frame) -> None:
+        """Let the machine run until the frame that Python has made halts. Raises the fault of any frame."""
+        step, address = self._step, self._arena.address
+        memory, registers = self._memory, self._registers
+        while True:
+            status = step(address)
+            gas = registers[_FRAME] // REGISTER
+            frame.gas = registers[gas]
+            if status == _SLOAD:
+                owner, slot, _ = _read_slot(memory)
+                memory[_RESULT] = storage.load(frame, owner, slot).to_bytes(WORD)
+                registers[_RESUME] = at.PUSH_RESULT
+            elif status == _SSTORE:
+                owner, slot, word = _read_slot(memory)
+                storage.store(frame, owner, slot, _number(word))
+            elif status in _CALLS:
+                self._call(frame, status)
+            elif status == at.HALTED:
+                return
+            elif _LOG0 <= status <= _LOG4:
+                start, size, owner, *topics = _read_log[status - _LOG0](memory)
+                data = bytes(memory[start : start + size])
+                frame.state.logs.append(Log(owner, tuple(topics), data))
+            elif status < at.HALTED:
+                self._run_plainly(frame, status, gas)
+            elif status == at.PAUSED:
+                frame.state.check_time()
+            else:
+                self._fail(frame, status, gas)
+            registers[gas] = frame.gas
+
+    def _fail(self, frame: Frame, status: int, index: int) -> None:
+        if status == at.BAD_STACK:
+            opcode = self._memory[index * REGISTER + at.CODE + self._registers[index + _PC] - 1]
+            _, _, least, most = frame.state.rules.instructions[opcode]
+            interpreter.check_stack(self._registers[index + _HEIGHT] // WORD, least, most)
+        raise _FAULTS[status]
+
+    def _run_plainly(self, frame: Frame, opcode: int, index: int) -> None:
+        """Run an instruction of the plain interpreter. The machine has paid its constant price."""
+        memory, registers, base = self._memory, self._registers, index * REGISTER
+        hosted = self._hosted.get(registers[index + _DEPTH])
+        if hosted is None:
+            hosted = _HostedFrame(frame.state, self._message(base), self._arena, index)
+            self._hosted[hosted.msg.depth] = hosted
+        execute, _, pops, _ = frame.state.rules.instructions[opcode]
+        hosted.gas, hosted.stack = frame.gas, [*map(_number, _read_arguments[pops](memory)[::-1])]
+        place = hosted.stack[0] % BLOCK_HASH_WINDOW if opcode == op.BLOCKHASH else 0
+        try:
+            execute(hosted)
+        finally:
+            frame.gas = hosted.gas
+        if not hosted.stack:
+            return
+        memory[_RESULT] = result = hosted.stack[0].to_bytes(WORD)
+        registers[_RESUME] = at.PUSH_RESULT
+        if opcode == op.SELFBALANCE:
+            memory[base + at.BALANCE : base + at.STACK], registers[index + _HAS_BALANCE] = result, 1
+        elif opcode == op.BLOCKHASH:
+            start = at.HASHES + WORD * place
+            memory[start : start + WORD], memory[at.HAS_HASH + place] = result, 1
+        elif opcode >= op.CREATE:
+            registers[index + _HAS_BALANCE] = 0
+            self._set_return_data(hosted.return_data)
+
+    def _message(self, base: int) -> Message:
+        *_, start, size, depth, is_static, _, own, sender, value = _MESSAGE.unpack_from(
+            self._memory, base
+        )
+        data = call_data(self._memory, start, size)
+        return Message(sender, own, _number(value), data, depth, bool(is_static))
+
+    # --- calls
+
+    def _call(self, frame: Frame, opcode: int) -> None:
+        """Begin the call whose message the machine has written, as `instructions.calls` does."""
+        base, wanted, own, to, value_word = _read_call(self._memory)
+        world, registers, value = frame.state, self._registers, _number(value_word)
+        code, precompile = calls.load_code(frame, to)
+        extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
+        gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
+        depth, pays = registers[base // REGISTER + _DEPTH], opcode in (_CALL, op.STATICCALL)
+        if depth > CALL_DEPTH_MAX or (value and world.journal.entry(own).balance < value):
+            self._end_call(frame, gas, b"", has_failed=True)
+        elif not 0 < len(code) <= at.CODE_BYTES_MAX or code[0] == RESERVED_BYTE:
+            callee = Frame(world, self._message(base), code, gas)
+            fault = world.run_call(callee, precompile, pays=pays)
+            self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)
+        else:
+            world.check_time()
+            self._checkpoints[depth] = world.checkpoint()
+            if pays:
+                frame.gas += gas  # in case that something is missing
+                interpreter.pay(world, own, to, value)
+                frame.gas -= gas
+            self._check_room(base)
+            self._begin(base, depth, code, gas)
+
+    def _end_call(self, frame: Frame, gas: int, output: bytes, *, has_failed: bool) -> None:
+        """Tell the running frame the result of a call that the machine hasn't run."""
+        frame.gas += gas
+        self._set_return_data(output)
+        self._registers[_RESUME] = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED
+
+    def _undo_callee(self, frame: Frame, fault: VMError) -> None:
+        registers = self._registers
+        frame.state.rollback(self._checkpoints[registers[registers[_FRAME] // REGISTER + _DEPTH]])
+        if not isinstance(fault, Revert):
+            frame.gas = registers[_RETURNED_BYTES] = 0
+        self._return_to_caller(frame.gas, at.CALL_FAILED)
+
+    def _return_to_caller(self, gas: int, how: int) -> None:
+        registers = self._registers
+        caller = registers[registers[_FRAME] // REGISTER + _PARENT]
+        registers[caller // REGISTER] += gas
+        registers[_FRAME], registers[_RESUME] = caller, how
+
+
+class _HostedFrame(Frame):
+    """A frame of the machine, as the plain interpreter's instructions see it."""
+
+    __slots__ = ("_arena", "_index")
+
+    def __init__(self, world: World, message: Message, arena: Arena, index: int) -> None:
+        super().__init__(world, message, b"", 0)
+        self._arena: Final = arena
+        self._index: Final = index
+
+    def extend_memory(self, start: int, size: int) -> None:
+        """Every instruction calls this before it uses the memory."""
+        registers, memory = self._arena.registers, self._arena.bytes
+        first, had = registers[self._index + _MEMORY], registers[self._index + _MEMORY_BYTES]
+        has = self.pay_for_memory(had, start, size)
+        if has > min(at.MEMORY_BYTES_MAX, at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX - first):
+            raise MemoryError
+        memory[first + had : first + has] = bytes(has - had)
+        registers[self._index + _MEMORY_BYTES] = has
+        self.memory = memory[first : first + has]  # type: ignore[assignment]

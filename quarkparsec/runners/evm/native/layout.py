@@ -1,0 +1,92 @@
+"""Where things are in an arena, and what host and machine tell each other.
+
+    arena   │ mailbox │ return data │ frame │ frame │ …
+    frame   │ registers │ message │ stack │ code │ zeros │ jump destinations │ memory
+
+Only the running frame's memory can grow, so a callee begins where the memory of its caller ends, and reads its input
+there. Only the running frame has return data, too: a call discards that of its caller.
+
+A *register* has 64 bits. Those that point somewhere count from the start of the arena. A *word* has 32 bytes in
+big-endian order, except on the stack, where it has the processor's order.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.limits import BLOCK_HASH_WINDOW, STACK_WORDS_MAX
+
+WORD: Final = 32
+REGISTER: Final = 8
+
+
+def _registers(start: int, count: int) -> range:
+    return range(start, start + REGISTER * count, REGISTER)
+
+
+def _words(start: int, count: int) -> range:
+    return range(start, start + WORD * count, WORD)
+
+
+# --- the mailbox
+
+FRAME, RESUME, RETURNED_BYTES, HAS_CLZ = _registers(0, 4)
+"""The running frame, how it goes on, the size of its return data, and the one instruction in which forks differ."""
+
+LOG, LOG_BYTES, CALLEE, WANTED_GAS = _registers(32, 4)
+"""For the host: the data of a log, and the frame and the gas of a call."""
+
+OWNER, RESULT, ARGUMENTS = _words(64, 3)
+"""For an instruction of the host: the frame's address, the word to push, and up to seven words that were popped."""
+
+ORIGIN, GAS_PRICE, COINBASE, TIMESTAMP, NUMBER, PREVRANDAO = _words(ARGUMENTS + 7 * WORD, 6)
+GAS_LIMIT, CHAIN_ID, BASE_FEE, BLOB_BASE_FEE = _words(PREVRANDAO + WORD, 4)
+
+HAS_HASH: Final = BLOB_BASE_FEE + WORD
+HASHES: Final = HAS_HASH + BLOCK_HASH_WINDOW
+"""The block hashes that the host has told, by the block's number modulo 256, and a flag for each."""
+
+RETURNED: Final = HASHES + BLOCK_HASH_WINDOW * WORD
+
+MEMORY_BYTES_MAX: Final = 2**25
+"""The memory of one frame, and so its output. It would cost over 2,000 M gas."""
+
+FRAMES: Final = RETURNED + MEMORY_BYTES_MAX
+
+ARENA_BYTES: Final = 384 * 2**20
+"""Only what is touched takes memory. The most that 100 M gas can use is 1,025 frames with 88 KB of stack and code
+each, and 232 MB for their memories."""
+
+# --- a frame
+
+GAS, CODE_BYTES, PARENT, DATA, DATA_BYTES, DEPTH, IS_STATIC, FLOOR = _registers(0, 8)
+"""PARENT is 0 if Python is the caller. With less gas than FLOOR, the machine pauses."""
+
+ADDRESS, CALLER, VALUE = _words(64, 3)
+
+PC, HEIGHT, MEMORY, MEMORY_BYTES, OUTPUT, OUTPUT_BYTES, HAS_BALANCE = _registers(VALUE + WORD, 7)
+"""HEIGHT counts bytes. OUTPUT is where the frame wants the output of its current call."""
+
+BALANCE: Final = VALUE + 3 * WORD
+"""The frame's own, while HAS_BALANCE is set."""
+
+STACK: Final = BALANCE + WORD
+CODE: Final = STACK + STACK_WORDS_MAX * WORD
+
+CODE_PADDING: Final = 33
+"""Zeros behind the code: the data of a last PUSH32, and a STOP. A bit for each byte of the code follows."""
+
+CODE_BYTES_MAX: Final = 49_152
+"""The longest init code. Only a genesis file or an override can hold more; that is left to the plain interpreter."""
+
+FRAME_BYTES_MAX: Final = CODE + CODE_BYTES_MAX + CODE_BYTES_MAX // 8 + 4 * WORD
+"""A frame without its memory. There is always room for one more, so a call needn't check."""
+
+# --- how the running frame goes on
+
+GO_ON, PUSH_RESULT, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(5)
+
+# --- why the machine has returned. A number below 256 is an opcode for the host
+
+HALTED, REVERTED, PAUSED, NO_ROOM = range(256, 260)
+OUT_OF_GAS, BAD_STACK, BAD_JUMP, OUT_OF_BOUNDS, WRITE_PROTECTION = range(260, 265)

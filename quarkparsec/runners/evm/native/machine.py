@@ -1,0 +1,385 @@
+"""Writes `step(arena)`, which runs frames until it needs the host, and returns why.
+
+While it runs, the frame, its position, the top of its stack and its gas are variables. They go back into the frame's
+registers when it returns. It checks every address that it computes from a contract's words: the stack before each
+instruction, a jump against the marked destinations, memory by paying for it, and sources of copies by their sizes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.limits import BLOCK_HASH_WINDOW, STACK_WORDS_MAX, UNWATCHED_GAS_MAX
+from quarkparsec.runners.evm.instructions.copies import COPY_WORD_GAS
+from quarkparsec.runners.evm.instructions.frequent import (
+    EXPONENT_BYTE_GAS,
+    HASH_WORD_GAS,
+    LOG_BYTE_GAS,
+    LOG_TOPIC_GAS,
+)
+from quarkparsec.runners.evm.instructions.table import CLZ
+from quarkparsec.runners.evm.native import layout as at
+from quarkparsec.runners.evm.native import routines
+from quarkparsec.runners.evm.native.layout import WORD
+from quarkparsec.runners.evm.native.writer import Function, Value, Variable
+from quarkparsec.runners.evm.rules import Instruction
+from quarkparsec.runners.py_evm import opcode_values as op
+
+Meaning = Callable[..., Value | None]
+"""Writes what an instruction does (`opcodes`)."""
+
+_FAR: Final = 2**36
+"""Larger offsets and sizes count as this. No gas pays for so much memory, and sums of them can't overflow."""
+
+
+class Span(NamedTuple):
+    """Bytes in the arena."""
+
+    start: Value
+    size: Value
+
+
+def _near(word: Value) -> Value:
+    return word.at_most(_FAR).to(64)
+
+
+def _words_in(size: Value) -> Value:
+    return size + (WORD - 1) >> 5
+
+
+class Machine(Function):
+    """The function that is being written, with the parts of which instructions are made."""
+
+    def __init__(self, module: Any) -> None:
+        super().__init__(module, "step", 32, 64)
+        self._keccak: Final = routines.keccak(module)
+        self._quotient: Final = routines.quotient(module)
+        self._remainder: Final = routines.remainder(module)
+        self._power: Final = routines.power(module)
+        self._arena: Final = self.arguments[0]
+        self._frame: Final = Variable(self._arena + (self._arena + at.FRAME).load())
+        self._pc: Final = Variable(self._arena)
+        self._top: Final = Variable(self._arena)
+        self._status: Final = Variable(self.constant(0, 32))
+        self._succeeded: Final = Variable(self.constant(0))
+        self.gas: Final = Variable(self.constant(0))
+        self._next, self._exit, self._call_ended = self.label(), self.label(), self.label()
+
+    # --- the loop
+
+    def write(
+        self,
+        table: Sequence[Instruction],
+        meanings: Mapping[int, Meaning],
+        in_place: Mapping[int, Meaning],
+    ) -> None:
+        """Write the whole function."""
+        self._resume()
+        labels = {opcode: self.label() for opcode in range(256)}
+        with self.at(self._next):
+            opcode = self._pc().load(8)
+            self._pc.set(self._pc() + 1)
+            self.switch(opcode, labels, self._exit)
+        for number, (_, gas, pops, most) in enumerate(table):
+            with self.at(labels[number], then=self._next):
+                self._admit(number, gas, pops, most)
+                if number in in_place:
+                    in_place[number](self)
+                elif number not in meanings:
+                    self._ask(number, *[self.pop() for _ in range(pops)])
+                elif (word := meanings[number](self, *[self.pop() for _ in range(pops)])) is not None:
+                    self.push(word)
+        with self.at(self._exit):
+            (self._arena + at.FRAME).store(self._frame() - self._arena)
+            self._set(at.GAS, self.gas())
+            self._set(at.PC, self.position())
+            self._set(at.HEIGHT, self._top() - self._frame() - at.STACK)
+            self.give(self._status())
+
+    def _resume(self) -> None:
+        """Go on as the host says."""
+        how = (self._arena + at.RESUME).load()
+        (self._arena + at.RESUME).store(at.GO_ON)
+        with self.when(how.equals(at.BEGIN)):
+            self._begin_frame()
+        self._load_frame()
+        with self.when(how.equals(at.PUSH_RESULT)):
+            self.push(self.shared_word(at.RESULT))
+        self._succeeded.set(how.equals(at.CALL_SUCCEEDED).to(64))
+        with self.when(how >= at.CALL_FAILED):
+            self.go_to(self._call_ended)
+        self.go_to(self._next)
+        with self.at(self._call_ended, then=self._next):
+            output, size = self.returned()
+            size = size.at_most(self.register(at.OUTPUT_BYTES))
+            self.move(self._arena + self.register(at.OUTPUT), output, size)
+            self.push(self._succeeded())
+
+    def _begin_frame(self) -> None:
+        code, size = self.code()
+        end = code + size + (size >> 3) + (at.CODE_PADDING + 1) - self._arena
+        self._set(at.MEMORY, _words_in(end) << 5)
+        for register in (at.PC, at.HEIGHT, at.MEMORY_BYTES, at.HAS_BALANCE):
+            self._set(register, 0)
+        self._set_floor(self.register(at.GAS))
+        (self._arena + at.RETURNED_BYTES).store(0)
+
+    def _load_frame(self) -> None:
+        self.gas.set(self.register(at.GAS))
+        self._pc.set(self._frame() + at.CODE + self.register(at.PC))
+        self._top.set(self._frame() + at.STACK + self.register(at.HEIGHT))
+
+    def _admit(self, opcode: int, gas: int, least: int, most: int) -> None:
+        """Check an instruction's fork and stack, and take its constant price."""
+        if opcode == CLZ:
+            self._leave_if((self._arena + at.HAS_CLZ).load().equals(0), CLZ)
+        bottom = self._frame() + at.STACK
+        if least:
+            self._leave_if(self._top() < bottom + WORD * least, at.BAD_STACK)
+        if most < STACK_WORDS_MAX:
+            self._leave_if(self._top() > bottom + WORD * most, at.BAD_STACK)
+        if gas:
+            self._pay(self.constant(gas))
+
+    def _leave(self, status: int) -> None:
+        self._status.set(status)
+        self.go_to(self._exit)
+
+    def _leave_if(self, condition: Value, status: int) -> None:
+        with self.when(condition, is_rare=True):
+            self._leave(status)
+
+    def _pay(self, gas: Value) -> None:
+        self._leave_if(self.gas() < gas, at.OUT_OF_GAS)
+        self.gas.set(self.gas() - gas)
+
+    def pause_if_due(self) -> None:
+        """Let Python check the time and run other threads, if enough gas has been used since the last pause."""
+        with self.when(self.gas() < self.register(at.FLOOR), is_rare=True):
+            self._set_floor(self.gas())
+            self._leave(at.PAUSED)
+
+    def _set_floor(self, gas: Value) -> None:
+        self._set(at.FLOOR, gas - gas.at_most(UNWATCHED_GAS_MAX))
+
+    # --- the frame
+
+    def register(self, place: int) -> Value:
+        return (self._frame() + place).load()
+
+    def _set(self, place: int, value: Value | int) -> None:
+        (self._frame() + place).store(value)
+
+    def word(self, place: int) -> Value:
+        return (self._frame() + place).load(256).swapped()
+
+    def shared_word(self, place: int | Value) -> Value:
+        """A word of the mailbox."""
+        return (self._arena + place).load(256).swapped()
+
+    def code(self) -> Span:
+        return Span(self._frame() + at.CODE, self.register(at.CODE_BYTES))
+
+    def data(self) -> Span:
+        return Span(self._arena + self.register(at.DATA), self.register(at.DATA_BYTES))
+
+    def returned(self) -> Span:
+        return Span(self._arena + at.RETURNED, (self._arena + at.RETURNED_BYTES).load())
+
+    def position(self) -> Value:
+        """Of the next byte of the code."""
+        return self._pc() - self._frame() - at.CODE
+
+    def immediate(self, size: int) -> Value:
+        """Take the data of a PUSH from the code."""
+        bits = 64 if size <= 8 else 256
+        word = self._pc().load(bits).swapped() >> bits - 8 * size
+        self._pc.set(self._pc() + size)
+        return word
+
+    def jump(self, destination: Value) -> None:
+        code, size = self.code()
+        self._leave_if(destination >= size.to(256), at.BAD_JUMP)
+        position = destination.to(64)
+        marks = (code + size + at.CODE_PADDING + (position >> 3)).load(8)
+        self._leave_if(~(marks >> (position & 7).to(8)).to(1), at.BAD_JUMP)
+        self._pc.set(code + position)
+
+    def jump_if(self, destination: Value, condition: Value) -> None:
+        with self.when(condition.differs(0)):
+            self.jump(destination)
+
+    # --- the stack
+
+    def below(self, depth: int) -> Value:
+        """The address of a word of the stack; 1 is the topmost."""
+        return self._top() - WORD * depth
+
+    def pop(self) -> Value:
+        self._top.set(self.below(1))
+        return self._top().load(256)
+
+    def push(self, word: Value) -> None:
+        self._top().store(word.to(256))
+        self._top.set(self._top() + WORD)
+
+    def swap(self, depth: int) -> None:
+        upper, lower = self.below(1).load(256), self.below(depth + 1).load(256)
+        self.below(1).store(lower)
+        self.below(depth + 1).store(upper)
+
+    # --- arithmetic
+
+    def quotient(self, a: Value, b: Value) -> Value:
+        return self.call(self._quotient, a, b)
+
+    def remainder(self, a: Value, b: Value) -> Value:
+        return self.call(self._remainder, a.to(512), b)
+
+    def power(self, base: Value, exponent: Value) -> Value:
+        size = self.constant(256 + 7) - exponent.leading_zeros().to(64) >> 3
+        self._pay(size * EXPONENT_BYTE_GAS)
+        return self.call(self._power, base, exponent)
+
+    def keccak(self, start: Value, size: Value) -> None:
+        self._pay(_words_in(_near(size)) * HASH_WORD_GAS)
+        self.push(self.call(self._keccak, *self.memory(start, size)))
+        self.pause_if_due()
+
+    # --- memory
+
+    def memory(self, start: Value, size: Value | int) -> Span:
+        """A range of the frame's memory, which grows to include it, at a price."""
+        size = _near(start.like(size))
+        start, had = size.equals(0).choose(0, _near(start)), self.register(at.MEMORY_BYTES)
+        memory = self._arena + self.register(at.MEMORY)
+        with self.when(start + size > had, is_rare=True):
+            before, words = had >> 5, _words_in(start + size)
+            self._leave_if(words >= _FAR // WORD, at.OUT_OF_GAS)
+            self._pay((words - before) * 3 + (words * words >> 9) - (before * before >> 9))
+            room = self._arena + (at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX)
+            is_full = (words << 5 > at.MEMORY_BYTES_MAX) | (memory + (words << 5) > room)
+            self._leave_if(is_full, at.NO_ROOM)
+            self.clear(memory + had, (words << 5) - had)
+            self._set(at.MEMORY_BYTES, words << 5)
+        return Span(memory + start, size)
+
+    def word_of(self, source: Span, start: Value) -> Value:
+        """32 bytes of a source. Past its end, there are zeros."""
+        place = Variable(source.start + _near(start))
+        with self.when(_near(start) + WORD > source.size, is_rare=True):
+            place.set(self.scratch(WORD))
+            self._fill(Span(place(), self.constant(WORD)), source, start)
+        return place().load(256).swapped()
+
+    def copy(self, source: Span, to: Value, start: Value, size: Value) -> None:
+        """Copy to the memory. Past the end of the source, there are zeros."""
+        self._pay(_words_in(_near(size)) * COPY_WORD_GAS)
+        self._fill(self.memory(to, size), source, start)
+
+    def copy_returned(self, to: Value, start: Value, size: Value) -> None:
+        self._leave_if(_near(start) + _near(size) > self.returned().size, at.OUT_OF_BOUNDS)
+        self.copy(self.returned(), to, start, size)
+
+    def copy_memory(self, to: Value, start: Value, size: Value) -> None:
+        self._pay(_words_in(_near(size)) * COPY_WORD_GAS)
+        self.move(self.memory(to, size).start, *self.memory(start, size))
+
+    def _fill(self, target: Span, source: Span, start: Value) -> None:
+        start = _near(start).at_most(source.size)
+        there = (source.size - start).at_most(target.size)
+        self.move(target.start, source.start + start, there)
+        self.clear(target.start + there, target.size - there)
+
+    # --- the host
+
+    def _ask(self, opcode: int, *words: Value) -> None:
+        """Let the host do the rest of an instruction."""
+        (self._arena + at.OWNER).store((self._frame() + at.ADDRESS).load(256))
+        for n, word in enumerate(words):
+            (self._arena + (at.ARGUMENTS + WORD * n)).store(word.swapped())
+        self._leave(opcode)
+
+    def ask_to_write(self, opcode: int, *words: Value) -> None:
+        self._leave_if(self.register(at.IS_STATIC).differs(0), at.WRITE_PROTECTION)
+        self._ask(opcode, *words)
+
+    def log(self, start: Value, size: Value, *topics: Value) -> None:
+        self._leave_if(self.register(at.IS_STATIC).differs(0), at.WRITE_PROTECTION)
+        self._pay(_near(size) * LOG_BYTE_GAS + LOG_TOPIC_GAS * len(topics))
+        data = self.memory(start, size)
+        (self._arena + at.LOG).store(data.start - self._arena)
+        (self._arena + at.LOG_BYTES).store(data.size)
+        self._ask(op.LOG0 + len(topics), *topics)
+
+    def block_hash(self, number: Value) -> Value:
+        """Too cheap to ask the host each time, so the host leaves its answers in the mailbox."""
+        current, place = self.shared_word(at.NUMBER), number.to(64) % BLOCK_HASH_WINDOW
+        is_recent = (number < current) & (current - number <= BLOCK_HASH_WINDOW)
+        with self.when(is_recent & (self._arena + at.HAS_HASH + place).load(8).equals(0)):
+            self._ask(op.BLOCKHASH, number)
+        return is_recent.choose(self.shared_word(place * WORD + at.HASHES), 0)
+
+    def own_balance(self) -> Value:
+        """Likewise. The answer holds until the frame calls or creates."""
+        with self.when(self.register(at.HAS_BALANCE).equals(0)):
+            self._ask(op.SELFBALANCE)
+        return self.word(at.BALANCE)
+
+    # --- calls
+
+    def begin_call(
+        self, opcode: int, gas: Value, to: Value, value: Value | None, *ranges: Value
+    ) -> None:
+        """Pay for the memory, write the callee's message, and ask the host for its code and its gas."""
+        is_static = self.register(at.IS_STATIC)
+        value = self.constant(0, 256) if value is None else value
+        if opcode == op.CALL:
+            self._leave_if(is_static.differs(0) & value.differs(0), at.WRITE_PROTECTION)
+        data, output = self.memory(*ranges[:2]), self.memory(*ranges[2:])
+        self._set(at.OUTPUT, output.start - self._arena)
+        self._set(at.OUTPUT_BYTES, output.size)
+        self._set(at.HAS_BALANCE, 0)
+        own, to = self.word(at.ADDRESS), to & 2**160 - 1
+        address, caller, told = {
+            op.CALL: (to, own, value),
+            op.STATICCALL: (to, own, value),
+            op.CALLCODE: (own, own, value),
+            op.DELEGATECALL: (own, self.word(at.CALLER), self.word(at.VALUE)),
+        }[opcode]
+        callee = self.register(at.MEMORY) + self.register(at.MEMORY_BYTES)
+        (self._arena + at.CALLEE).store(callee)
+        message: dict[int, Value | int] = {
+            at.PARENT: self._frame() - self._arena,
+            at.DATA: data.start - self._arena,
+            at.DATA_BYTES: data.size,
+            at.DEPTH: self.register(at.DEPTH) + 1,
+            at.IS_STATIC: 1 if opcode == op.STATICCALL else is_static,
+            at.ADDRESS: address.swapped(),
+            at.CALLER: caller.swapped(),
+            at.VALUE: told.swapped(),
+        }
+        for place, field in message.items():
+            (self._arena + callee + place).store(field)
+        (self._arena + at.WANTED_GAS).store(gas.at_most(2**63 - 1).to(64))
+        self._ask(opcode, to, value)
+
+    def halt(self, output: Value, size: Value) -> None:
+        """End the frame. Nothing has to be undone, so its caller goes on without the host."""
+        self._give_back(output, size)
+        parent, left = self.register(at.PARENT), self.gas()
+        self._leave_if(parent.equals(0), at.HALTED)
+        self._frame.set(self._arena + parent)
+        self._load_frame()
+        self.gas.set(self.gas() + left)
+        self._succeeded.set(1)
+        self.go_to(self._call_ended)
+
+    def revert(self, output: Value, size: Value) -> None:
+        self._give_back(output, size)
+        self._leave(at.REVERTED)
+
+    def _give_back(self, output: Value, size: Value) -> None:
+        self.move(self.returned().start, output, size)
+        (self._arena + at.RETURNED_BYTES).store(size)

@@ -1,0 +1,103 @@
+"""The cache of machine code, and the choice of the interpreter."""
+
+import os
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from cluster import engine
+from cluster.engine import CACHED_MAX, cache_folder, cached, wanted_engine
+from quarkparsec.errors import InvalidInput
+
+
+@pytest.fixture
+def folder(tmp_path):
+    assert cached(tmp_path / "cache", "name", lambda: b"first") == b"first"
+    return tmp_path / "cache"
+
+
+def test_code_is_made_once_and_kept_privately(folder):
+    assert cached(folder, "name", lambda: b"second") == b"first"
+    assert cached(folder, "another", lambda: b"second") == b"second"
+    assert {path.stat().st_mode & 0o077 for path in (folder, *folder.iterdir())} == {0}
+
+
+def test_of_those_that_start_together_only_one_compiles(tmp_path):
+    made = []
+
+    def make():
+        made.append(os.urandom(8))
+        return made[-1]
+
+    with ThreadPoolExecutor(8) as threads:
+        assert {*threads.map(lambda _: cached(tmp_path / "new", "name", make), range(8))} == {
+            made[0]
+        }
+    assert len(made) == 1
+
+
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        lambda path: path.write_bytes(path.read_bytes()[:-1]),
+        lambda path: path.write_bytes(b""),
+        lambda path: path.chmod(0o666),
+        lambda path: path.symlink_to(path.rename(path.with_name("elsewhere"))),
+    ],
+    ids=["cut off", "empty", "writable by others", "a link"],
+)
+def test_a_file_that_can_not_be_trusted_is_replaced(folder, spoil):
+    spoil(next(folder.iterdir()))
+    assert cached(folder, "name", lambda: b"second") == b"second"
+    assert cached(folder, "name", lambda: b"third") == b"second"
+
+
+@pytest.mark.parametrize("whose", ["everybody's", "another user's"])
+def test_a_folder_of_others_is_neither_read_nor_written(folder, whose, monkeypatch):
+    before = [path.read_bytes() for path in folder.iterdir()]
+    if whose == "everybody's":
+        folder.chmod(0o1777)
+    else:
+        monkeypatch.setattr(engine.os, "geteuid", lambda: folder.stat().st_uid + 1)
+    assert cached(folder, "name", lambda: b"second") == b"second"
+    assert [path.read_bytes() for path in folder.iterdir()] == before
+
+
+def test_it_works_without_a_folder(folder):
+    assert cached(next(folder.iterdir()) / "below a file", "name", lambda: b"new") == b"new"
+
+
+def test_old_files_are_removed(folder):
+    for number in range(CACHED_MAX + 3):
+        cached(folder, str(number), bytes)
+    assert len([*folder.iterdir()]) == CACHED_MAX
+
+
+def test_the_folder_follows_the_environment(monkeypatch):
+    monkeypatch.setenv("HOME", "/home")
+    monkeypatch.setenv("XDG_CACHE_HOME", "not absolute")
+    monkeypatch.delenv("CACHE_DIRECTORY", raising=False)
+    assert str(cache_folder()) == "/home/.cache/quarkparsec"
+    monkeypatch.setenv("XDG_CACHE_HOME", "/caches")
+    assert str(cache_folder()) == "/caches/quarkparsec"
+    monkeypatch.setenv("CACHE_DIRECTORY", "/service")
+    assert str(cache_folder()) == "/service"
+
+
+def test_an_unknown_engine_is_refused(monkeypatch):
+    monkeypatch.setenv(engine.VARIABLE, "fast")
+    with pytest.raises(InvalidInput, match="must be native or plain, not 'fast'"):
+        wanted_engine()
+
+
+def test_without_llvmlite_the_plain_interpreter_runs():
+    program = (
+        "import sys; sys.modules['llvmlite'] = None; from cluster.engine import start_engine;"
+        "print(*start_engine())"
+    )
+    unset = {**os.environ, engine.VARIABLE: ""}
+    said = subprocess.check_output([sys.executable, "-c", program], env=unset, text=True)
+    assert said.startswith("plain ")
+    assert "llvmlite" in said

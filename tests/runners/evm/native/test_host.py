@@ -1,0 +1,145 @@
+"""The native interpreter at its limits: depth, memory, input, code, threads and time."""
+
+import ctypes
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import psutil
+import pytest
+
+from quarkparsec.limits import BLOCK_GAS_MAX, CALL_DEPTH_MAX
+from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm.native import layout
+from quarkparsec.runners.evm.native.arena import GUARD_BYTES, Arena
+from quarkparsec.runners.outcome import NeedKeys
+from quarkparsec.runners.trial import FIRST_TRIAL, Trial
+from quarkparsec.state import missing
+from tests.runners.assembler import assemble, push, returning
+from tests.runners.evm.engines import native, plain
+from tests.runners.scene import KEY, SENDER, Scene, recipient
+
+FIRST, SECOND = recipient(1), recipient(2)
+TO_SECOND = f"0x{SECOND.hex()}"
+
+
+def run(codes, gas=BLOCK_GAS_MAX, data=b"", trial=FIRST_TRIAL, **scene_fields):
+    scene = Scene(base_fee=0, **scene_fields)
+    scene.state.put(SENDER, 10**30)
+    for contract, code in zip((FIRST, SECOND), codes, strict=False):
+        scene.contract(contract, code, balance=100)
+    transaction = scene.transaction(FIRST, gas_limit=gas, data=data)
+    return execute(
+        scene.journal, transaction, KEY, scene.block._replace(gas_limit=gas), None, trial
+    )
+
+
+def alike(*codes, **rest):
+    with plain():
+        expected = run(codes, **rest)
+    with native():
+        assert run(codes, **rest) == expected
+    return expected
+
+
+def test_calls_nest_to_the_limit_with_the_longest_code():
+    counting = assemble(f"32 0 0 0 0 ADDRESS GAS CALL POP 0 MLOAD 1 ADD {returning(1)}")
+    done = alike(counting.ljust(layout.CODE_BYTES_MAX, b"\x5b"), gas=2**50)
+    assert int.from_bytes(done.output) == CALL_DEPTH_MAX + 1
+
+
+def test_the_arena_holds_whatever_a_block_can_pay_for():
+    frames = CALL_DEPTH_MAX + 1
+    words_each = (512 * BLOCK_GAS_MAX / frames) ** 0.5  # equal shares buy the most
+    most = frames * (layout.FRAME_BYTES_MAX + 32 * words_each)
+    assert layout.FRAMES + most + 2 * layout.FRAME_BYTES_MAX < layout.ARENA_BYTES
+
+
+def test_the_memory_of_deep_calls_goes_back_to_the_system():
+    code = assemble("1 200000 MSTORE 0 0 0 0 0 ADDRESS GAS CALL")
+    before = psutil.Process().memory_info().rss
+    with native():
+        assert run([code], gas=2**40).status == 1  # 200 MB
+    assert psutil.Process().memory_info().rss - before < 50 * 2**20
+
+
+@pytest.mark.parametrize("size", [2**25, 2**21], ids=["one frame", "all frames"])
+def test_memory_beyond_the_arena_ends_the_transaction_and_not_the_process(size):
+    with native():
+        done = run([assemble(f"1 {size} MSTORE 0 0 0 0 0 ADDRESS GAS CALL")], gas=2**60)
+        assert "given up" in done.error
+        assert run([assemble(f"7 {returning(1)}")]).output == (7).to_bytes(32)
+
+
+def test_the_largest_memory_is_passed_on_and_returned():
+    size = 3_000_000
+    caller = (
+        f"CALLDATASIZE 0 {size - 100_000} CALLDATACOPY 0 0 {size} 0 {TO_SECOND} GAS STATICCALL"
+    )
+    caller += f" RETURNDATASIZE 0 1 RETURNDATACOPY MSIZE 0 SHA3 {returning(1)}"
+    echo = "CALLDATASIZE 0 0 CALLDATACOPY CALLDATASIZE 0 RETURN"
+    assert alike(assemble(caller), assemble(echo), data=bytes(range(250)) * 400).status == 1
+
+
+@pytest.mark.parametrize("size", [layout.CODE_BYTES_MAX, layout.CODE_BYTES_MAX + 1])
+@pytest.mark.parametrize("last", [b"\x5b", b"\x5b\x7f", b"\x60\x5b"], ids=bytes.hex)
+def test_a_jump_to_the_end_of_the_longest_code(size, last):
+    code = (push(size - len(last) + last.index(0x5B)) + b"\x56").ljust(
+        size - len(last), b"\0"
+    ) + last
+    calling = assemble(f"0 0 0 0 {TO_SECOND} 50000 DELEGATECALL {returning(1)}")
+    assert alike(code).status == alike(calling, code).output[-1] == (last[0] == 0x5B)
+
+
+@pytest.mark.parametrize("words", [1024, 1025])
+def test_a_full_stack_does_not_reach_the_code(words):
+    assert alike(b"\x5f\x19" + b"\x80" * (words - 1)).status == (words == 1024)
+
+
+def test_the_own_balance_follows_payments_and_creations():
+    pay = f"0 0 0 0 3 {TO_SECOND} GAS CALL POP"
+    code = f"SELFBALANCE POP {pay} SELFBALANCE 0 MSTORE 0 0 4 CREATE SELFBALANCE 32 MSTORE 64 0 RETURN"
+    assert alike(assemble(code), b"\0").output == (97).to_bytes(32) + (93).to_bytes(32)
+
+
+def test_an_abandoned_run_is_charged_for_all_its_frames(monkeypatch):
+    monkeypatch.setattr(missing, "MISSING_MAX", 0)
+    caller = assemble(f"1 1 SSTORE 0 0 0 0 0 {TO_SECOND} 90000 CALL")
+    outcome = alike(caller, assemble("1 1 SSTORE 101 BALANCE"), shard_count=2)
+    assert isinstance(outcome, NeedKeys)
+    assert 60_000 < outcome.gas_used < 80_000
+
+
+@pytest.mark.parametrize(
+    "code", [b"\x5b\x5f\x56", assemble("100000 0 SHA3 POP " * 100)], ids=["a loop", "no jumps"]
+)
+def test_a_run_stops_when_its_time_is_up(code):
+    answers = iter([False] * 3)
+    with native():
+        assert "given up" in run([code], trial=Trial(0, lambda: next(answers, True))).error
+
+
+def test_threads_do_not_share_an_arena():
+    code = assemble("0 CALLDATALOAD 0 MSTORE " + "1 SLOAD POP " * 2000 + "32 0 RETURN")
+    inputs = [number.to_bytes(32) for number in range(40)]
+    with native(), ThreadPoolExecutor(4) as threads:
+        assert [*threads.map(lambda data: run([code], data=data).output, inputs)] == inputs
+
+
+def test_the_whole_arena_can_be_written():
+    arena = Arena()
+    for place in (0, layout.ARENA_BYTES - 1):
+        ctypes.memset(arena.address + place, 7, 1)
+        assert arena.bytes[place] == 7
+
+
+@pytest.mark.parametrize("place", [-1, -GUARD_BYTES, layout.ARENA_BYTES])
+def test_an_access_beside_the_arena_ends_the_process(place):
+    program = (
+        "import ctypes, resource; from quarkparsec.runners.evm.native.arena import Arena;"
+        "resource.setrlimit(resource.RLIMIT_CORE, (0, 0));"
+        f"arena = Arena(); ctypes.string_at(arena.address + {place}, 1)"
+    )
+    ended = subprocess.run([sys.executable, "-c", program], check=False)
+    assert ended.returncode in (-signal.SIGSEGV, -signal.SIGBUS)
