@@ -17,7 +17,7 @@ from typing import Final
 
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import measure_disk, measure_process
-from quarkparsec.broker.agent import TicketEnding
+from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.shard.events import BlockCommitted
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Lane, ShardId

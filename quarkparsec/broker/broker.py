@@ -1,12 +1,9 @@
-"""The broker: makes many shards look like one store to the transactions of one shard's senders.
+"""The broker: makes many shards look like one store to the batches that one shard executes.
 
-It begins tickets with the numbers that the ticket machine granted for the round, and leads each through its agent. It
-repeats messages without an answer, and ends undecided tickets when time is up. The operations of PArSEC's broker
-(try_lock, prepare, commit, rollback) are the agents' messages, batched by shard on the way out. A ticket is finished
-once every shard has answered its commit or its rollback.
-
-On a busy machine or a slow network, the lane's time may be too short for the round trips of a ticket, in every epoch.
-So a transaction that has run out of time is *overdue*, and in each round the first overdue one gets more time.
+It has the numbers that the ticket machine granted for the round, and leads each ticket through its agent. It repeats
+messages without an answer, and ends undecided tickets when time is up. The operations of PArSEC's broker (try_lock,
+prepare, commit, rollback) are the agents' messages. A ticket is finished once every shard has answered its commit or
+its rollback.
 
 Nothing has to be recovered, because a broker lives only as long as its round. If its shard, the master or any
 participant fails, the round is aborted, and all shards forget its tickets, locks and legs. Once the root block is
@@ -16,104 +13,103 @@ durable, everything is committed. So PArSEC's table of recovery has only two row
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any, Final
 
-from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
+from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.ticket_machine import numbers
 from quarkparsec.limits import RESEND_MS
-from quarkparsec.types import ShardId, ShardKey
-from quarkparsec.wire.borrowing import Need
+from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Tickets
-from quarkparsec.wire.lanes import Outgoing
-
-TICKETS_LIVE_MAX: Final = 512
-"""Tickets of one shard that run at once: enough to hide the latency to another shard, few enough to finish
-quickly."""
+from quarkparsec.wire.lanes import Needs, Outgoing
 
 OVERDUE_TICKET_MS: Final = 2_000
-"""One ticket of each shard may continue this much longer, if the lane's time was too short for its transaction
-before. That is enough for a few round trips on a busy machine, and ends before a waiting shard counts as silent."""
+"""One transaction of each shard may take this much longer, if the lane's time was too short for it before. That is
+enough for a few round trips on a busy machine, and ends before a waiting shard counts as silent."""
+
+
+class TicketEnding(Enum):
+    """What became of a transaction in lane 2 of an epoch."""
+
+    EXECUTED = auto()
+    INVALID = auto()
+    LATER = auto()
+    """It waits for another epoch."""
+    NEEDS_DRY_RUN = auto()
+    """The same, and a dry run should find out first what it needs."""
 
 
 @dataclass(slots=True)
 class TicketCounts:
-    """What has become of one shard's tickets in a round, for operators."""
+    """What lane 2 has done in one shard in a round, for operators."""
 
     endings: dict[TicketEnding, int] = field(default_factory=lambda: defaultdict(int))
+    """Of its senders' transactions."""
     retries: int = 0
-
-    def add(self, agent: Agent) -> None:
-        """Count a finished ticket."""
-        self.endings[agent.ending or TicketEnding.LATER] += 1
-        self.retries += agent.retries
+    """Runs that were left to another batch, and wounds."""
 
 
 class Broker:
-    """The live tickets of one shard's senders."""
+    """The live tickets of one shard."""
 
-    def __init__(
-        self, tickets: Tickets, shard_of: Callable[[ShardKey], ShardId], deadline_ms: int
-    ) -> None:
-        self._numbers: Final = iter(numbers(tickets))
-        self._shard_of: Final = shard_of
-        self._deadline_ms: Final = deadline_ms
+    def __init__(self, tickets: Tickets, deadline_ms: int, counts: TicketCounts) -> None:
+        self.deadline_ms: Final = deadline_ms
+        self._numbers = numbers(tickets)
+        self._counts: Final = counts
         self._agents: Final[dict[int, Agent]] = {}
-        self._overdue: int | None = None
-        """The ticket that gets more time."""
+
+    def oldest_number(self) -> int | None:
+        """Take a number for a ticket that competes for locks; None if all are used."""
+        taken, self._numbers = self._numbers[:1], self._numbers[1:]
+        return taken[0] if taken else None
+
+    def youngest_number(self) -> int | None:
+        """Take one that only names a transaction in blocks. So a busy shard's batches don't get younger faster."""
+        taken, self._numbers = self._numbers[-1:], self._numbers[:-1]
+        return taken[0] if taken else None
 
     @property
     def is_idle(self) -> bool:
-        """Whether no ticket is alive."""
-        return not self._agents
+        """Whether no ticket holds locks or asks for any."""
+        return not self._live()
 
-    @property
-    def is_full(self) -> bool:
-        """Whether another ticket has to wait until one is finished."""
-        return len(self._agents) >= TICKETS_LIVE_MAX
+    def lock(
+        self, now_ms: int, agent: Agent, locks: Mapping[ShardId, Needs], deadline_ms: int
+    ) -> list[Outgoing]:
+        """Begin an attempt of a ticket, and lead it from now on."""
+        self._agents[agent.ticket], agent.deadline_ms = agent, deadline_ms
+        return agent.lock(now_ms, locks)
+
+    def hear(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
+        """Handle a shard's answer."""
+        agent = self._agents.get(item.ticket)
+        if agent is None:
+            return []
+        wounds = agent.wounds
+        said = agent.hear(now_ms, source, item)
+        self._counts.retries += agent.wounds - wounds
+        return said
 
     def wake_ms(self, now_ms: int) -> int | None:
-        """When to wake the broker at the latest; None if no ticket is alive."""
-        if not self._agents:
-            return None
-        agents = self._agents.values()
-        if any(agent.stage is AgentStage.RESTING for agent in agents):
-            return now_ms + 1
-        deadlines = {self._deadline_of(agent) for agent in agents if agent.is_undecided}
-        return min([now_ms + RESEND_MS, *(at_ms for at_ms in deadlines if now_ms < at_ms)])
+        """When to wake the broker at the latest; None if no ticket waits for an answer."""
+        agents = self._live()
+        due = [agent.said_ms + RESEND_MS for agent in agents if agent.awaits_answers]
+        due += [agent.deadline_ms for agent in agents if agent.is_undecided]
+        return max(now_ms + 1, min(due)) if due else None
 
-    def begin(
-        self, now_ms: int, transaction: TicketedTransaction, needs: Iterable[Need]
-    ) -> Agent | None:
-        """Begin a ticket. Returns None if there is no number left, or no time."""
-        ticket = None if now_ms >= self._deadline_ms else next(self._numbers, None)
-        if ticket is None:
-            return None
-        agent = self._agents[ticket] = Agent(ticket, transaction, self._shard_of, now_ms)
-        if transaction.is_overdue and self._overdue is None:
-            self._overdue = ticket
-            # A ticket that has its locks joins no group, whose leader might run out of time.
-            agent.need(transaction.expected)
-        agent.need(needs)
-        return agent
+    def wake(self, now_ms: int) -> list[Outgoing]:
+        """Wake the agents that have run out of time, or have waited too long for an answer."""
+        said: list[Outgoing] = []
+        for agent in self._live():
+            if agent.is_undecided and now_ms >= agent.deadline_ms:
+                said += agent.release(now_ms)
+            elif now_ms - agent.said_ms >= RESEND_MS:
+                said += agent.repeat(now_ms)
+        return said
 
-    def hear(self, now_ms: int, source: ShardId, item: Any) -> tuple[Agent, list[Outgoing]] | None:
-        """Handle a shard's answer. Returns its agent, if that is alive, and the agent's next messages."""
-        agent = self._agents.get(item.ticket)
-        return None if agent is None else (agent, agent.hear(now_ms, source, item))
-
-    def wake(self, now_ms: int) -> Iterator[tuple[Agent, list[Outgoing]]]:
-        """Wake the agents that have rested, have waited too long for an answer, or have run out of time."""
-        for agent in list(self._agents.values()):
-            if agent.is_undecided and now_ms >= self._deadline_of(agent):
-                yield agent, agent.give_up(now_ms)
-            elif agent.stage is AgentStage.RESTING or now_ms - agent.said_ms >= RESEND_MS:
-                yield agent, agent.wake(now_ms)
-
-    def finish(self, agent: Agent) -> None:
-        """Forget a ticket; its number is never used again."""
-        del self._agents[agent.ticket]
-
-    def _deadline_of(self, agent: Agent) -> int:
-        return self._deadline_ms + (OVERDUE_TICKET_MS if agent.ticket == self._overdue else 0)
+    def _live(self) -> list[Agent]:
+        for agent in [each for each in self._agents.values() if each.stage is AgentStage.FINISHED]:
+            del self._agents[agent.ticket]
+        return [*self._agents.values()]

@@ -2,7 +2,7 @@
 
 Asking the slave for a storage word takes longer than most calls run. But the calls of a batch are often alike, such
 as `balanceOf` for many holders. So the first call of each function shows which words the others will probably read
-(shard/lanes/access_prediction.py), and those are asked for together. A wrong prediction changes no answer.
+(`prediction`), and those are asked for together. A wrong prediction changes no answer.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import Final
 from quarkparsec.calls.cluster_state import AskShard, ClusterState
 from quarkparsec.calls.execution import EVERYWHERE, block_of, view_of
 from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.prediction import predictor
 from quarkparsec.calls.remote_reader import RemoteReader
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
@@ -25,10 +26,9 @@ from quarkparsec.limits import (
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult, call
 from quarkparsec.runners.evm.world import OutOfTime
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Address, Epoch, ShardKey
-from quarkparsec.wire.borrowing import EntryCopy, Need, is_slot
+from quarkparsec.types import Epoch
+from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.queries import BatchCalls, Outputs
 
 _SELECTOR_BYTES: Final = 4
@@ -77,7 +77,7 @@ class _Scene:
         self._epoch: Final = Epoch(query.environment.epoch)
         self._reader: Final = reader
         self._state: Final = ClusterState(view_of(reader, query, self._epoch), self._epoch, ask)
-        self._journal: Final = _HashingJournal(self._state)
+        self._journal: Final = Journal(self._state, EVERYWHERE)
         self._block: Final = block_of(chain, reader, query.environment)
         self._journal.history = self._block.history_contract()
         self._out_of_time: Final = out_of_time
@@ -85,11 +85,11 @@ class _Scene:
     def run(self, alike: Sequence[CallMessage]) -> Iterator[CallResult]:
         """Run calls of one function. Raises OutOfTime, Rejected."""
         first, *others = alike
-        hashed = self._journal.pairs = {}
+        hashed = self._journal.hashed = {} if len(others) >= READ_AHEAD_CALLS_MIN else None
         result = call(self._journal, first, self._block, self._out_of_time)
-        self._journal.pairs = None
+        self._journal.hashed = None
         yield result
-        if len(others) >= READ_AHEAD_CALLS_MIN:
+        if hashed is not None:
             keys = _predict(first, result, hashed, others)
             self._state.words_here.update(self._reader.words(self._epoch, keys))
         for each in others:
@@ -106,25 +106,5 @@ def _predict(
     used = [key for key in sorted(result.accessed) if is_slot(key)]
     if not 0 < len(used) <= READ_AHEAD_WORDS_MAX:
         return []
-    predictor = AccessPredictor()
-    predictor.learn(first.unsigned(), [Need(key, first.frame_key) for key in used], hashed)
-    keys = {need.key for each in others for need in predictor.of(each.unsigned())}
-    return sorted(keys.difference(used))
-
-
-class _HashingJournal(Journal):
-    """A journal that can remember what a call hashes, as it does for a transaction under a ticket."""
-
-    def __init__(self, state: ClusterState) -> None:
-        super().__init__(state, EVERYWHERE)
-        self.pairs: dict[int, bytes] | None = None
-        """Collects the pairs of words that calls hash, by their hashes."""
-
-    def begin_transaction(
-        self,
-        frame_key: ShardKey,
-        named: Iterable[Address] = (),
-        borrowed: Iterable[EntryCopy] | None = None,
-    ) -> None:
-        super().begin_transaction(frame_key, named, borrowed)
-        self.hashed = self.pairs
+    keys_of = predictor(first, used, hashed)
+    return sorted({key for each in others for key in keys_of(each)}.difference(used))

@@ -22,8 +22,7 @@ PAYMENT_GAS_MAX: Final = 25_000
 most."""
 
 HEAVY_GAS_MIN: Final = 500_000
-"""A transaction with at least this gas limit is heavy. Code that was never compiled may run for a tenth of a
-second."""
+"""A transaction with at least this gas limit is heavy. It may run for tens of milliseconds."""
 
 
 class DryRun(Enum):
@@ -52,7 +51,7 @@ class Candidate(Struct, frozen=True, gc=False):
     """The gas that those runs used (runners.trial)."""
     dry_run: DryRun = DryRun.NONE
     is_overdue: bool = False
-    """Whether one of its tickets was ended because the time of lane 2 was up (broker.broker)."""
+    """Whether the time of lane 2 was up before it had its locks (lanes/batcher.py)."""
 
     def abandoned(self, gas_used: int, needs: tuple[Need, ...] | None = None) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""

@@ -22,7 +22,7 @@ from quarkparsec.shard.blocks.rewinding import last_common, rewind_blocks
 from quarkparsec.shard.blocks.rows import block_batch, born_batch, root_batch, rules_batch
 from quarkparsec.shard.blocks.splitting import parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.open_round import OpenRound, begin_round
 from quarkparsec.shard.lanes.opening import open_block, open_block_again
 from quarkparsec.shard.txpool.pool import Pool
@@ -82,7 +82,7 @@ class ShardChain:
             self.blocks.next_rules(),
         )
         """The last root block that has been applied here. Its epoch is 0 until the master has named one."""
-        self._predictor: Final = AccessPredictor()
+        self._hints: Final = Hints()
         self._genesis: Final = genesis
         self._store: Final = store
 
@@ -99,7 +99,7 @@ class ShardChain:
         invariant(follows and is_divided, "an epoch follows the root chain's head")
         opening = open_block(self._genesis, self.block_hash, event, self.blocks.root_hash)
         patience = DEVELOPMENT_PATIENCE if self._genesis.development else 1
-        return begin_round(event, opening, self.state, pool, self._predictor, patience)
+        return begin_round(event, opening, self.state, pool, self._hints, patience)
 
     def journal(self) -> Journal:
         """The accounts as the next block finds them."""

@@ -11,6 +11,7 @@ contract at an address that it borrowed, that contract lives here from now on.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import lru_cache
 from typing import Final
 
 from quarkparsec.codec.rlp import scalar_bytes
@@ -151,5 +152,13 @@ class BorrowedAccounts:
 
 def entry_of(copy: EntryCopy) -> Entry:
     """A working copy of a borrowed account, without its slots."""
-    account = Account.decode(copy.account) if copy.account else None
-    return Entry(copy.recipient, account, home_key(copy.recipient))
+    return Entry(copy.recipient, account_of(copy), home_key(copy.recipient))
+
+
+def account_of(copy: EntryCopy) -> Account | None:
+    """The account in a copy. Raises InvalidInput."""
+    return _decoded(copy.account) if copy.account else None
+
+
+_decoded: Final = lru_cache(1_024)(Account.decode)
+"""All transactions of a batch borrow the same contracts."""

@@ -68,7 +68,7 @@ class Journal(VisibleAccounts):
         self.accessed: set[bytes] = set()
         """Everything that this transaction made warm, even if it was rolled back: locks must cover that, too."""
         self.hashed: dict[int, bytes] | None = None
-        """Under a ticket: the pairs of words that the transaction hashed, by their hashes."""
+        """If somebody sets it: the pairs of words that are hashed, by their hashes (calls/prediction.py)."""
         self.newborn: list[Entry] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
 
@@ -100,7 +100,6 @@ class Journal(VisibleAccounts):
         self.frame_key = frame_key
         for address in named:
             self._admit_named(address)
-        self.hashed = None if borrowed is None else {}
         for copy in borrowed or ():
             self._borrow(copy)
 
@@ -310,6 +309,9 @@ class Journal(VisibleAccounts):
         """Add to a word, modulo 2^256: now if it is at hand, and otherwise when the block ends."""
         key, entry = recipient + slot, self.entries.get(recipient)
         is_loaded = entry is not None and slot in entry.storage
+        is_loaded = is_loaded or (
+            self.lender is not None and self.lender.has_word(recipient, slot)
+        )
         if not (is_loaded or self.owns(home_key(recipient))):
             before = self.row_credits.get(key)
             self.undo.append((self.row_credits, key, before))
@@ -414,10 +416,6 @@ class Journal(VisibleAccounts):
             for recipient, change in found.items()
             if change.storage or change.account != change.before
         }
-
-    # --- where accounts are
-
-    # --- borrowed accounts
 
     # --- entries
 

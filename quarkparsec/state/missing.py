@@ -1,9 +1,9 @@
 """What the running transaction needs of other shards, and this shard doesn't have.
 
 The first missing entry could stop the run. But then a transaction that uses ten accounts of other shards would run
-ten times. So the EVM *scouts*: it runs on with an empty stand-in for whatever is missing, and only records it. The
-run counts for nothing, but it finds nearly everything at once. Only what depends on the missing entries themselves,
-such as the calls that a missing contract makes, is left for the next run.
+ten times. So the EVM *scouts*: it runs on with a stand-in for whatever is missing (`stale_copies`), and only records
+it. The run counts for nothing, but it finds nearly everything at once. Only what depends on entries that the shard
+has never seen, or that have changed since, is left for the next run.
 """
 
 from __future__ import annotations

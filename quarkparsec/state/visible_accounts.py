@@ -26,6 +26,7 @@ from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.missing import Missing
 from quarkparsec.state.place import Place
 from quarkparsec.state.residence import Residence
+from quarkparsec.state.stale_copies import StaleCopies
 from quarkparsec.types import Address, Hash32, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 
@@ -43,6 +44,22 @@ class StateSource(Protocol):
         """The code with this hash, or None if this shard has never had it."""
 
 
+class Lender(Protocol):
+    """Has entries of other shards that are locked for the running transaction, if it wants them."""
+
+    def account(self, recipient: Recipient, shard_key: ShardKey | None) -> EntryCopy | None:
+        """A copy without slots, once. `shard_key`: where a reference says that the account lives."""
+
+    def has_word(self, recipient: Recipient, slot: Slot) -> bool:
+        """Whether `word` will give one."""
+
+    def word(self, recipient: Recipient, slot: Slot) -> int | None:
+        """A word of an account that it has given."""
+
+    def code(self, recipient: Recipient) -> bytes:
+        """The code of an account that it has given, or b""."""
+
+
 class VisibleAccounts:
     """The accounts of one shard during an epoch."""
 
@@ -55,6 +72,10 @@ class VisibleAccounts:
         """Codes that this epoch deployed or borrowed."""
         self.missing: Final = Missing()
         """What the running transaction has needed of other shards."""
+        self.lender: Lender | None = None
+        """Set while a batch runs a transaction. A replay has all copies from the start."""
+        self.stale: StaleCopies | None = None
+        """What stands in for missing entries; without it, they are empty."""
         self.history: HistoryContract | None = None
         """None in a block that doesn't have it."""
         self._residence: Final = Residence(place)
@@ -80,11 +101,21 @@ class VisibleAccounts:
         if code is None:
             if recipient in self.entries and not self._borrowed.is_foreign(recipient):
                 raise Corrupt(f"the code {code_hash.hex()} is missing")
-            # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
-            keys = recipient, code_key_of(recipient)
-            self.missing.note(*[Need(key, entry.shard_key) for key in keys])
-            return b""
+            return self._foreign_code(entry)
         return code
+
+    def _foreign_code(self, entry: Entry) -> bytes:
+        """A code that this shard has never had. Raises KeysNeeded."""
+        recipient = entry.recipient
+        if self.lender is not None and recipient not in self._borrowed.stand_ins:
+            self._take(recipient, entry.shard_key)
+            self._borrowed.bring_code(self.lender.code(recipient))
+            if (code := self._borrowed.codes.get(entry.code_hash)) is not None:
+                return code
+        # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
+        keys = recipient, code_key_of(recipient)
+        self.missing.note(*[Need(key, entry.shard_key) for key in keys])
+        return b"" if self.stale is None else self.stale.code(recipient)
 
     def code_hash(self, recipient: Recipient) -> Hash32:
         """The hash of `code`."""
@@ -113,28 +144,47 @@ class VisibleAccounts:
         return self._first_word(entry, slot) if value is None else value
 
     def _first_word(self, entry: Entry, slot: Slot) -> int:
-        """Load a slot. Raises KeysNeeded if the entry is borrowed, and this slot wasn't: others may write to it."""
-        if self._borrowed.is_foreign(entry.recipient) and not entry.is_new_contract:
-            self.missing.note(Need(entry.recipient + slot, entry.shard_key))
-            entry.storage[slot] = entry.loaded[slot] = 0
-            return 0
-        return self._word(entry, slot)
+        """Load a slot. Raises KeysNeeded if the entry is borrowed, and this slot isn't: others may write to it."""
+        recipient = entry.recipient
+        if entry.is_new_contract or not self._borrowed.is_foreign(recipient):
+            return self._word(entry, slot)
+        word = None
+        if self.lender is not None and recipient in self._borrowed.borrowed:
+            word = self.lender.word(recipient, slot)
+        if word is None:
+            self.missing.note(Need(recipient + slot, entry.shard_key))
+            word = 0 if self.stale is None else self.stale.word(recipient, slot)
+        entry.storage[slot] = entry.loaded[slot] = word
+        return word
 
     def _find(self, recipient: Recipient, slot: Slot | None = None) -> Entry:
-        """Load a resident. Raises KeysNeeded for any other account, and for the slot that is wanted of it."""
+        """Load a resident, or borrow an account. Raises KeysNeeded for it and for the slot that is wanted of it."""
         row = self._row(recipient)
         if recipient in self.entries:
             return row
         reference = self._borrowed.references.get(recipient, row)
-        is_known = self._is_reference(reference)
-        shard_key = reference.shard_key if is_known else home_key(recipient)
+        account = reference.to_account() if self._is_reference(reference) else None
+        if self._take(recipient, account and account.shard_key):
+            return self.entries.get(recipient) or self._find(recipient, slot)
+        if self.stale is not None and (account or reference is row):
+            stale = self.stale.contract(recipient)
+            is_same = stale and (account is None or account.shard_key == stale.shard_key)
+            account = stale if is_same and stale and not self.owns(stale.shard_key) else account
+        shard_key = account.shard_key if account else home_key(recipient)
         needs = [Need(recipient, shard_key)]
         if slot is not None:
             needs.append(Need(recipient + slot, shard_key))
         self.missing.note(*needs)
-        stand_in = Entry(recipient, reference.to_account() if is_known else None, shard_key)
+        stand_in = Entry(recipient, account, shard_key)
         self._borrowed.stand_in(stand_in)
         return stand_in
+
+    def _take(self, recipient: Recipient, shard_key: ShardKey | None) -> bool:
+        """Borrow an account, or a reference to it, if the lender has one that the transaction hasn't seen yet."""
+        copy = None if self.lender is None else self.lender.account(recipient, shard_key)
+        if copy is not None:
+            self._borrow(copy)
+        return copy is not None
 
     def _known(self, recipient: Recipient) -> Entry:
         """The account, or if it lives elsewhere, a reference to it: that suffices for its code. Raises KeysNeeded."""
@@ -142,7 +192,10 @@ class VisibleAccounts:
         if entry is not None:
             return entry
         row = self._borrowed.references.get(recipient) or self._row(recipient)
-        return row if self._is_reference(row) else self._find(recipient)
+        if self._is_reference(row):
+            return row
+        is_taken = recipient not in self.entries and self._take(recipient, None)
+        return self._known(recipient) if is_taken else self._find(recipient)
 
     def _is_reference(self, row: Entry) -> bool:
         is_borrowed = row.exists and row.recipient in self._borrowed.references
@@ -171,6 +224,11 @@ class VisibleAccounts:
     def is_portable(self, contract: Entry) -> bool:
         """Whether a contract's code runs in the shard of its caller."""
         return is_portable(self._code_of(contract))
+
+    def has_portable_code(self, recipient: Recipient) -> bool:
+        """Whether this shard knows a contract to be portable."""
+        contract = self.contract(recipient)
+        return contract is not None and self.is_portable(contract)
 
     def runs_code(self, recipient: Recipient) -> bool:
         """Whether a payment to this shard's entry of a recipient runs code."""

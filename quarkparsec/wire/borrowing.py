@@ -87,6 +87,11 @@ def code_key_of(recipient: Recipient) -> bytes:
     return recipient + b"c"
 
 
+def is_code(key: bytes) -> bool:
+    """Whether a key names a contract's code."""
+    return len(key) == RECIPIENT_BYTES + 1
+
+
 def is_slot(key: bytes) -> bool:
     """Whether a key names a word of storage."""
     return len(key) == SLOT_KEY_BYTES

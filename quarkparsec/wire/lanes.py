@@ -1,15 +1,14 @@
 """The messages between shards within an epoch, in lanes 2 and 3.
 
-    agent (in the sender's shard)                   participant (where entries are locked or code runs)
-      │ ── TryLock ──────────────────────────────────> │
-      │ <───────────────────────── Locked | Wounded ── │
-      │ ── Prepare ──────────────────────────────────> │
-      │ <─────────────────────── Prepared | Wounded ── │
-      │ ── Execute ──────────────────────────────────> │   only to the last participant, which decides
-      │ <── TicketExecuted | TicketRefused | Retry ─── │
-      │     | MissingKeys | JoinedGroup | Reroute      │
-      │ ── CommitTicket | Rollback ──────────────────> │
-      │ <───────────── TicketCommitted | RolledBack ── │
+    the senders' shard          the shard that executes                 each shard that lends
+      │ ── Submit ────────────────> │
+      │                             │ ── TryLock ───────────────────────> │   for each batch
+      │                             │ <────────────── Locked | Wounded ── │
+      │                             │ ── Prepare ───────────────────────> │
+      │                             │ <──────────── Prepared | Wounded ── │
+      │                             │ ── CommitTicket | Rollback ───────> │
+      │                             │ <── TicketCommitted | RolledBack ── │
+      │ <──────── SubmitResponse ── │
 
     source of credits                               destination
       │ ── Credits ──────────────────────────────────> │
@@ -17,13 +16,17 @@
 
 A `LaneMessages` collects everything that one shard sends another at a time. Messages may be lost, repeated and
 reordered. A sender without an answer repeats the message. Repetitions are harmless: lane 2 recognizes them by ticket
-and attempt, lane 3 by the version of the plan. No message outlives its round.
+and attempt or by their number, lane 3 by the version of the plan. No message outlives its round.
+
+`Execute` and its six answers are only used beside shards of release 0.2 (`broker.single_tickets`).
 
 `borrowing` has what travels with a lock: the keys, and copies of the entries. Amounts of wei are encoded as in
 `epoch`.
 """
 
 from __future__ import annotations
+
+from enum import IntEnum
 
 from msgspec import Struct
 
@@ -40,6 +43,64 @@ from quarkparsec.wire.borrowing import (
 from quarkparsec.wire.epoch import CountField, Round
 
 Needs = tuple[Need, ...]
+
+
+class Submitted(Struct, frozen=True, array_like=True):
+    """A transaction for the shard that executes it, with what its pool knows about it (shard.candidate)."""
+
+    raw: bytes
+    sender: RecipientField
+    gas_limit: CountField
+    """So that a full block can refuse it unread."""
+    frame_key: ShardKeyField
+    needs: Needs
+    """What it is known to need of other shards."""
+    abandoned_gas: CountField
+    had_dry_run: bool
+    is_overdue: bool
+
+
+class Submit(Struct, frozen=True, tag=True, array_like=True):
+    """Execute these transactions, those of each sender in their order."""
+
+    number: CountField
+    transactions: tuple[Submitted, ...]
+
+
+class Obstacle(IntEnum):
+    """Why a block doesn't include a submitted transaction."""
+
+    NO_ROOM = 1
+    """The block lacks the gas or the time, or an earlier transaction of its sender."""
+    OUT_OF_TIME = 2
+    """The lane has ended before it had its locks."""
+    INVALID = 3
+    NEEDS_DRY_RUN = 4
+    SHARD_AWAY = 5
+    ELSEWHERE = 6
+    """Its contract has another key."""
+
+
+class NotExecuted(Struct, frozen=True, array_like=True):
+    """The transaction at `index` of a submission, and what its runs have found."""
+
+    index: CountField
+    obstacle: Obstacle
+    abandoned_gas: CountField
+    needs: Needs = ()
+    reason: str = ""
+    """Why it is invalid."""
+    shard_key: ShardKeyField | None = None
+    """Where its contract is."""
+
+
+class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
+    """All transactions of a submission but these are executed, and committed in every shard that lent something."""
+
+    number: CountField
+    gas_left: CountField
+    """In the block of the shard that has executed them."""
+    refusals: tuple[NotExecuted, ...]
 
 
 class TryLock(Struct, frozen=True, tag=True, array_like=True):
@@ -103,7 +164,7 @@ class Execute(Struct, frozen=True, tag=True, array_like=True):
 
 
 class MemberWrites(Struct, frozen=True, array_like=True):
-    """What another transaction has changed that ran with the same loan, and its place in the lane's serial order."""
+    """What one transaction of a batch has changed, and its place in the lane's serial order."""
 
     position: CountField
     ticket: CountField
@@ -119,7 +180,7 @@ class TicketExecuted(Struct, frozen=True, tag=True, array_like=True):
     returned: tuple[EntryCopy, ...]
     """The borrowed entries that it has changed."""
     by_members: tuple[MemberWrites, ...] = ()
-    """What others of its group have changed afterwards (shard.lanes.groups)."""
+    """What others that shared its loan have changed afterwards."""
 
 
 class MissingKeys(Struct, frozen=True, tag=True, array_like=True):
@@ -131,7 +192,7 @@ class MissingKeys(Struct, frozen=True, tag=True, array_like=True):
     abandoned_gas: CountField = 0
     """Includes this run."""
     for_others: Needs = ()
-    """What the rest of its group needs (shard.lanes.groups)."""
+    """What others need that will share its loan."""
 
 
 class JoinedGroup(Struct, frozen=True, tag=True, array_like=True):
@@ -176,9 +237,9 @@ class CommitTicket(Struct, frozen=True, tag=True, array_like=True):
     attempt: CountField
     position: CountField
     returned: tuple[EntryCopy, ...]
-    """The entries of this shard that the transaction has changed."""
+    """The entries of this shard that the ticket's own transaction has changed. A batch has none."""
     by_members: tuple[MemberWrites, ...] = ()
-    """What others of its group have changed here afterwards."""
+    """What the transactions of its batch have changed here."""
 
     @property
     def last_position(self) -> int:
@@ -243,6 +304,8 @@ TicketCommand = TryLock | Prepare | CommitTicket | Rollback
 
 LaneItem = (
     TicketCommand
+    | Submit
+    | SubmitResponse
     | Locked
     | Wounded
     | Prepared

@@ -27,9 +27,9 @@ from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.candidate import Candidate, DryRun
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
@@ -274,9 +274,7 @@ class Shards:
         if candidate is not None:
             origin = shard_of(candidate.transaction.origin_key, self.count)
             request = Pooled.of(candidate, self._rules, 0, 0, Epoch(1))
-            run_in_shard(
-                drafts[origin], [request], neighbours[origin], BlockTime(), AccessPredictor()
-            )
+            run_in_shard(drafts[origin], [request], neighbours[origin], BlockTime(), Hints())
         self._cross(drafts, neighbours)
         self._commit(drafts)
         return next((end for draft in drafts.values() for end in draft.endings), None)
@@ -292,7 +290,7 @@ class Shards:
                 Tickets(1 + each, self.count, 1_000),
                 NO_DEADLINE_MS,
                 BlockTime(),
-                AccessPredictor(),
+                Hints(),
             )
             for each, draft in drafts.items()
         }

@@ -20,9 +20,9 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.candidate import Candidate, DryRun, Invalid
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
@@ -177,7 +177,7 @@ class Neighbours:
         self.any_key = any_key
         self.everywhere = frozenset({DEPLOYER} if deployer else ())
         self.epoch = 0
-        self.predictor = {shard_id: AccessPredictor() for shard_id in SHARDS}
+        self.hints = {shard_id: Hints() for shard_id in SHARDS}
         entries: dict[ShardId, dict[Recipient, GenesisEntry]] = {shard: {} for shard in SHARDS}
         for group in PEOPLE:
             for wallet in group:
@@ -266,7 +266,7 @@ class Neighbours:
                 Tickets(1 + each, SHARD_COUNT, 1_000),
                 deadline_ms,
                 BlockTime(),
-                self.predictor[each],
+                self.hints[each],
             )
             for each in here
         }
@@ -290,8 +290,8 @@ class Neighbours:
         for shard_id in here:
             draft = BlockDraft(self.states[shard_id].journal(), self.context())
             lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here))
-            predictor = self.predictor[shard_id]
-            run_in_shard(draft, pools[shard_id], lane_router, BlockTime(), predictor)
+            hints = self.hints[shard_id]
+            run_in_shard(draft, pools[shard_id], lane_router, BlockTime(), hints)
             drafts[shard_id] = draft
         return drafts
 

@@ -48,9 +48,9 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.runners.trial import FIRST_TRIAL, OutOfTime, Trial
 from quarkparsec.shard.candidate import Candidate, DryRun
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -77,7 +77,7 @@ def run_in_shard(
     candidates: Iterable[Pooled],
     lane_router: LaneRouter,
     time: BlockTime,
-    predictor: AccessPredictor,
+    hints: Hints,
     seed: Hash32 | None = None,
 ) -> None:
     """Order and execute the candidates, and write the results into the draft.
@@ -85,7 +85,11 @@ def run_in_shard(
     `seed`: shuffles the candidates; None keeps their order.
     """
     context = draft.context
-    turns = Turns(draft, lane_router, time, predictor)
+    # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
+    draft.journal.stale = (
+        hints.stale if len(lane_router.present) == lane_router.shard_count else None
+    )
+    turns = Turns(draft, lane_router, time, hints)
     engines = OrderingMachine(
         Worker(lane_router.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
         Supervisor(turns.take, is_blind=True),
@@ -103,14 +107,14 @@ class Turns:
         draft: BlockDraft,
         lane_router: LaneRouter,
         time: BlockTime,
-        predictor: AccessPredictor,
+        hints: Hints,
     ) -> None:
         self._draft: Final = draft
         self._lane_router: Final = lane_router
         self._shard_id: Final = lane_router.shard_id
         self._shard_count: Final = lane_router.shard_count
         self._time: Final = time
-        self._predictor: Final = predictor
+        self._hints: Final = hints
         self._passed_over: set[Recipient] = set()
         self._again: dict[Recipient, set[int]] = {}
         """By sender, the nonces of transactions that get another turn."""
@@ -145,7 +149,7 @@ class Turns:
         return shard_of(candidate.frame_key, self._shard_count) == self._shard_id
 
     def _will_borrow(self, candidate: Candidate) -> bool:
-        """Whether a call will need something of other shards. Lane 2 borrows that for several calls at once.
+        """Whether a call will probably need something of other shards, so that a run in this lane would be wasted.
 
         If its sender's earlier ones go there, it follows them in any case.
         """
@@ -153,8 +157,8 @@ class Turns:
         is_next = transaction.sender not in self._draft.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        predict = self._predictor.of(transaction)
-        return bool(predict and self._lane_router.elsewhere(predict))
+        hint = self._hints.of(transaction)
+        return bool(hint and self._lane_router.elsewhere(hint))
 
     def _choose_lane(self, candidate: Candidate, label: Label) -> Ending:
         """Execute the transaction now, or leave it to a later lane or to another block."""

@@ -47,7 +47,7 @@ class LaneRouter(NamedTuple):
         return all(self.shard_of_key(need.shard_key) in self.present for need in needs)
 
     def elsewhere(self, needs: Iterable[Need]) -> tuple[Need, ...]:
-        """What other present shards have. No transaction waits for an absent one because of a prediction."""
+        """What other present shards have. No transaction waits for an absent one because of a hint."""
         others = self.present - {self.shard_id}
         return tuple([need for need in needs if self.shard_of_key(need.shard_key) in others])
 

@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.worker import order_of
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.txpool.pool import Pool
@@ -62,7 +62,7 @@ class OpenRound(NamedTuple):
     """The order of lane 1."""
     tickets: Tickets
     time: BlockTime
-    predictor: AccessPredictor
+    hints: Hints
     early: list[LaneMessages]
     """Messages from other shards about a lane that isn't open here yet."""
     changes: Sequence[AccountChange] = ()
@@ -89,7 +89,7 @@ def begin_round(
     opening: Opening,
     state: ShardState,
     pool: Pool,
-    predictor: AccessPredictor,
+    hints: Hints,
     patience: int,
 ) -> OpenRound:
     """Begin the round of the master's `Open`, with the current state and pool."""
@@ -106,7 +106,7 @@ def begin_round(
         CandidateOrder(candidates, opening.order_seed),
         event.tickets,
         BlockTime(takes_heavy=event.takes_heavy, patience=patience),
-        predictor,
+        hints,
         [],
         event.changes or (),
     )

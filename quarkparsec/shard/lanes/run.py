@@ -24,7 +24,8 @@ from quarkparsec.shard.lanes.interventions import changed
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import intervene, sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
-from quarkparsec.shard.lanes.tickets import TicketLane, takes_tickets
+from quarkparsec.shard.lanes.submitter import takes_tickets
+from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Lane, ShardId, home_key
@@ -49,7 +50,7 @@ def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> Non
             order.candidates,
             open_round.lane_router,
             time,
-            open_round.predictor,
+            open_round.hints,
             order.seed,
         )
 
@@ -66,7 +67,8 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
             open_round.tickets,
             deadline_ms,
             open_round.time,
-            open_round.predictor,
+            open_round.hints,
+            has_old_peers=open_round.opening.rules is None,
         )
     if number == Lane.TRANSFERS:
         return TransferLane(draft, lane_router)

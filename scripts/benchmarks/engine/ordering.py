@@ -27,9 +27,9 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import invariant
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import NOTHING, Turns, run_in_shard
 from quarkparsec.shard.txpool.pooled import Pooled
 
@@ -121,13 +121,13 @@ def _run_alone(draft: BlockDraft, candidates: Candidates) -> None:
 
 
 def _run_plainly(draft: BlockDraft, candidates: Candidates) -> None:
-    turns = Turns(draft, ALONE, BlockTime(), AccessPredictor())
+    turns = Turns(draft, ALONE, BlockTime(), Hints())
     for candidate in candidates:
         turns.take(candidate, NOTHING)
 
 
 def _run_engines(draft: BlockDraft, candidates: Candidates) -> None:
-    run_in_shard(draft, candidates, ALONE, BlockTime(), AccessPredictor())
+    run_in_shard(draft, candidates, ALONE, BlockTime(), Hints())
 
 
 RUNS: Final = (_run_alone, _run_plainly, _run_engines)

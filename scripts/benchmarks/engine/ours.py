@@ -26,9 +26,9 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.rows import block_batch
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
@@ -83,7 +83,7 @@ class ShardPipeline:
         transactions = [decode_transaction(raw) for raw in block]
         decode = watch.lap()
         draft = BlockDraft(self.state.journal(), context)
-        run_in_shard(draft, self.candidates(transactions), ALONE, BlockTime(), AccessPredictor())
+        run_in_shard(draft, self.candidates(transactions), ALONE, BlockTime(), Hints())
         execute = watch.lap()
         opening = Opening(self._parent, GENESIS_HASH, context)
         built = build_block(self.state, draft, Wei(draft.tips), opening)

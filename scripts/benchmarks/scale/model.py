@@ -9,8 +9,8 @@ from statistics import fmean
 from typing import Final, NamedTuple
 
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts
-from quarkparsec.broker.broker import TICKETS_LIVE_MAX
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX, BLOCK_GAS_MAX, BLOCK_TIME_MS, SHARDS_MAX
+from quarkparsec.shard.lanes.batcher import BATCH_MAX
 from quarkparsec.shard.lanes.run import TICKET_LANE_BUDGET_MS
 
 HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
@@ -163,7 +163,7 @@ def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: AssumedWorld) 
     fixed, near, far, others = costs.epoch, costs.in_shard, costs.across, shards - 1
     count = _fitting(GAS_TARGET / (near.gas + others * far.gas), near.home, BLOCK_TIME_MS)
     count = _fitting(count, max(far.home, others * far.token), TICKET_LANE_BUDGET_MS)
-    trips = -(-count // TICKETS_LIVE_MAX)
+    trips = -(-count // BATCH_MAX)
     messages_s = trips * fixed.exchange / 2
     token_s = fixed.lane_shard + others * (count * far.token + messages_s)
     home_s = fixed.lane_shard + count * far.home + messages_s

@@ -19,10 +19,10 @@ from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.shard.lanes import decider as deciders
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.decider import Decider
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import run_call
 from quarkparsec.shard.lanes.participant import Participant
@@ -91,10 +91,8 @@ class Shard:
         self.participant = Participant(self.draft)
         lane_router = LaneRouter(HERE, SHARD_COUNT, present)
         self.time = BlockTime()
-        self.predictor = AccessPredictor()
-        self.decider = Decider(
-            self.draft, self.participant, lane_router, self.time, self.predictor
-        )
+        self.hints = Hints()
+        self.decider = Decider(self.draft, self.participant, lane_router, self.time, self.hints)
 
     def execute(
         self, to: Recipient, ticket: int = TICKET, attempt: int = 1, **fields: Any
@@ -332,7 +330,7 @@ def test_a_transaction_that_needs_an_absent_shard_is_postponed() -> None:
 
 def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     shard = Shard(present=ALL_SHARDS - {home_of(AWAY)})
-    shard.predictor.learn(sign(GUEST, 0, COUNTING), read(AWAY), {})
+    shard.hints.learn(sign(GUEST, 0, COUNTING), read(AWAY), {})
     ((_, answer),) = shard.execute(COUNTING)
     assert isinstance(answer, lanes.TicketExecuted)
 
@@ -341,7 +339,7 @@ def test_a_prediction_does_not_send_a_ticket_back_to_the_home_of_a_contract_that
     None
 ):
     shard, key, slot = Shard(), ShardKey(2), AWAY + bytes(32)
-    shard.predictor.learn(sign(GUEST, 0, COUNTING), (Need(slot, home_key(AWAY)),), {})
+    shard.hints.learn(sign(GUEST, 0, COUNTING), (Need(slot, home_key(AWAY)),), {})
     said = shard.execute(COUNTING, needs=(Need(AWAY, key),))
     assert said == [(FROM, lanes.MissingKeys(TICKET, 1, (Need(slot, key),)))]
 

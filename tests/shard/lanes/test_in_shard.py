@@ -14,9 +14,9 @@ from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -58,7 +58,7 @@ class Lane:
         context = self.scene.block._replace(gas_limit=Gas(gas_limit))
         self.draft = BlockDraft(self.scene.journal, context)
         self.lane_router = LaneRouter(HERE, SHARD_COUNT, EVERYBODY - set(map(ShardId, absent)))
-        self.predictor = AccessPredictor()
+        self.hints = Hints()
 
     def transaction(self, nonce: int, to: Recipient | None, **fields: Any) -> Transaction:
         """Transactions are told apart by their raw bytes."""
@@ -75,7 +75,7 @@ class Lane:
         watch = Stopwatch(lambda: 0.0 if next(left, None) is not None else 1e9, lambda: 0.0)
         requests = [Pooled.of(each, RULES, 0, 0, Epoch(1)) for each in candidates]
         with block_time.job(watch):
-            run_in_shard(self.draft, requests, self.lane_router, block_time, self.predictor, seed)
+            run_in_shard(self.draft, requests, self.lane_router, block_time, self.hints, seed)
 
     def included(self) -> list[bytes]:
         return [entry.raw for entry in self.draft.entries]
@@ -202,7 +202,7 @@ def test_a_transaction_that_turns_out_to_need_an_absent_shard_waits() -> None:
 def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     lane = Lane(3)
     call, away = lane.candidate(0, CONTRACT), recipient(9, home=3)
-    lane.predictor.learn(call.transaction, [Need(away, home_key(away))], {})
+    lane.hints.learn(call.transaction, [Need(away, home_key(away))], {})
     lane.run(call)
     assert lane.included() == [call.transaction.raw]
 

@@ -9,9 +9,9 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.access_prediction import AccessPredictor
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
 from quarkparsec.shard.lanes.opening import Opening
@@ -66,7 +66,7 @@ def opened(*deferred: Candidate) -> OpenRound:
         CandidateOrder((), None),
         Tickets(1, 1, 100),
         BlockTime(),
-        AccessPredictor(),
+        Hints(),
         [],
     )
 

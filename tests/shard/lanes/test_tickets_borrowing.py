@@ -9,8 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from quarkparsec.broker.agent import TicketEnding
-from quarkparsec.broker.broker import TicketCounts
+from quarkparsec.broker.broker import TicketCounts, TicketEnding
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.shard.candidate import Candidate, DryRun
 from quarkparsec.state.account import DELEGATION_PREFIX

@@ -7,11 +7,11 @@ from collections.abc import Callable
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from quarkparsec.shard.lanes.access_prediction import PREDICTION_NEEDS_MAX, AccessPredictor
 
 from quarkparsec.chain.rows import row_of
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.shard.lanes.access_prediction import PREDICTION_NEEDS_MAX, AccessPredictor
 from quarkparsec.types import Recipient, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import Needs

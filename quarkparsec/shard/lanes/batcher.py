@@ -1,0 +1,254 @@
+"""Forms batches of the transactions that are submitted to this shard, and leads each under one ticket.
+
+A batch locks everything that its transactions are known to need of other shards, their senders' accounts included.
+Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
+same few messages for each lender, however many transactions it has, as in Calvin and Aria.
+
+A transaction that lacks something, or meets an older ticket, is left to the next batch with the later ones of its
+sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the lenders' queues.
+
+If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
+a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller.
+
+On a busy machine or a slow network, the lane's time may be too short for the round trips of a batch, in every epoch.
+So a transaction that has run out of time is *overdue*, and in each round the first overdue one gets more time.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from quarkparsec.broker.agent import Agent, AgentStage
+from quarkparsec.broker.broker import OVERDUE_TICKET_MS, Broker
+from quarkparsec.broker.lock_table import LockTable, Verdict
+from quarkparsec.shard.lanes.decider import Decider, Decision, Task
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.loan import Loan, Wanted
+from quarkparsec.types import Recipient, ShardId
+from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
+
+BATCH_MAX: Final = 256
+"""Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
+
+BATCH_MIN: Final = 4
+
+
+@dataclass(slots=True, eq=False)
+class _Submission:
+    """A Submit that this shard has heard."""
+
+    source: ShardId
+    number: int
+    tasks: list[Task]
+    commits: list[Agent] = field(default_factory=list)
+    """Of the batches that have executed some of it."""
+
+
+class _Member(NamedTuple):
+    """A transaction that waits here."""
+
+    task: Task
+    submission: _Submission
+    sender: tuple[ShardId, Recipient]
+
+
+@dataclass(slots=True)
+class _Batch:
+    """A batch that hasn't been committed yet."""
+
+    members: deque[_Member]
+    """Those that are still to run."""
+    loan: Loan | None = None
+    held_back: set[tuple[ShardId, Recipient]] = field(default_factory=set)
+    """The senders whose next transaction wasn't executed."""
+    executed: int = 0
+    missed_again: int = 0
+
+
+class Batcher:
+    """The batches of one shard in a round. One at a time is undecided."""
+
+    def __init__(
+        self,
+        draft: BlockDraft,
+        lane_router: LaneRouter,
+        broker: Broker,
+        locks: LockTable,
+        decider: Decider,
+        hints: Hints,
+    ) -> None:
+        self._draft: Final = draft
+        self._lane_router: Final = lane_router
+        self._broker: Final = broker
+        self._locks: Final = locks
+        self._decider: Final = decider
+        self._hints: Final = hints
+        self._open: list[_Submission] = []
+        self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
+        """For each submission that was heard, in case its answer gets lost."""
+        self._waiting: list[_Member] = []
+        self._agent: Agent | None = None
+        """The one with the ticket under which nothing has been executed yet."""
+        self._batch: _Batch | None = None
+        self._size = BATCH_MAX
+        self._overdue: Task | None = None
+
+    def wake_ms(self, now_ms: int) -> int | None:
+        """When transactions that wait for other tickets have to be dismissed."""
+        if self._batch is not None or not self._waiting:
+            return None
+        return max(now_ms + 1, min(self._deadline_of(each.task) for each in self._waiting))
+
+    def hear(self, source: ShardId, item: Submit) -> list[Outgoing]:
+        """Take transactions, or repeat the answer."""
+        if (source, item.number) in self._answers:
+            answer = self._answers[source, item.number]
+            return [] if answer is None else [(source, answer)]
+        self._answers[source, item.number] = None
+        tasks = [Task(*each) for each in enumerate(item.transactions)]
+        submission = _Submission(source, item.number, tasks)
+        self._open.append(submission)
+        self._waiting += [
+            _Member(each, submission, (source, each.submitted.sender)) for each in tasks
+        ]
+        self._waiting.sort(key=lambda each: each.task.index)  # so that all shards take turns
+        if self._overdue is None:
+            self._overdue = next((each for each in tasks if each.submitted.is_overdue), None)
+        return []
+
+    def advance(self, now_ms: int) -> list[Outgoing]:
+        """Do whatever can be done now."""
+        said: list[Outgoing] = []
+        while True:
+            agent, batch = self._agent, self._batch
+            if agent is not None and batch is not None and agent.stage is AgentStage.EXECUTING:
+                if not self._run(batch, agent):
+                    break
+                said += self._commit(now_ms, batch, agent)
+            elif agent is not None and agent.stage is not AgentStage.FINISHED:
+                break
+            said += self._begin(now_ms)
+            if self._batch is None:
+                break
+        said += self._decider.said
+        self._decider.said.clear()
+        return said + self._answer()
+
+    # --- a batch
+
+    def _begin(self, now_ms: int) -> list[Outgoing]:
+        """Lock for the next batch, if there is one."""
+        self._batch = None
+        self._dismiss(now_ms)
+        if self._agent is None and self._waiting:
+            ticket = self._broker.oldest_number()
+            self._agent = None if ticket is None else Agent(ticket)
+        agent = self._agent
+        if agent is None:
+            self._dismiss(now_ms, Obstacle.NO_ROOM)  # all tickets are used
+            return []
+        members, wanted = self._gather(agent.ticket)
+        if not members:
+            return agent.release(now_ms)
+        self._batch = _Batch(members)
+        deadline_ms = max(self._deadline_of(each.task) for each in members)
+        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
+
+    def _gather(self, ticket: int) -> tuple[deque[_Member], Wanted]:
+        members, wanted = deque[_Member](), Wanted(self._lane_router)
+        held_back: set[tuple[ShardId, Recipient]] = set()
+        for member in self._waiting:
+            task = member.task
+            if len(members) == self._size or wanted.is_full:
+                break
+            if member.sender in held_back:
+                continue
+            is_blocked = (
+                task.accessed and self._locks.foresee(ticket, task.accessed) is Verdict.RETRY
+            )
+            if is_blocked or not wanted.add(task.needs, task.places):
+                held_back.add(member.sender)
+            else:
+                members.append(member)
+        for member in members:
+            wanted.suggest(self._hints.of(member.task.transaction))
+        return members, wanted
+
+    def _run(self, batch: _Batch, agent: Agent) -> bool:
+        """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
+        loan = batch.loan = batch.loan or self._open_loan(agent)
+        while batch.members and batch.missed_again <= batch.executed + 1:
+            task, submission, sender = batch.members[0]
+            if sender not in batch.held_back:
+                has_missed = task.misses > 0
+                decision = self._decider.decide(
+                    task, agent.ticket, loan, is_first=not batch.executed
+                )
+                if decision is Decision.WAITS:
+                    return False
+                if decision is Decision.EXECUTED:
+                    batch.executed += 1
+                    if agent not in submission.commits:
+                        submission.commits.append(agent)
+                else:
+                    batch.held_back.add(sender)
+                    batch.missed_again += has_missed and decision is Decision.MISSED
+                    self._draft.tickets.retries += decision is not Decision.REFUSED
+            batch.members.popleft()
+        return True
+
+    def _open_loan(self, agent: Agent) -> Loan:
+        self._locks.position = max(self._locks.position, agent.position)
+        for copies in agent.copies.values():
+            for copy in copies:
+                self._hints.stale.remember(copy)
+        return Loan(agent.locks, agent.copies)
+
+    def _commit(self, now_ms: int, batch: _Batch, agent: Agent) -> list[Outgoing]:
+        size = batch.executed + batch.missed_again if batch.members else self._size
+        self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
+        if batch.loan is None or not batch.executed:
+            return []
+        self._agent = None
+        return agent.commit(now_ms, self._locks.position, batch.loan.writes)
+
+    # --- between batches
+
+    def _deadline_of(self, task: Task) -> int:
+        return self._broker.deadline_ms + (OVERDUE_TICKET_MS if task is self._overdue else 0)
+
+    def _dismiss(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
+        """Keep only the transactions that can still be executed. With an obstacle, none can."""
+        refused: set[tuple[ShardId, Recipient]] = set()
+        waiting, gas_left = [], self._draft.gas_left
+        for member in self._waiting:
+            task = member.task
+            if task.is_executed:
+                continue
+            if task.refusal is None:
+                if member.sender in refused or task.submitted.gas_limit > gas_left:
+                    task.refuse(Obstacle.NO_ROOM)
+                elif obstacle is not None or now_ms >= self._deadline_of(task):
+                    task.refuse(obstacle or Obstacle.OUT_OF_TIME)
+            if task.refusal is None:
+                waiting.append(member)
+            else:
+                refused.add(member.sender)
+        self._waiting = waiting
+
+    def _answer(self) -> list[Outgoing]:
+        """Answer the submissions that are decided. The lane may end then, so their commits must have arrived."""
+        waiting = {member.submission for member in self._waiting}
+        said: list[Outgoing] = []
+        for each in [each for each in self._open if each not in waiting]:
+            if all(agent.stage is AgentStage.FINISHED for agent in each.commits):
+                refusals = tuple([task.refusal for task in each.tasks if task.refusal is not None])
+                answer = SubmitResponse(each.number, self._draft.gas_left, refusals)
+                self._answers[each.source, each.number] = answer
+                self._open.remove(each)
+                said.append((each.source, answer))
+        return said
