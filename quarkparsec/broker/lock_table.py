@@ -297,7 +297,7 @@ class LockTable:
         self, ticket: int, keys: Mapping[bytes, LockType]
     ) -> Iterator[tuple[_Ticket, bytes]]:
         """The tickets whose locks on these keys `ticket` can't share."""
-        for key, lock_type in keys.items():
+        for key, lock_type in keys.items() if self._locks else ():
             lock = self._locks.get(key)
             if lock is not None:
                 for holder in lock.against(ticket, lock_type):

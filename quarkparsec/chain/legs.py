@@ -18,6 +18,7 @@ none of them leaves that empty.
 from __future__ import annotations
 
 from enum import IntEnum
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.rules import ChainRules
@@ -88,13 +89,12 @@ def _encode_leg(kind: int, position: int, ticket: int, copies: tuple[EntryCopy, 
 
 def _encode_copy(copy: EntryCopy) -> bytes:
     """rlp([recipient, account, is reference, [[slot, word] …], code])."""
-    slots = [
-        rlp.wrap_list(rlp.encode_bytes(slot) + rlp.encode_bytes(word)) for slot, word in copy.slots
-    ]
+    slots = [rlp.wrap_list(b"\xa0" + slot + rlp.encode_bytes(word)) for slot, word in copy.slots]
     return rlp.wrap_list(
-        rlp.encode_bytes(copy.recipient)
+        b"\x94"
+        + copy.recipient
         + rlp.encode_bytes(copy.account)
-        + rlp.encode_scalar(int(copy.is_reference))
+        + (b"\x01" if copy.is_reference else b"\x80")
         + rlp.encode_sequence(slots)
         + rlp.encode_bytes(copy.code)
     )
@@ -149,9 +149,7 @@ class CreditsFrom(NamedTuple):
         return cls(ShardId(rlp.scalar(source, bits=32)), tuple(map(_credit, _fields(credits_))))
 
 
-class Legs(NamedTuple):
-    """Lanes 2 to 4 of one block, the transactions themselves aside."""
-
+class _LegFields(NamedTuple):
     tickets: tuple[TicketLeg, ...] = ()
     """In the serial order of lane 2."""
     transfer_count: int = 0
@@ -162,7 +160,11 @@ class Legs(NamedTuple):
     original: bytes = b""
     """In a block from before a migration: what its header commits to, in the encoding of that time."""
 
-    @property
+
+class Legs(_LegFields):
+    """Lanes 2 to 4 of one block, the transactions themselves aside."""
+
+    @cached_property
     def calls(self) -> tuple[Call, ...]:
         """What was executed here; each has an entry in the body, before the transfers."""
         return tuple([leg for leg in self.tickets if isinstance(leg, Call)])
@@ -182,6 +184,11 @@ class Legs(NamedTuple):
 
     def encode(self) -> bytes:
         """rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]]), and the original if any."""
+        return self._encoded
+
+    @cached_property
+    def _encoded(self) -> bytes:
+        """A header, a sealed block and a database all need it."""
         return rlp.encode_sequence(
             [
                 rlp.encode_sequence([leg.encode() for leg in self.tickets]),

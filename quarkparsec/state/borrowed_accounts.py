@@ -10,7 +10,7 @@ contract at an address that it borrowed, that contract lives here from now on.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Final
 
@@ -70,10 +70,11 @@ class BorrowedAccounts:
         """Whether an account's storage is in another shard."""
         return recipient in self.borrowed or recipient in self.stand_ins
 
-    def contracts(self) -> Iterator[Entry]:
+    def contracts(self) -> list[tuple[Recipient, Account]]:
         """The contracts that the transaction has borrowed, wholly or as references, as they came."""
-        found = [*map(entry_of, self.borrowed.values()), *self.references.values()]
-        return (entry for entry in found if entry.has_code)
+        lent = [(each, account_of(copy)) for each, copy in self.borrowed.items()]
+        lent += [(each, entry.before) for each, entry in self.references.items()]
+        return [(each, account) for each, account in lent if account and account.has_code]
 
     def refer(self, copy: EntryCopy) -> None:
         """Remember what another shard knows about an account that doesn't live there either."""
@@ -141,9 +142,13 @@ class BorrowedAccounts:
         changed = [
             (slot, word) for slot, word in entry.storage.items() if word != entry.loaded[slot]
         ]
-        account = entry.to_account().encode() if entry.exists else b""
-        if account == copy.account and not changed:
-            return None
+        now = entry.to_account() if entry.exists else None
+        if now == account_of(copy):
+            account = copy.account
+            if not changed:
+                return None
+        else:
+            account = now.encode() if now else b""
         is_recoded = entry.before is None or entry.before.code_hash != entry.code_hash
         slots = tuple([(slot, scalar_bytes(word)) for slot, word in sorted(changed)])
         code = code_of(entry) if is_recoded else b""

@@ -23,7 +23,8 @@ from typing import Any
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvariantBroken, invariant
-from quarkparsec.state.account import Account, is_portable
+from quarkparsec.state.account import is_portable
+from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.entry import Entry, EntryChange
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_NONCE
 from quarkparsec.state.place import Place
@@ -370,13 +371,15 @@ class Journal(VisibleAccounts):
         """
         self.codes.update(self._borrowed.codes)
         self.borrowed_codes.update(self._borrowed.codes)
-        for contract in self._borrowed.contracts():
-            row, code = self._row(contract.recipient), self._code_of(contract)
-            if not row.exists and is_portable(code):
+        for recipient, contract in self._borrowed.contracts():
+            code = (
+                self.codes.get(contract.code_hash) or self.source.code(contract.code_hash) or b""
+            )
+            if is_portable(code) and not (row := self._row(recipient)).exists:
                 self.codes[contract.code_hash] = code
                 row.exists, row.nonce = True, 1
                 row.code_hash, row.shard_key = contract.code_hash, contract.shard_key
-                self.dirty.add(row.recipient)
+                self.dirty.add(recipient)
 
     def take_back(self, copy: EntryCopy) -> None:
         """Adopt what a transaction in another shard has changed about an account that it borrowed here."""
@@ -388,8 +391,7 @@ class Journal(VisibleAccounts):
             row.storage[slot] = int.from_bytes(word, "big")
         if copy.code:
             self.codes[keccak(copy.code)] = copy.code
-        if copy.account:
-            account = Account.decode(copy.account)
+        if (account := account_of(copy)) is not None:
             row.exists = True
             row.nonce, row.balance = account.nonce, account.balance
             row.code_hash, row.shard_key = account.code_hash, account.shard_key

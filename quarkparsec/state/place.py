@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Corrupt, InvalidInput, invariant
-from quarkparsec.types import ShardId, ShardKey, is_shard_count, shard_of
+from quarkparsec.types import ShardId, ShardKey, is_shard_count
 
 
 class Place(NamedTuple):
@@ -27,7 +27,7 @@ class Place(NamedTuple):
 
     def owns(self, key: ShardKey) -> bool:
         """Whether entries with this shard key belong to this shard."""
-        return shard_of(key, self.shard_count) == self.shard_id
+        return key & (self.shard_count - 1) == self.shard_id
 
     def halves(self) -> tuple[Place, Place]:
         """The two shards after a split: the one that keeps this id, and the new one."""

@@ -22,6 +22,9 @@ from quarkparsec.wire.envelope import Message
 
 RELEASES: Final = Path(__file__).with_name("releases")
 
+ONLY_FOR_NEW_PEERS: Final = {"Submit", "SubmitResponse"}
+"""Kinds inside another message that are only sent in true blocks, which no older peer takes part in."""
+
 
 def present_shapes() -> dict[str, Any]:
     """The shape of everything that processes send each other, by name."""
@@ -53,11 +56,24 @@ def breaks(old: Any, new: Any, where: str) -> Iterator[str]:
                 yield from breaks(old[known], shape, f"{where}.{name}")
         gone = {key.rstrip("?") for key in old} - {key.rstrip("?") for key in new}
         yield from (f"{where}.{name} is gone" for name in sorted(gone))
+    elif _is_tagged(old) and _is_tagged(new) and len(old) != len(new):
+        yield from _breaks_of_union(old, new, where)
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for pair in zip(old, new, strict=True):
             yield from breaks(*pair, where)
     elif old != new:
         yield f"{where} was {old}, and is {new}"
+
+
+def _breaks_of_union(old: list[Any], new: list[Any], where: str) -> Iterator[str]:
+    by_tag = {each["#"]: each for each in new}
+    for each in old:
+        yield from breaks(each, by_tag.pop(each["#"], None), f"{where}.{each['#']}")
+    yield from (f"{where}.{tag} is new" for tag in by_tag if tag not in ONLY_FOR_NEW_PEERS)
+
+
+def _is_tagged(shapes: Any) -> bool:
+    return isinstance(shapes, list) and all(isinstance(e, dict) and e.get("#") for e in shapes)
 
 
 def breaks_with_releases() -> list[str]:

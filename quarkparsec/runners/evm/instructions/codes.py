@@ -5,12 +5,17 @@ from __future__ import annotations
 from quarkparsec.runners.evm.contract_rule import visible_code, visible_code_hash
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions.calls import charge_access, recipient_of
+from quarkparsec.types import Recipient
 
 
 def extcodesize(frame: Frame) -> None:
-    recipient = recipient_of(frame.stack.pop())
+    frame.stack.append(code_size(frame, recipient_of(frame.stack.pop())))
+
+
+def code_size(frame: Frame, recipient: Recipient) -> int:
+    """Pay for the size of an account's code, and return it."""
     charge_access(frame, recipient)
-    frame.stack.append(len(visible_code(frame.state, recipient)))
+    return len(visible_code(frame.state, recipient))
 
 
 def extcodehash(frame: Frame) -> None:

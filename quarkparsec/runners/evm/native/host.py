@@ -1,9 +1,9 @@
 """Runs frames in machine code, and does for the machine whatever needs the state.
 
 Storage, logs and calls have short ways here. Any other instruction is the plain interpreter's own, on a frame whose
-memory is in the arena. Calls between EVM contracts stay in the machine: the host only finds the code, pays, and undoes
-a callee that has failed. Creations, precompiled contracts and other machines run through Python, and may come back
-here with a new frame on top of the others.
+memory is in the arena. Calls between EVM contracts stay in the machine: the host only finds the code, pays, and
+undoes a callee that has failed. Creations, precompiled contracts and other machines run through Python, and may come
+back here with a new frame on top of the others.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.call_data import call_data
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.instructions import calls, storage
+from quarkparsec.runners.evm.instructions.codes import code_size
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.arena import KEPT_BYTES, Arena
 from quarkparsec.runners.evm.native.layout import REGISTER, WORD
@@ -46,6 +47,8 @@ GAS_MAX: Final = 2**62
 _LARGE_GAS: Final = KEPT_BYTES // 2
 """With less gas, a transaction can't touch much more of the arena than is kept, unless it nests calls deeply."""
 
+_KEPT_END: Final = at.FRAMES + KEPT_BYTES
+
 # Indexes into `Arena.registers`. A frame's are counted from that of its gas.
 _FRAME, _RESUME, _RETURNED_BYTES, _HAS_CLZ = (
     each // REGISTER for each in (at.FRAME, at.RESUME, at.RETURNED_BYTES, at.HAS_CLZ)
@@ -59,6 +62,7 @@ _MEMORY, _MEMORY_BYTES, _HAS_BALANCE = (
 
 _RESULT: Final = slice(at.RESULT, at.RESULT + WORD)
 _read_slot: Final = Struct(f"<{at.OWNER + 12}x20s32x32s32s").unpack_from
+_read_account: Final = Struct(f"<{at.ARGUMENTS + 12}x20s").unpack_from
 _read_call: Final = Struct(f"<{at.CALLEE}x2q12x20s32x12x20s32s").unpack_from
 _read_log: Final = [
     Struct(f"<{at.LOG}x2q28x20s32x" + "32s" * count).unpack_from for count in range(TOPICS_MAX + 1)
@@ -77,6 +81,7 @@ _FAULTS: Final[dict[int, type[Exception]]] = {
     at.WRITE_PROTECTION: WriteProtection,
 }
 _SLOAD, _SSTORE, _LOG0, _LOG4, _CALL = op.SLOAD, op.SSTORE, op.LOG0, op.LOG4, op.CALL
+_STATICCALL, _EXTCODESIZE, _BLOCKHASH = op.STATICCALL, op.EXTCODESIZE, op.BLOCKHASH
 _number: Final = int.from_bytes
 
 
@@ -173,7 +178,9 @@ class _Host:
         registers, message, data = self._registers, frame.msg, frame.msg.data[:]
         below = registers[_FRAME]
         index = below // REGISTER
-        start = registers[index + _MEMORY] + registers[index + _MEMORY_BYTES] if below else at.FRAMES
+        start = (
+            registers[index + _MEMORY] + registers[index + _MEMORY_BYTES] if below else at.FRAMES
+        )
         base = start + -len(data) % WORD + len(data)
         self._check_room(base)
         self._memory[start : start + len(data)] = data
@@ -193,13 +200,14 @@ class _Host:
             registers[_FRAME] = below
 
     def _check_room(self, base: int) -> None:
-        if base > at.FRAMES + KEPT_BYTES:
-            self._has_grown = True
-            if base > at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX:
-                raise MemoryError
+        self._has_grown |= base > _KEPT_END
+        if base > at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX:
+            raise MemoryError
 
     def _begin(self, base: int, depth: int, code: bytes, gas: int) -> None:
         """Give a frame its code and its gas, and make it the running one."""
+        if base > _KEPT_END:
+            self._check_room(base)
         memory, registers, size = self._memory, self._registers, len(code)
         end = base + at.CODE + size
         memory[end - size : end] = code
@@ -233,7 +241,7 @@ class _Host:
                 if registers[_FRAME] == base:
                     frame.output = self._output() if isinstance(fault, Revert) else b""
                     raise
-                self._undo_callee(frame, fault)
+                self._undo_callee(frame, has_reverted=False)
                 continue
             frame.output = self._output()
             return
@@ -242,10 +250,11 @@ class _Host:
         return bytes(self._memory[at.RETURNED : at.RETURNED + self._registers[_RETURNED_BYTES]])
 
     def _set_return_data(self, output: bytes) -> None:
-        if len(output) > at.MEMORY_BYTES_MAX:
+        size = self._registers[_RETURNED_BYTES] = len(output)
+        if size > at.MEMORY_BYTES_MAX:
             raise MemoryError
-        self._memory[at.RETURNED : at.RETURNED + len(output)] = output
-        self._registers[_RETURNED_BYTES] = len(output)
+        if size:
+            self._memory[at.RETURNED : at.RETURNED + size] = output
 
     def _add_gas_of_callers(self, frame: Frame) -> None:
         """An abandoned run is charged what all its frames have used."""
@@ -279,15 +288,25 @@ class _Host:
                 start, size, owner, *topics = _read_log[status - _LOG0](memory)
                 data = bytes(memory[start : start + size])
                 frame.state.logs.append(Log(owner, tuple(topics), data))
+            elif status == _EXTCODESIZE:  # Solidity asks before most calls
+                memory[_RESULT] = code_size(frame, _read_account(memory)[0]).to_bytes(WORD)
+                registers[_RESUME] = at.PUSH_RESULT
             elif status < at.HALTED:
                 self._run_plainly(frame, status, gas)
-            elif status == at.PAUSED:
-                frame.state.check_time()
             else:
-                self._fail(frame, status, gas)
+                self._interrupt(frame, status, gas)
             registers[gas] = frame.gas
 
-    def _fail(self, frame: Frame, status: int, index: int) -> None:
+    def _interrupt(self, frame: Frame, status: int, index: int) -> None:
+        """The machine has paused, or the running frame has failed. Raises the fault."""
+        if status == at.PAUSED:
+            frame.state.check_time()
+            return
+        if status == at.REVERTED and self._registers[index + _PARENT]:
+            self._undo_callee(
+                frame, has_reverted=True
+            )  # an exception would take longer than the call
+            return
         if status == at.BAD_STACK:
             opcode = self._memory[index * REGISTER + at.CODE + self._registers[index + _PC] - 1]
             _, _, least, most = frame.state.rules.instructions[opcode]
@@ -303,7 +322,7 @@ class _Host:
             self._hosted[hosted.msg.depth] = hosted
         execute, _, pops, _ = frame.state.rules.instructions[opcode]
         hosted.gas, hosted.stack = frame.gas, [*map(_number, _read_arguments[pops](memory)[::-1])]
-        place = hosted.stack[0] % BLOCK_HASH_WINDOW if opcode == op.BLOCKHASH else 0
+        place = hosted.stack[0] % BLOCK_HASH_WINDOW if opcode == _BLOCKHASH else 0
         try:
             execute(hosted)
         finally:
@@ -313,8 +332,11 @@ class _Host:
         memory[_RESULT] = result = hosted.stack[0].to_bytes(WORD)
         registers[_RESUME] = at.PUSH_RESULT
         if opcode == op.SELFBALANCE:
-            memory[base + at.BALANCE : base + at.STACK], registers[index + _HAS_BALANCE] = result, 1
-        elif opcode == op.BLOCKHASH:
+            memory[base + at.BALANCE : base + at.STACK], registers[index + _HAS_BALANCE] = (
+                result,
+                1,
+            )
+        elif opcode == _BLOCKHASH:
             start = at.HASHES + WORD * place
             memory[start : start + WORD], memory[at.HAS_HASH + place] = result, 1
         elif opcode >= op.CREATE:
@@ -337,22 +359,27 @@ class _Host:
         code, precompile = calls.load_code(frame, to)
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
         gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
-        depth, pays = registers[base // REGISTER + _DEPTH], opcode in (_CALL, op.STATICCALL)
+        depth, pays = registers[base // REGISTER + _DEPTH], opcode in (_CALL, _STATICCALL)
         if depth > CALL_DEPTH_MAX or (value and world.journal.entry(own).balance < value):
             self._end_call(frame, gas, b"", has_failed=True)
-        elif not 0 < len(code) <= at.CODE_BYTES_MAX or code[0] == RESERVED_BYTE:
+            return
+        is_foreign = code and (code[0] == RESERVED_BYTE or len(code) > at.CODE_BYTES_MAX)
+        if is_foreign or precompile is not None:
             callee = Frame(world, self._message(base), code, gas)
             fault = world.run_call(callee, precompile, pays=pays)
             self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)
-        else:
+            return
+        if world.out_of_time is not None:
             world.check_time()
-            self._checkpoints[depth] = world.checkpoint()
-            if pays:
-                frame.gas += gas  # in case that something is missing
-                interpreter.pay(world, own, to, value)
-                frame.gas -= gas
-            self._check_room(base)
+        self._checkpoints[depth] = world.checkpoint()
+        if pays:
+            frame.gas += gas  # in case that something is missing
+            interpreter.pay(world, own, to, value)
+            frame.gas -= gas
+        if code:
             self._begin(base, depth, code, gas)
+        else:
+            self._end_call(frame, gas, b"", has_failed=False)
 
     def _end_call(self, frame: Frame, gas: int, output: bytes, *, has_failed: bool) -> None:
         """Tell the running frame the result of a call that the machine hasn't run."""
@@ -360,10 +387,10 @@ class _Host:
         self._set_return_data(output)
         self._registers[_RESUME] = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED
 
-    def _undo_callee(self, frame: Frame, fault: VMError) -> None:
+    def _undo_callee(self, frame: Frame, *, has_reverted: bool) -> None:
         registers = self._registers
         frame.state.rollback(self._checkpoints[registers[registers[_FRAME] // REGISTER + _DEPTH]])
-        if not isinstance(fault, Revert):
+        if not has_reverted:
             frame.gas = registers[_RETURNED_BYTES] = 0
         self._return_to_caller(frame.gas, at.CALL_FAILED)
 
@@ -391,6 +418,7 @@ class _HostedFrame(Frame):
         has = self.pay_for_memory(had, start, size)
         if has > min(at.MEMORY_BYTES_MAX, at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX - first):
             raise MemoryError
-        memory[first + had : first + has] = bytes(has - had)
-        registers[self._index + _MEMORY_BYTES] = has
+        if has > had:
+            memory[first + had : first + has] = bytes(has - had)
+            registers[self._index + _MEMORY_BYTES] = has
         self.memory = memory[first : first + has]  # type: ignore[assignment]

@@ -83,7 +83,7 @@ def test_a_mistake_in_the_machine_is_found(plant, monkeypatch):
 @pytest.mark.parametrize(
     ("name", "plant"),
     [
-        ("_undo_callee", lambda self, *_: self._return_to_caller(0, host.at.CALL_FAILED)),
+        ("_undo_callee", lambda self, *_, **__: self._return_to_caller(0, host.at.CALL_FAILED)),
         ("_set_return_data", lambda *_: None),
     ],
     ids=["a failed callee isn't undone", "old return data stays"],
