@@ -53,8 +53,8 @@ class Metric(Enum):
 
     # --- transactions
     TRANSACTIONS_TOTAL = "counter", "process lane", "Committed transactions."
-    TICKETS_TOTAL = "counter", "process ending", "Tickets of committed epochs."
-    TICKET_RETRIES_TOTAL = "counter", "process", "Attempts of these tickets after their first."
+    TICKETS_TOTAL = "counter", "process ending", "Transactions that lane 2 has tried."
+    TICKET_RETRIES_TOTAL = "counter", "process", "Runs and attempts that lane 2 has repeated."
     POOL_TRANSACTIONS = "gauge", "process shard state", "Waiting transactions: pending or queued."
     POOL_FULL_RATIO = "gauge", "process shard", "How full a pool is, by number or by size."
 
@@ -73,6 +73,7 @@ class Metric(Enum):
     DISK_SIZE_BYTES = "gauge", "process", "Size of that disk."
 
     # --- processes
+    ENGINE_INFO = "gauge", "process engine", "1, with the interpreter of a slave: native or plain."
     PROCESS_UP = "gauge", "process kind", "1 if a process answers. Missing if nobody can tell."
     PROCESS_LEADS = "gauge", "process kind", "1 for the leading master, and for etcd's leader."
     PROCESS_START_TIME_SECONDS = "gauge", "process", "When a process was started."

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from cluster.engine import start_engine
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import measure_disk, measure_process
 from quarkparsec.broker.broker import TicketEnding
@@ -62,6 +63,7 @@ class SlaveMeter:
         name = self._folder.name
         yield from measure_process(name)
         yield from measure_disk(self._folder)
+        yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():
             yield Metric.TRANSACTIONS_TOTAL.at(count, name, lane.name.lower())
         for ending in TicketEnding:

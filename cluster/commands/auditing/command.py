@@ -14,6 +14,7 @@ from cluster import exit_status
 from cluster.command import Command
 from cluster.commands.auditing.opening import opened
 from cluster.commands.auditing.report import as_json, render
+from cluster.engine import start_engine
 from cluster.options import data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.auditor import Auditor, Databases
@@ -56,6 +57,8 @@ def audit(databases: Databases, epochs: str | None, everything: bool, track: Tra
     """Verify the epochs asked for, and show the progress."""
     auditor = Auditor(databases, track)
     first, last = _range(epochs, everything, auditor.head())
+    if everything or first < auditor.head():  # blocks may be executed again
+        start_engine()
     auditor.check(first, last, replay=everything)
     return auditor
 

@@ -22,6 +22,7 @@ from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
+from cluster.engine import start_engine
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
@@ -120,6 +121,7 @@ class _Repairing:
         if backup is not None:
             unpack_shard(backup, shard_id, self._chain, made, self._track)
         with closing(LevelDBStore(made)) as store:
+            start_engine()
             restoration = Restoration(self._genesis, self._chain, shard_id, store, self._blocks_of)
             return restoration.run(self._track)
 
