@@ -28,7 +28,7 @@ from tests.simulation.world import Machines, World
 FIRST_SEED = 177
 """The first seed to try. It finds a suitable run at once, unless the simulator has changed."""
 
-EARLY_MS = 3_000
+EARLY_MS = 1_000
 """When the run has made some blocks, but not all."""
 
 FORGOTTEN = 3
@@ -129,7 +129,7 @@ def _quiet_run() -> _Run:
         if world.genesis.shard_count == 2:
             world.watch(EARLY_MS, world.copy_early)
             world.run()
-            if _is_telling(books_of(world)):
+            if world.now_ms > EARLY_MS and _is_telling(books_of(world)):
                 return world
     raise AssertionError("there is always one more seed")
 

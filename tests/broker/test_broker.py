@@ -1,117 +1,95 @@
-"""A broker starts tickets, guides them, and gives up undecided ones at the deadline."""
+"""A broker numbers tickets, guides them, and gives up undecided ones at their deadlines."""
 
 from __future__ import annotations
 
-from quarkparsec.broker.agent import Agent, AgentStage, TicketedTransaction, TicketEnding
-from quarkparsec.broker.broker import OVERDUE_TICKET_MS, TICKETS_LIVE_MAX, Broker
+from quarkparsec.broker.agent import Agent, AgentStage
+from quarkparsec.broker.broker import Broker, TicketCounts
 from quarkparsec.limits import RESEND_MS
-from quarkparsec.types import Recipient, ShardId, ShardKey, shard_of
+from quarkparsec.types import ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets
-from tests.broker.lock_keys import write
+from tests.broker.lock_keys import A, write
 
-DEADLINE_MS = 500
-SENDER = Recipient(bytes(20))
-HOME, AWAY = ShardId(0), ShardId(1)
-TASK = TicketedTransaction(b"raw", SENDER, ShardKey(1), AWAY)
+DEADLINE_MS = RESEND_MS // 2
+LENDER = ShardId(1)
 
 
-def broker(count: int = 10) -> Broker:
-    tickets = Tickets(7, 4, count)
-    return Broker(tickets, lambda key: shard_of(key, 2), DEADLINE_MS)
+def broker(count: int = 10, counts: TicketCounts | None = None) -> Broker:
+    return Broker(Tickets(7, 4, count), DEADLINE_MS, counts or TicketCounts())
 
 
-def begun(made: Broker, now_ms: int = 0) -> Agent:
-    agent = made.begin(now_ms, TASK, write(SENDER))
-    assert agent is not None
-    agent.wake(now_ms)
+def begun(made: Broker, deadline_ms: int = DEADLINE_MS) -> Agent:
+    ticket = made.oldest_number()
+    assert ticket is not None
+    agent = Agent(ticket)
+    made.lock(0, agent, {LENDER: write(A)}, deadline_ms)
     return agent
 
 
-def test_tickets_get_the_numbers_of_the_range_in_order() -> None:
+def test_each_number_of_the_range_is_given_once_from_either_end() -> None:
     made = broker(3)
-    assert [begun(made).ticket for _ in range(3)] == [7, 11, 15]
-    assert made.begin(0, TASK, ()) is None
-
-
-def test_no_ticket_starts_after_the_deadline() -> None:
-    assert broker().begin(DEADLINE_MS, TASK, ()) is None
+    assert [made.oldest_number(), made.youngest_number(), made.oldest_number()] == [7, 15, 11]
+    assert made.oldest_number() is made.youngest_number() is None
 
 
 def test_an_answer_goes_to_the_agent_of_its_ticket() -> None:
     made = broker()
     first, second = begun(made), begun(made)
-    heard = made.hear(1, HOME, lanes.Locked(second.ticket, 1, ()))
-    assert heard == (second, [(HOME, lanes.Prepare(second.ticket, 1))])
+    heard = made.hear(1, LENDER, lanes.Locked(second.ticket, 1, ()))
+    assert heard == [(LENDER, lanes.Prepare(second.ticket, 1))]
     assert (first.stage, second.stage) == (AgentStage.LOCKING, AgentStage.PREPARING)
 
 
 def test_an_answer_for_a_finished_ticket_is_ignored() -> None:
     made = broker()
     agent = begun(made)
-    made.finish(agent)
+    agent.release(0)
+    assert [made.is_idle] == [False]
+    made.hear(1, LENDER, lanes.RolledBack(agent.ticket, 1))
     assert made.is_idle
-    assert made.hear(1, HOME, lanes.Locked(agent.ticket, 1, ())) is None
+    assert made.hear(1, LENDER, lanes.Locked(agent.ticket, 1, ())) == []
 
 
 def test_messages_without_an_answer_are_repeated() -> None:
     made = broker()
-    agent = begun(made)
-    assert list(made.wake(RESEND_MS // 4)) == []
-    lock = lanes.TryLock(agent.ticket, 1, write(SENDER))
-    late = Broker(Tickets(7, 4, 1), lambda key: shard_of(key, 2), 10 * RESEND_MS)
-    again = late.begin(0, TASK, write(SENDER))
-    assert again is not None
-    again.wake(0)
-    assert list(late.wake(RESEND_MS)) == [(again, [(HOME, lock)])]
+    agent = begun(made, 10 * RESEND_MS)
+    assert made.wake(RESEND_MS - 1) == []
+    assert made.wake(RESEND_MS) == [(LENDER, lanes.TryLock(agent.ticket, 1, write(A)))]
+    assert made.wake(RESEND_MS + 1) == []
 
 
-def test_an_undecided_ticket_is_rolled_back_at_the_deadline() -> None:
+def test_each_undecided_ticket_is_rolled_back_at_its_own_deadline() -> None:
     made = broker()
-    agent = begun(made)
-    ((woken, said),) = made.wake(DEADLINE_MS)
-    assert (woken, said) == (agent, [(HOME, lanes.Rollback(agent.ticket, 1))])
-    assert agent.ending is TicketEnding.LATER
-
-
-def test_only_the_first_overdue_ticket_gets_more_time_and_not_forever() -> None:
-    made, overdue = broker(), TASK._replace(is_overdue=True)
-    agents = [made.begin(0, task, write(SENDER)) for task in (TASK, overdue, overdue)]
-
-    def out_of_time(now_ms: int) -> list[bool]:
-        list(made.wake(now_ms))
-        return [agent.is_out_of_time for agent in agents if agent is not None]
-
-    end_ms = DEADLINE_MS + OVERDUE_TICKET_MS
-    assert out_of_time(0) == [False, False, False]
-    assert out_of_time(DEADLINE_MS) == out_of_time(end_ms - 1) == [True, False, True]
-    assert made.wake_ms(end_ms - 1) == end_ms
-    assert out_of_time(end_ms) == [True, True, True]
+    first, second = begun(made), begun(made, DEADLINE_MS + 7)
+    assert made.wake(DEADLINE_MS - 1) == []
+    assert made.wake(DEADLINE_MS) == [(LENDER, lanes.Rollback(first.ticket, 1))]
+    assert made.wake_ms(DEADLINE_MS) == DEADLINE_MS + 7
+    assert made.wake(DEADLINE_MS + 7) == [(LENDER, lanes.Rollback(second.ticket, 1))]
 
 
 def test_a_ticket_waiting_for_its_decision_continues_after_the_deadline() -> None:
     made = broker()
     agent = begun(made)
-    made.hear(1, HOME, lanes.Locked(agent.ticket, 1, ()))
-    made.hear(1, HOME, lanes.Prepared(agent.ticket, 1, 0))
-    assert [said for _, said in made.wake(DEADLINE_MS)] == []
-    assert agent.stage is AgentStage.EXECUTING
+    made.hear(1, LENDER, lanes.Locked(agent.ticket, 1, ()))
+    made.hear(1, LENDER, lanes.Prepared(agent.ticket, 1, 0))
+    assert made.wake(DEADLINE_MS) == []
+    assert (agent.stage, made.wake_ms(DEADLINE_MS)) == (AgentStage.EXECUTING, None)
 
 
-def test_the_number_of_live_tickets_is_limited() -> None:
-    made = broker(TICKETS_LIVE_MAX)
-    agents = [begun(made) for _ in range(TICKETS_LIVE_MAX)]
-    assert made.is_full
-    made.finish(agents[0])
-    assert not made.is_full
+def test_a_wound_counts_as_one_retry_even_if_it_is_repeated() -> None:
+    counts = TicketCounts()
+    made = broker(counts=counts)
+    wound = lanes.Wounded(begun(made).ticket, 1, 3, A)
+    made.hear(1, LENDER, wound)
+    made.hear(1, LENDER, wound)
+    assert counts.retries == 1
 
 
-def test_it_wakes_for_the_deadline_for_missing_answers_and_after_rests() -> None:
+def test_it_wakes_for_the_deadline_and_for_missing_answers() -> None:
     made = broker()
     assert made.wake_ms(100) is None
     agent = begun(made)
-    assert made.wake_ms(100) == DEADLINE_MS < 100 + RESEND_MS
-    agent.stage = AgentStage.EXECUTING
+    assert made.wake_ms(100) == DEADLINE_MS
+    agent.release(100)
     assert made.wake_ms(100) == 100 + RESEND_MS
-    agent.stage = AgentStage.RESTING
-    assert made.wake_ms(100) == 101
+    assert made.wake_ms(2 * RESEND_MS) == 2 * RESEND_MS + 1

@@ -253,8 +253,13 @@ class Neighbours:
         present: Iterable[int] = SHARDS,
         deadline_ms: int = NO_DEADLINE_MS,
         delay_ms: int = 0,
+        has_old_peers: bool = False,
+        ticket_lead: int = 0,
     ) -> Settled:
-        """Run and commit one round, with these transactions in the pools of their senders' shards."""
+        """Run and commit one round, with these transactions in the pools of their senders' shards.
+
+        `ticket_lead`: by how many tickets each shard is older than the next, as if that had used so many more.
+        """
         here = tuple(map(ShardId, present))
         drafts = self._run_in_shard(transactions, here)
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
@@ -263,10 +268,11 @@ class Neighbours:
             each: TicketLane(
                 drafts[each],
                 neighbourhoods[each],
-                Tickets(1 + each, SHARD_COUNT, 1_000),
+                Tickets(1 + each + each * ticket_lead * SHARD_COUNT, SHARD_COUNT, 1_000),
                 deadline_ms,
                 BlockTime(),
                 self.hints[each],
+                has_old_peers=has_old_peers,
             )
             for each in here
         }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.broker.agent import MISSED_RUNS_MAX
+from quarkparsec.broker.single_tickets import MISSED_RUNS_MAX
 from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.effects import Run, Tick
 from quarkparsec.limits import RESEND_MS

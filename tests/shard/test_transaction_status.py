@@ -252,14 +252,12 @@ def test_the_next_transfer_gets_the_position_of_a_refused_one() -> None:
     assert seen(driven, other) == (Stage.ORDERED, (1, 3, 0))
 
 
-def execute(position: int, ticket: int) -> tuple[lanes.Execute, Hash32]:
-    """Shard 1 requests the execution of Eve's call. Its participants have reached `position`."""
+def execute(position: int) -> tuple[list[lanes.LaneItem], Hash32]:
+    """Shard 1 requests the execution of Eve's call, and then lends her account. It has reached `position`."""
     to = ledger_of(HERE)
-    transaction = EVE.sign(0, to, gas_limit=50_000)
-    message = lanes.Execute(
-        ticket, 1, position, transaction.raw, EVE.recipient, home_key(to), NEEDS, LENT
-    )
-    return message, transaction.hash
+    call = EVE.sign(0, to, gas_limit=50_000)
+    order = lanes.Execute(3, 1, 0, call.raw, EVE.recipient, home_key(to), NEEDS, LENT)
+    return [order, lanes.Locked(0, 1, LENT), lanes.Prepared(0, 1, position)], call.hash
 
 
 def test_the_destination_reports_a_call_at_its_agreed_position() -> None:
@@ -267,9 +265,11 @@ def test_the_destination_reports_a_call_at_its_agreed_position() -> None:
     (here,) = take(driven, payment(ALICE))
     driven.open()
     driven.open_lane(2)
-    message, called = execute(position=6, ticket=3)
+    (order, *lent), called = execute(position=6)
+    hear(driven, order)
     assert status(driven, called) is None
-    hear(driven, message)
+    hear(driven, *lent)
+    hear(driven, lanes.TicketCommitted(0, 1))
     fingerprint = Fingerprint(Epoch(1), 2, 7)
     found = status(driven, called)
     assert found == FoundStatus(0, Stage.EXECUTED, Epoch(1), fingerprint, index=1)
@@ -294,9 +294,10 @@ def test_the_results_of_a_running_step_are_not_visible() -> None:
     driven = joined()
     driven.open()
     driven.open_lane(2)
+    (order, *lent), called = execute(position=0)
+    hear(driven, order)
     driven.hold = Run
-    message, called = execute(position=0, ticket=3)
-    hear(driven, message)
+    hear(driven, *lent)
     (step,) = driven.held
     result = step.job(STOPPED)
     assert status(driven, called) is None

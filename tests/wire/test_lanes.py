@@ -26,6 +26,14 @@ COPIES = (
 )
 
 ITEMS = (
+    lanes.Submit(1, (lanes.Submitted(b"raw", WHO, 9, ShardKey(5), NEEDS, 7, True, False),)),
+    lanes.SubmitResponse(
+        1,
+        9,
+        tuple(
+            [lanes.NotExecuted(0, each, 7, NEEDS, "why", ShardKey(5)) for each in lanes.Obstacle]
+        ),
+    ),
     lanes.TryLock(1, 2, NEEDS),
     lanes.Locked(1, 2, COPIES),
     lanes.Wounded(1, 2, 0, WHO),

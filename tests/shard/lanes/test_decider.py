@@ -1,12 +1,15 @@
-"""The last participant decides: it executes the transaction, then commits it at once or rolls it back."""
+"""The last participant decides: it executes a transaction, then commits it at once or rolls it back.
+
+The test plays the other shards, which submit, lend and hold locks.
+"""
 
 from __future__ import annotations
 
 from typing import Any
 
 import pytest
-from msgspec import structs
 
+from quarkparsec.broker.broker import OVERDUE_TICKET_MS
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
@@ -20,29 +23,21 @@ from quarkparsec.runners.outcome import Outcome
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.shard.lanes import decider as deciders
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.decider import Decider
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import run_call
-from quarkparsec.shard.lanes.participant import Participant
+from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.state.account import Account
 from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
-from quarkparsec.wire.lanes import Outgoing
+from quarkparsec.wire.epoch import Tickets
+from quarkparsec.wire.lanes import NotExecuted, Obstacle, Outgoing
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
 from tests.runners.scene import Scene, recipient
-from tests.shard.neighbours import (
-    ETHER,
-    PEOPLE,
-    PRICE,
-    SHARD_COUNT,
-    contract_at,
-    home_of,
-    sign,
-)
+from tests.shard.neighbours import ETHER, PEOPLE, PRICE, SHARD_COUNT, contract_at, home_of, sign
 from tests.shard.programs import COUNTER, creating, paying, storing, watching
 
 GUEST = PEOPLE[1][0]
@@ -57,7 +52,9 @@ GENEROUS = contract_at(0, 5)
 POISONOUS = contract_at(0, 6)
 IDENTITY = Recipient((4).to_bytes(20, "big"))
 ALL_SHARDS = frozenset(map(ShardId, range(SHARD_COUNT)))
-TICKET = 10
+TICKET, OLDER, YOUNGER = 10, 9, 11
+"""Of this shard's first batch, and of other shards."""
+DEADLINE_MS = 200
 
 
 def user(who: Recipient, balance: int) -> EntryCopy:
@@ -66,17 +63,20 @@ def user(who: Recipient, balance: int) -> EntryCopy:
     return EntryCopy(who, account.encode())
 
 
-def without_gas(said: lanes.LaneItem) -> lanes.LaneItem:
-    """An answer without the gas of abandoned runs."""
-    if isinstance(said, lanes.MissingKeys | lanes.Retry | lanes.TicketRefused):
-        return structs.replace(said, abandoned_gas=0)
-    return said
+def submitted(to: Recipient, **fields: Any) -> lanes.Submitted:
+    """A transaction of the guest."""
+    needs = write(GUEST.recipient) + fields.pop("needs", ())
+    known = fields.pop("abandoned_gas", 0), False, fields.pop("is_overdue", False)
+    signed = sign(GUEST, fields.pop("nonce", 0), to, **fields)
+    return lanes.Submitted(
+        signed.raw, signed.sender, signed.gas_limit, home_key(to), needs, *known
+    )
 
 
 class Shard:
-    """Shard 0 of 4 in lane 2, with a decider and a participant that share its locks."""
+    """Shard 0 of 4 in lane 2. Whatever it borrows is a user with one ether and no nonce."""
 
-    def __init__(self, present: frozenset[ShardId] = ALL_SHARDS) -> None:
+    def __init__(self, present: frozenset[ShardId] = ALL_SHARDS, tickets: int = 100) -> None:
         self.scene = Scene(shard_count=SHARD_COUNT)
         self.scene.state.put(LOCAL, 100)
         for at, code in {
@@ -88,150 +88,162 @@ class Shard:
         }.items():
             self.scene.contract(at, code, balance=1_000)
         self.draft = BlockDraft(self.scene.journal, self.scene.block)
-        self.participant = Participant(self.draft)
-        lane_router = LaneRouter(HERE, SHARD_COUNT, present)
-        self.time = BlockTime()
-        self.hints = Hints()
-        self.decider = Decider(self.draft, self.participant, lane_router, self.time, self.hints)
+        self.time, self.hints = BlockTime(), Hints()
+        router, numbers = LaneRouter(HERE, SHARD_COUNT, present), Tickets(TICKET, 4, tickets)
+        self.lane = TicketLane(self.draft, router, numbers, DEADLINE_MS, self.time, self.hints)
+        self.now_ms = self.position = self.number = 0
+        self.unanswered: tuple[type, ...] = ()
+        """The commands to which the lenders don't answer."""
+        self.said: list[Outgoing] = []
 
-    def execute(
-        self, to: Recipient, ticket: int = TICKET, attempt: int = 1, **fields: Any
-    ) -> list[Outgoing]:
-        """An order from the guest's agent in shard 1."""
-        position = fields.pop("position", 0)
-        needs = write(GUEST.recipient) + fields.pop("needs", ())
-        borrowed = (user(GUEST.recipient, ETHER), *fields.pop("borrowed", ()))
-        abandoned_gas = fields.pop("abandoned_gas", 0)
-        transaction: Transaction = sign(GUEST, 0, to, **fields)
-        sender, key = transaction.sender, home_key(to)
-        item = lanes.Execute(
-            ticket,
-            attempt,
-            position,
-            transaction.raw,
-            sender,
-            key,
-            needs,
-            borrowed,
-            abandoned_gas,
-        )
-        said = self.decider.hear(FROM, item)
-        self.abandoned_gas = max(
-            (getattr(each, "abandoned_gas", 0) for _, each in said), default=0
-        )
-        return [(shard, without_gas(each)) for shard, each in said]
+    def step(self, *items: tuple[ShardId, lanes.LaneItem]) -> list[tuple[NotExecuted, ...]]:
+        """Go on until the lenders have nothing to answer. Returns the refusals of each answered submission."""
+        said = self.lane.step(self.now_ms, items)
+        for shard, item in said:
+            if not isinstance(item, self.unanswered) and (answer := self._lend(item)):
+                said += self.lane.step(self.now_ms, [(shard, answer)])
+        self.said += said
+        return [item.refusals for _, item in said if isinstance(item, lanes.SubmitResponse)]
+
+    def _lend(self, item: lanes.LaneItem) -> lanes.LaneItem | None:
+        match item:
+            case lanes.TryLock(ticket, attempt, needs):
+                lent = dict.fromkeys(need.recipient for need in needs)
+                return lanes.Locked(ticket, attempt, tuple([user(who, ETHER) for who in lent]))
+            case lanes.Prepare(ticket, attempt):
+                return lanes.Prepared(ticket, attempt, self.position)
+            case lanes.CommitTicket(ticket, attempt):
+                return lanes.TicketCommitted(ticket, attempt)
+            case lanes.Rollback(ticket, attempt):
+                return lanes.RolledBack(ticket, attempt)
+        return None
+
+    def submit(self, *transactions: lanes.Submitted) -> list[tuple[NotExecuted, ...]]:
+        self.number += 1
+        return self.step((FROM, lanes.Submit(self.number, transactions)))
+
+    def execute(self, to: Recipient, **fields: Any) -> list[tuple[NotExecuted, ...]]:
+        return self.submit(submitted(to, **fields))
 
     def hold(self, ticket: int, key: Recipient, *, prepared: bool) -> None:
         """Another shard's ticket holds a key here."""
-        self.participant.hear(OTHER_SHARD, lanes.TryLock(ticket, 1, write(key)))
+        self.step((OTHER_SHARD, lanes.TryLock(ticket, 1, write(key))))
         if prepared:
-            self.participant.hear(OTHER_SHARD, lanes.Prepare(ticket, 1))
+            self.step((OTHER_SHARD, lanes.Prepare(ticket, 1)))
 
-    def commit(self, ticket: int, position: int = 3) -> list[Outgoing]:
-        item = lanes.CommitTicket(ticket, 1, position, ())
-        return self.participant.hear(OTHER_SHARD, item) + self.decider.look_again()
+    def commit(self, ticket: int, position: int = 3) -> list[tuple[NotExecuted, ...]]:
+        return self.step((OTHER_SHARD, lanes.CommitTicket(ticket, 1, position, ())))
 
-    def rollback(self, ticket: int) -> list[Outgoing]:
-        item = lanes.Rollback(ticket, 1)
-        return self.participant.hear(OTHER_SHARD, item) + self.decider.look_again()
+    def rollback(self, ticket: int) -> list[tuple[NotExecuted, ...]]:
+        return self.step((OTHER_SHARD, lanes.Rollback(ticket, 1)))
+
+    def sent(self, kind: type, to: int | None = None) -> list[Any]:
+        return [
+            item for shard, item in self.said if isinstance(item, kind) and to in (None, shard)
+        ]
+
+    def balance_back(self, who: Recipient = GUEST.recipient) -> int:
+        """The balance of an account of another shard after the only commit."""
+        (commit,) = self.sent(lanes.CommitTicket, home_of(who))
+        returned = [copy for member in commit.by_members for copy in member.returned]
+        (copy,) = [copy for copy in returned if copy.recipient == who]
+        return Account.decode(copy.account).balance
+
+    @property
+    def positions(self) -> list[int]:
+        return [leg.position for leg in self.draft.ticket_legs]
 
     def is_untouched(self) -> bool:
         return self.draft.entries == [] and self.scene.journal.changes() == {}
 
 
-def position_of(said: list[Outgoing]) -> int:
-    ((_, executed),) = said
-    assert isinstance(executed, lanes.TicketExecuted)
-    return executed.position
+EXECUTED: list[tuple[NotExecuted, ...]] = [()]
+"""One answer, without refusals."""
 
 
-def balance_back(said: lanes.LaneItem, who: Recipient = GUEST.recipient) -> int:
-    """The balance of an account of another shard after the transaction."""
-    assert isinstance(said, lanes.TicketExecuted)
-    (copy,) = [copy for copy in said.returned if copy.recipient == who]
-    return Account.decode(copy.account).balance
+def refused(*obstacles: Obstacle) -> list[tuple[NotExecuted, ...]]:
+    return [tuple([NotExecuted(index, each, 0) for index, each in enumerate(obstacles)])]
 
 
 def test_a_transaction_without_a_conflict_is_committed_at_once() -> None:
     shard = Shard()
-    ((to, executed),) = shard.execute(COUNTING)
-    assert isinstance(executed, lanes.TicketExecuted)
-    assert (to, executed.position) == (FROM, 1)
-    gas_used = shard.draft.receipts[0].gas_used
-    assert balance_back(executed) == ETHER - gas_used * PRICE
-    assert shard.scene.slot(COUNTING, 0) == 1
-    assert [leg.ticket for leg in shard.draft.ticket_legs] == [TICKET]
+    assert shard.execute(COUNTING) == EXECUTED
+    assert shard.balance_back() == ETHER - shard.draft.receipts[0].gas_used * PRICE
+    assert (shard.scene.slot(COUNTING, 0), shard.positions) == (1, [1])
 
 
 def test_its_position_is_after_all_commits_of_its_participants() -> None:
     shard = Shard()
-    assert position_of(shard.execute(COUNTING, position=7)) == 8
-    assert position_of(shard.execute(COUNTING, 11, position=2)) == 9
-    shard.hold(12, LOCAL, prepared=True)
-    shard.commit(12, position=20)
-    assert position_of(shard.execute(COUNTING, 13)) == 21
+    for shard.position in (7, 2):
+        shard.execute(COUNTING)
+    shard.hold(YOUNGER, LOCAL, prepared=True)
+    shard.commit(YOUNGER, position=20)
+    shard.execute(COUNTING)
+    assert shard.positions == [8, 9, 21]
 
 
-def test_a_repeated_order_is_executed_once_and_answered_again() -> None:
-    shard = Shard()
-    assert shard.execute(COUNTING) == shard.execute(COUNTING)
-    assert shard.scene.slot(COUNTING, 0) == 1
-    assert len(shard.draft.entries) == 1
+def test_a_repeated_submission_is_executed_once_and_answered_after_its_commit() -> None:
+    shard, submission = Shard(), (FROM, lanes.Submit(1, (submitted(COUNTING),)))
+    shard.unanswered = (lanes.CommitTicket,)
+    assert shard.step(submission) == shard.step(submission) == []
+    assert [shard.lane.has_ended] == [False]
+    assert shard.step((FROM, lanes.TicketCommitted(TICKET, 1))) == EXECUTED
+    assert shard.step(submission) == EXECUTED
+    assert (shard.scene.slot(COUNTING, 0), shard.positions) == (1, [1])
+    assert shard.lane.has_ended
+
+
+# --- other tickets
 
 
 @pytest.mark.parametrize("to", [PAYING, WATCHING], ids=["written", "read"])
 def test_younger_holders_of_accessed_keys_are_wounded(to: Recipient) -> None:
     shard = Shard()
-    shard.hold(TICKET + 1, LOCAL, prepared=False)
-    executed, wounded = shard.execute(to)
-    assert isinstance(executed[1], lanes.TicketExecuted)
-    assert wounded == (OTHER_SHARD, lanes.Wounded(TICKET + 1, 1, TICKET, LOCAL))
+    shard.hold(YOUNGER, LOCAL, prepared=False)
+    assert shard.execute(to) == EXECUTED
+    assert shard.sent(lanes.Wounded, OTHER_SHARD) == [lanes.Wounded(YOUNGER, 1, TICKET, LOCAL)]
 
 
 @pytest.mark.parametrize("prepared", [True, False])
 @pytest.mark.parametrize("to", [PAYING, WATCHING], ids=["written", "read"])
-def test_an_older_holder_makes_it_retry_whether_prepared_or_not(
+def test_it_gives_way_to_an_older_holder_and_keeps_its_ticket(
     to: Recipient, prepared: bool
 ) -> None:
     shard = Shard()
-    shard.hold(TICKET - 1, LOCAL, prepared=prepared)
-    assert shard.execute(to) == [(FROM, lanes.Retry(TICKET, 1))]
+    shard.hold(OLDER, LOCAL, prepared=prepared)
+    assert shard.execute(to) == []
+    assert shard.sent(lanes.Rollback, FROM) == [lanes.Rollback(TICKET, 1)]
     assert shard.is_untouched()
-    shard.rollback(TICKET - 1)
-    assert shard.execute(to) == [(FROM, lanes.Retry(TICKET, 1))]
-    (executed,) = shard.execute(to, attempt=2)
-    assert isinstance(executed[1], lanes.TicketExecuted)
+    assert shard.rollback(OLDER) == EXECUTED
+    assert [(each.ticket, each.attempt) for each in shard.sent(lanes.CommitTicket)] == [
+        (TICKET, 2)
+    ]
 
 
 @pytest.mark.parametrize("ending", ["commit", "rollback"])
-def test_it_waits_for_a_younger_prepared_holder_and_then_runs_again(
-    ending: str,
-) -> None:
+def test_it_waits_for_a_younger_prepared_holder_and_then_runs_again(ending: str) -> None:
     shard = Shard()
-    shard.hold(TICKET + 1, LOCAL, prepared=True)
-    assert shard.execute(PAYING) == []
-    assert shard.execute(PAYING) == []
+    shard.hold(YOUNGER, LOCAL, prepared=True)
+    assert shard.execute(PAYING) == shard.step() == shard.sent(lanes.Rollback) == []
     assert shard.is_untouched()
-    _, (to, executed) = getattr(shard, ending)(TICKET + 1)
-    assert to == FROM
-    assert isinstance(executed, lanes.TicketExecuted)
-    assert executed.position == (4 if ending == "commit" else 1)
+    assert getattr(shard, ending)(YOUNGER) == EXECUTED
+    assert shard.positions == [4 if ending == "commit" else 1]
     assert shard.scene.entry(LOCAL).balance == 105
-    assert shard.decider.look_again() == []
 
 
 def test_a_waiting_transaction_is_judged_again_when_the_holder_changes() -> None:
     shard = Shard()
-    shard.hold(TICKET + 1, LOCAL, prepared=True)
+    shard.hold(YOUNGER, LOCAL, prepared=True)
     shard.execute(PAYING)
-    shard.participant.hear(OTHER_SHARD, lanes.TryLock(TICKET - 1, 1, write(LOCAL)))
-    to, said = shard.rollback(TICKET + 1)[-1]
-    assert (to, without_gas(said)) == (FROM, lanes.Retry(TICKET, 1))
+    shard.hold(OLDER, LOCAL, prepared=False)
+    assert shard.rollback(YOUNGER) == []
+    assert shard.sent(lanes.Rollback, FROM) == [lanes.Rollback(TICKET, 1)]
     assert shard.is_untouched()
 
 
+@pytest.mark.parametrize("holder", [OLDER, YOUNGER])
 def test_a_transaction_does_not_run_again_before_the_conflict_is_over(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, holder: int
 ) -> None:
     shard, runs = Shard(), list[Transaction]()
 
@@ -240,12 +252,30 @@ def test_a_transaction_does_not_run_again_before_the_conflict_is_over(
         return run_call(*arguments)
 
     monkeypatch.setattr(deciders, "run_call", counted)
-    shard.hold(TICKET - 1, LOCAL, prepared=True)
-    for attempt in range(1, 10):
-        assert shard.execute(PAYING, attempt=attempt) == [(FROM, lanes.Retry(TICKET, attempt))]
-    assert len(runs) == 1
-    shard.rollback(TICKET - 1)
-    assert position_of(shard.execute(PAYING, attempt=10)) == 1
+    shard.hold(holder, LOCAL, prepared=True)
+    shard.execute(PAYING)
+    assert [shard.step() for _ in range(9)] == [[]] * 9
+    assert len(runs) == len(shard.sent(lanes.TryLock)) == 1
+    assert shard.rollback(holder) == EXECUTED
+    assert shard.draft.entries[0].abandoned_gas == 0
+
+
+def test_locks_on_keys_that_it_does_not_access_are_ignored() -> None:
+    shard = Shard()
+    shard.hold(OLDER, LOCAL, prepared=True)
+    assert shard.execute(COUNTING) == EXECUTED
+
+
+def test_the_balance_of_a_precompiled_contract_is_read_under_the_locks() -> None:
+    """It is warm from the start, so reading it makes nothing warm."""
+    shard, watcher = Shard(), contract_at(0, 9)
+    shard.scene.contract(watcher, watching(IDENTITY))
+    shard.hold(OLDER, IDENTITY, prepared=True)
+    assert shard.execute(watcher) == []
+    assert shard.rollback(OLDER) == EXECUTED
+
+
+# --- time and room
 
 
 def test_nothing_runs_after_the_block_time_is_used_up() -> None:
@@ -253,112 +283,136 @@ def test_nothing_runs_after_the_block_time_is_used_up() -> None:
     with shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)):
         assert not shard.time.is_up_for(sign(GUEST, 0, COUNTING, gas_limit=100_000))
         now_ms[0] += BLOCK_TIME_MS
-        said = shard.execute(COUNTING, gas_limit=100_000)
-        assert said == [(FROM, lanes.TicketRefused(TICKET, 1, ""))]
+        assert shard.execute(COUNTING, gas_limit=100_000) == refused(Obstacle.NO_ROOM)
     assert shard.is_untouched()
     assert shard.time.demand is Demand.UNMET
 
 
-def test_a_transaction_that_needs_new_keys_in_every_run_fails_and_pays() -> None:
-    shard, spent = Shard(), 0
-    for attempt in range(1, 100):
-        ((_, said),) = shard.execute(CREATING, attempt=attempt, abandoned_gas=spent)
-        if not isinstance(said, lanes.MissingKeys):
-            break
-        assert shard.abandoned_gas > spent
-        spent = shard.abandoned_gas
-    assert isinstance(said, lanes.TicketExecuted)
-    assert attempt > ABANDONED_RUNS_MAX
-    (receipt,), (entry,) = shard.draft.receipts, shard.draft.entries
-    assert (receipt.status, receipt.gas_used) == (0, 1_000_000)
-    assert entry.abandoned_gas == spent
-    assert balance_back(said) == ETHER - 1_000_000 * PRICE
+@pytest.mark.parametrize("is_overdue", [False, True])
+@pytest.mark.parametrize("hindrance", ["a silent lender", "an older ticket"])
+def test_a_transaction_waits_until_the_deadline_and_longer_if_it_is_overdue(
+    hindrance: str, is_overdue: bool
+) -> None:
+    shard, end_ms = Shard(), DEADLINE_MS + is_overdue * OVERDUE_TICKET_MS
+    shard.hold(OLDER, LOCAL, prepared=True)
+    shard.unanswered = (lanes.TryLock,) if hindrance == "a silent lender" else ()
+    shard.execute(PAYING, is_overdue=is_overdue)
+    shard.now_ms = end_ms - 1
+    assert (shard.step(), shard.lane.wake_ms) == ([], end_ms)
+    shard.now_ms = end_ms
+    assert shard.step() == refused(Obstacle.OUT_OF_TIME)
+    assert shard.lane.has_ended
 
 
-def test_locks_on_keys_that_it_does_not_access_are_ignored() -> None:
+def test_after_the_deadline_only_the_first_overdue_transaction_is_executed() -> None:
     shard = Shard()
-    shard.hold(TICKET - 1, LOCAL, prepared=True)
-    ((_, executed),) = shard.execute(COUNTING)
-    assert isinstance(executed, lanes.TicketExecuted)
+    shard.now_ms = DEADLINE_MS
+    answers = [shard.execute(COUNTING, is_overdue=each) for each in (False, True, True)]
+    assert answers == [refused(Obstacle.OUT_OF_TIME), EXECUTED, refused(Obstacle.OUT_OF_TIME)]
 
 
-def test_missing_keys_are_named_and_the_run_is_rolled_back() -> None:
-    shard = Shard()
-    contracts = [create_address(CREATING, nonce) for nonce in (1, 2)]
-    needs = write(*sorted(each for each in contracts if home_of(each) != HERE))
-    ((_, missing),) = shard.execute(CREATING)
-    assert isinstance(missing, lanes.MissingKeys)
-    assert missing.needs == needs, "all at once"
+def test_a_transaction_that_does_not_fit_is_invalid_or_postponed_and_its_successor_waits() -> None:
+    shard, after = Shard(), submitted(COUNTING, nonce=1)
+    reason = "intrinsic gas too low: have 20000, want 21000"
+    assert shard.submit(submitted(COUNTING, gas_limit=20_000), after) == [
+        (NotExecuted(0, Obstacle.INVALID, 0, reason=reason), NotExecuted(1, Obstacle.NO_ROOM, 0))
+    ]
+    large = submitted(COUNTING, gas_limit=30_000_001)
+    assert shard.submit(large, after) == refused(Obstacle.NO_ROOM, Obstacle.NO_ROOM)
     assert shard.is_untouched()
-    borrowed = tuple([user(each.recipient, 3) for each in needs])
-    ((_, executed),) = shard.execute(CREATING, attempt=9, needs=needs, borrowed=borrowed)
-    assert isinstance(executed, lanes.TicketExecuted)
-    assert {copy.recipient for copy in executed.returned} == {
-        GUEST.recipient,
-        *(need.recipient for need in needs),
-    }
+
+
+@pytest.mark.parametrize("tickets", [0, 1])
+def test_a_transaction_is_postponed_if_no_number_is_left_for_it(tickets: int) -> None:
+    shard = Shard(tickets=tickets)
+    assert shard.execute(COUNTING) == refused(Obstacle.NO_ROOM)
+    assert shard.is_untouched()
+
+
+# --- what is missing
+
+
+def test_a_transaction_that_misses_in_every_epoch_fails_in_the_end_and_pays() -> None:
+    spent, limit = 0, 300_000
+    while spent < ABANDONED_RUNS_MAX * limit:
+        shard = Shard(ALL_SHARDS - {home_of(AWAY)})
+        ((refusal,),) = shard.execute(GENEROUS, abandoned_gas=spent, gas_limit=limit)
+        assert refusal.abandoned_gas > spent
+        spent = refusal.abandoned_gas
+    shard = Shard()
+    assert shard.execute(GENEROUS, abandoned_gas=spent, gas_limit=limit) == EXECUTED
+    (receipt,), (entry,) = shard.draft.receipts, shard.draft.entries
+    assert (receipt.status, receipt.gas_used, entry.abandoned_gas) == (0, limit, spent)
+    assert shard.balance_back() == ETHER - limit * PRICE
+
+
+def test_a_transaction_whose_runs_have_used_much_gas_waits_for_a_dry_run() -> None:
+    shard, spent = Shard(), deciders.GAS_LIMITS_BEFORE_DRY_RUN * 100_000 - 1
+    ((refusal,),) = shard.execute(GENEROUS, abandoned_gas=spent, gas_limit=100_000)
+    assert refusal.obstacle is Obstacle.NEEDS_DRY_RUN
+    assert {need.key for need in refusal.needs} == {GUEST.recipient, AWAY, code_key_of(AWAY)}
+    assert shard.is_untouched()
+
+
+def test_missing_keys_are_found_in_one_run_and_locked_under_the_same_ticket() -> None:
+    shard = Shard()
+    contracts = {create_address(CREATING, nonce) for nonce in (1, 2)}
+    needs = set(write(GUEST.recipient, *[each for each in contracts if home_of(each) != HERE]))
+    assert shard.execute(CREATING) == EXECUTED
+    orders = shard.sent(lanes.TryLock)
+    assert {(each.ticket, each.attempt) for each in orders} == {(TICKET, 1), (TICKET, 2)}
+    assert {need for each in orders for need in each.needs} == needs
+    members = [member for each in shard.sent(lanes.CommitTicket) for member in each.by_members]
+    returned = {copy.recipient for member in members for copy in member.returned}
+    assert returned == {need.recipient for need in needs}
 
 
 def test_what_is_written_elsewhere_must_be_locked_for_writing() -> None:
-    shard, there = Shard(), (user(AWAY, 3),)
-    said = shard.execute(GENEROUS, needs=read(AWAY), borrowed=there)
-    assert said == [(FROM, lanes.MissingKeys(TICKET, 1, write(AWAY)))]
-    assert shard.is_untouched()
-    ((_, executed),) = shard.execute(GENEROUS, attempt=2, needs=write(AWAY), borrowed=there)
-    assert balance_back(executed, AWAY) == 8
-
-
-def test_a_transaction_that_does_not_fit_is_invalid_or_postponed() -> None:
     shard = Shard()
-    ((_, invalid),) = shard.execute(COUNTING, gas_limit=20_000)
-    assert invalid == lanes.TicketRefused(
-        TICKET, 1, "intrinsic gas too low: have 20000, want 21000"
-    )
-    ((_, later),) = shard.execute(COUNTING, 11, gas_limit=30_000_001)
-    assert later == lanes.TicketRefused(11, 1, "")
-    assert shard.is_untouched()
+    assert shard.execute(GENEROUS, needs=read(AWAY)) == EXECUTED
+    assert [each.needs for each in shard.sent(lanes.TryLock, 3)] == [read(AWAY), write(AWAY)]
+    assert (shard.balance_back(AWAY), shard.scene.slot(GENEROUS, 0)) == (ETHER + 5, 1)
 
 
 def test_a_transaction_that_needs_an_absent_shard_is_postponed() -> None:
-    shard = Shard(ALL_SHARDS - {ShardId(3)})
-    assert shard.execute(GENEROUS) == [(FROM, lanes.TicketRefused(TICKET, 1, "", is_stuck=True))]
+    shard = Shard(ALL_SHARDS - {home_of(AWAY)})
+    ((refusal,),) = shard.execute(GENEROUS)
+    assert refusal.obstacle is Obstacle.SHARD_AWAY
     assert shard.is_untouched()
-    ((_, missing),) = Shard().execute(GENEROUS)
-    assert isinstance(missing, lanes.MissingKeys)
-    assert [need.key for need in missing.needs] == [AWAY, code_key_of(AWAY)]
 
 
-def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
-    shard = Shard(present=ALL_SHARDS - {home_of(AWAY)})
-    shard.hints.learn(sign(GUEST, 0, COUNTING), read(AWAY), {})
-    ((_, answer),) = shard.execute(COUNTING)
-    assert isinstance(answer, lanes.TicketExecuted)
+def test_a_wrong_hint_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
+    shard = Shard(ALL_SHARDS - {home_of(AWAY)})
+    shard.hints.learn(sign(GUEST, 0, COUNTING), read(AWAY))
+    assert shard.execute(COUNTING) == EXECUTED
+    assert shard.sent(object, home_of(AWAY)) == []
 
 
-def test_a_prediction_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> (
-    None
-):
-    shard, key, slot = Shard(), ShardKey(2), AWAY + bytes(32)
-    shard.hints.learn(sign(GUEST, 0, COUNTING), (Need(slot, home_key(AWAY)),), {})
-    said = shard.execute(COUNTING, needs=(Need(AWAY, key),))
-    assert said == [(FROM, lanes.MissingKeys(TICKET, 1, (Need(slot, key),)))]
+def test_a_hint_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> None:
+    shard, found = Shard(), Need(AWAY, ShardKey(2))
+    shard.hints.learn(sign(GUEST, 0, COUNTING), read(AWAY + bytes(32)))
+    assert shard.execute(COUNTING, needs=(found,)) == EXECUTED
+    assert [each.needs for each in shard.sent(lanes.TryLock, 2)] == [(found,)]
+    assert shard.sent(object, home_of(AWAY)) == []
+
+
+def test_a_needless_hint_is_forgotten_and_leaves_nothing_in_the_block() -> None:
+    shard, call = Shard(), sign(GUEST, 0, COUNTING)
+    shard.hints.learn(call, write(AWAY))
+    shard.execute(COUNTING)
+    assert [each.needs for each in shard.sent(lanes.TryLock, 3)] == [write(AWAY)]
+    assert [copy.recipient for copy in shard.draft.legs.calls[0].borrowed] == [GUEST.recipient]
+    assert shard.hints.of(call) == ()
 
 
 def test_a_call_of_a_contract_that_lives_elsewhere_is_rerouted() -> None:
-    shard = Shard()
-    key = ShardKey(0x32)
+    shard, key = Shard(), ShardKey(0x32)
     shard.scene.contract(LOCAL, COUNTER, shard_key=key)
-    assert shard.execute(LOCAL) == [(FROM, lanes.Reroute(TICKET, 1, key))]
+    assert shard.execute(LOCAL) == [(NotExecuted(0, Obstacle.ELSEWHERE, 0, shard_key=key),)]
     assert shard.is_untouched()
 
 
-def test_an_order_of_an_older_attempt_is_ignored() -> None:
-    shard = Shard()
-    shard.hold(TICKET - 1, LOCAL, prepared=False)
-    shard.execute(PAYING, attempt=2)
-    shard.rollback(TICKET - 1)
-    assert shard.execute(PAYING, attempt=1) == []
-    assert shard.is_untouched()
+# --- errors
 
 
 def test_an_internal_error_costs_all_gas_and_does_not_delay_others(
@@ -370,11 +424,11 @@ def test_an_internal_error_costs_all_gas_and_does_not_delay_others(
     monkeypatch.setitem(PRAGUE, IDENTITY, Precompile(lambda _: 15, breaks))
     shard = Shard()
     shard.scene.contract(POISONOUS, assemble("7 0 SSTORE 0 0 0 0 0 4 GAS CALL STOP"))
-    assert position_of(shard.execute(POISONOUS)) == 1
-    (receipt,) = shard.draft.receipts
-    assert (receipt.status, receipt.gas_used) == (0, shard.draft.gas_used)
-    assert shard.scene.slot(POISONOUS, 0) == 0
-    assert position_of(shard.execute(COUNTING, TICKET + 1)) == 2
+    poisonous = submitted(POISONOUS)
+    assert shard.submit(poisonous, submitted(COUNTING, nonce=1)) == EXECUTED
+    failed, after = shard.draft.receipts
+    assert (failed.status, failed.gas_used, after.status) == (0, poisonous.gas_limit, 1)
+    assert (shard.scene.slot(POISONOUS, 0), shard.positions) == (0, [1, 2])
 
 
 def test_a_fault_of_the_replica_does_not_fail_the_transaction(
@@ -388,11 +442,3 @@ def test_a_fault_of_the_replica_does_not_fail_the_transaction(
     shard.scene.contract(POISONOUS, assemble("0 0 0 0 0 4 GAS CALL STOP"))
     with pytest.raises(Corrupt):
         shard.execute(POISONOUS)
-
-
-def test_the_balance_of_a_precompiled_contract_is_read_under_the_locks() -> None:
-    """It is warm from the start, so reading it makes nothing warm."""
-    shard, watcher = Shard(), contract_at(0, 9)
-    shard.scene.contract(watcher, watching(IDENTITY))
-    shard.hold(TICKET - 1, IDENTITY, prepared=True)
-    assert shard.execute(watcher) == [(FROM, lanes.Retry(TICKET, 1))]

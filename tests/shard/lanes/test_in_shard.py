@@ -199,10 +199,10 @@ def test_a_transaction_that_turns_out_to_need_an_absent_shard_waits() -> None:
     assert lane.scene.journal.changes() == {}
 
 
-def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
+def test_a_wrong_hint_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     lane = Lane(3)
     call, away = lane.candidate(0, CONTRACT), recipient(9, home=3)
-    lane.hints.learn(call.transaction, [Need(away, home_key(away))], {})
+    lane.hints.learn(call.transaction, (Need(away, home_key(away)),))
     lane.run(call)
     assert lane.included() == [call.transaction.raw]
 

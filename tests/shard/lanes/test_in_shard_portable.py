@@ -32,15 +32,15 @@ def test_rows_of_other_shards_are_borrowed() -> None:
     assert (market.balance(ALICE), market.balance(DORA)) == (60, 40)
 
 
-def test_a_prediction_knows_whose_rows_a_call_needs() -> None:
-    """So the second call runs only once, and the third one, among neighbours, needs no ticket."""
+def test_a_hint_knows_the_rows_of_the_last_call_and_is_forgotten_if_it_is_needless() -> None:
+    """So a repeated call runs only once, and calls among neighbours soon need no ticket."""
     market = Market()
-    for owner in (ALICE, BOB, EVE):
+    for owner in (ALICE, EVE):
         market.send(owner, MINT, owner, 100)
-    settled = [market.send(DORA, TAKE, owner, 10) for owner in (ALICE, BOB, EVE)]
+    settled = [market.send(DORA, TAKE, owner, 10) for owner in (ALICE, ALICE, EVE, EVE)]
     entries = [each.block(home_of(DORA.recipient)).entries[0] for each in settled]
-    assert [entry.abandoned_gas > 0 for entry in entries] == [True, False, False]
-    assert [len(each.calls) for each in settled] == [1, 1, 0]
+    assert [entry.abandoned_gas > 0 for entry in entries] == [True, False, False, False]
+    assert [len(each.calls) for each in settled] == [1, 1, 1, 0]
 
 
 @program

@@ -132,9 +132,13 @@ def test_calls_of_one_sender_happen_in_the_order_of_their_nonces() -> None:
     shards = Neighbours({FAR: COUNTER, other: COUNTER, near: COUNTER})
     calls = [sign(ALICE, nonce, to) for nonce, to in enumerate((FAR, near, other, FAR, near))]
     settled = shards.run(*calls, random=Random(1))
-    order = sorted(settled.calls, key=lambda leg: leg.position)
+    positions = {
+        entry.raw: leg.position
+        for block in map(settled.block, range(SHARD_COUNT))
+        for entry, leg in zip(block.entries, block.legs.calls, strict=True)
+    }
     assert [settled.done(call).receipt.status for call in calls] == [1] * 5
-    assert [leg.ticket for leg in order] == sorted(leg.ticket for leg in order)
+    assert [positions[call.raw] for call in calls] == sorted(set(positions.values()))
     assert [shards.slot(at, 0) for at in (FAR, near, other)] == [2, 2, 1]
     assert shards.nonce(ALICE.recipient) == 5
 

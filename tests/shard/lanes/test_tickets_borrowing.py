@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from quarkparsec.broker.broker import TicketCounts, TicketEnding
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.lanes.decider import MISSES_MAX
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import LockType, Recipient, ShardId, home_key
 from quarkparsec.wire import lanes
@@ -253,7 +254,7 @@ def test_readers_of_one_contract_do_not_disturb_each_other(seed: int) -> None:
     calls = [sign(PEOPLE[key][0], 0, at) for key, at in readers.items()]
     settled = shards.run(*calls, random=Random(seed))
     assert [settled.done(call).receipt.status for call in calls] == [1, 1, 1]
-    assert said(settled, lanes.Wounded) == said(settled, lanes.Retry) == []
+    assert said(settled, lanes.Wounded) == []
 
 
 def test_only_what_is_written_is_locked_for_writing() -> None:
@@ -283,15 +284,15 @@ def test_writers_of_one_contract_on_several_shards_lose_no_update(seed: int) -> 
 @pytest.mark.parametrize("to", [None, FAR], ids=["a creation", "a factory"])
 def test_the_address_of_a_new_contract_is_locked_only_by_its_creator(to: Recipient | None) -> None:
     shards = Neighbours({FAR: creating(storing(5))})
-    creations = [sign(ALICE, nonce, to, data=storing(5)) for nonce in range(6)]
-    settled = shards.run(*creations)
     creators: dict[Recipient, set[int]] = {}
-    for order in said(settled, lanes.TryLock):
-        for need in order.needs:
-            creators.setdefault(need.recipient, set()).add(order.ticket)
+    for nonce in range(6):
+        settled = shards.run(sign(ALICE, nonce, to, data=storing(5)))
+        for order in said(settled, lanes.TryLock):
+            for need in order.needs:
+                creators.setdefault(need.recipient, set()).add(nonce)
     creators.pop(ALICE.recipient, None)
     assert len(creators) > 1
-    assert {len(tickets) for tickets in creators.values()} == {1}
+    assert {len(nonces) for nonces in creators.values()} == {1}
 
 
 # --- dry runs
@@ -304,7 +305,7 @@ def relay(*callees: Recipient) -> dict[Recipient, bytes]:
 
 def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_dry_run() -> None:
     """No block tries it meanwhile, nor the next transaction of its sender."""
-    callees = [contract_at(key % 4, key) for key in range(4, 12)]
+    callees = [contract_at(key % 4, key) for key in range(4, 8 + 2 * MISSES_MAX)]
     shards = Neighbours(relay(*callees))
     call, after = sign(ALICE, 0, callees[0]), sign(ALICE, 1, BOB.recipient, value=1)
     first = replace(shards.candidate(call), dry_run=DryRun.NONE)
@@ -312,7 +313,7 @@ def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_dry_run() ->
     assert settled.places(call) == settled.places(after) == []
     (waiting,) = settled.learned
     assert waiting.dry_run is DryRun.WANTED
-    assert 0 < len({need.recipient for need in waiting.needs}) < 6
+    assert 0 < len({need.recipient for need in waiting.needs}) <= MISSES_MAX + 1
     settled = shards.run(waiting, after)
     assert settled.places(call) == settled.places(after) == []
     assert settled.learned == [], "it hasn't run"

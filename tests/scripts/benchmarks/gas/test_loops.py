@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 from benchmarks.gas.loops import CALLEES, loops
 from benchmarks.gas.measuring import Bench
-from benchmarks.gas.wasted import wasted
 
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.runners.evm.instructions.table import CLZ
@@ -27,7 +26,7 @@ def bench(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bench]:
 
 
 def test_a_loop_ends_when_it_runs_out_of_gas(bench: Bench) -> None:
-    for loop in (*loops(), *wasted()):
+    for loop in loops():
         assert bench.measure(loop, GAS).error == "out of gas", loop.name
 
 

@@ -1,0 +1,239 @@
+"""Batches on real states: transactions share a loan, each has its own result, and messages and runs are few."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from random import Random
+from typing import Any
+
+import pytest
+
+from quarkparsec.chain.legs import WriteSet
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners import dispatch
+from quarkparsec.shard.lanes.batcher import BATCH_MAX
+from quarkparsec.types import Recipient, home_key
+from quarkparsec.wire import lanes
+from tests.runners.assembler import assemble
+from tests.shard.lanes.test_tickets_borrowing import said
+from tests.shard.lanes.test_tickets_progress import MINTING, statuses
+from tests.shard.neighbours import (
+    ETHER,
+    PEOPLE,
+    SHARD_COUNT,
+    SHARDS,
+    Neighbours,
+    Settled,
+    contract_at,
+    number_of,
+    sign,
+)
+from tests.shard.programs import COUNTER, calling, word_of
+from tests.simulation.wallet import Wallet, wallets
+
+EXCHANGE, TOKEN = contract_at(0), contract_at(2)
+LEDGER = assemble("CALLDATASIZE 1 SLOAD ADD 1 SSTORE ORIGIN SLOAD 1 ADD ORIGIN SSTORE STOP")
+"""Counts all calls' bytes in slot 1, and each sender's calls in a slot of its own."""
+TRADERS = [wallet for group in PEOPLE for wallet in group]
+
+
+def trading(*others: Recipient) -> bytes:
+    """A contract that calls the token with its own input and one wei, and then other contracts."""
+    trade = f"0 0 CALLDATASIZE 0 1 {word_of(TOKEN)} GAS CALL 0 SSTORE"
+    calls = [f"0 0 0 0 0 {word_of(other)} GAS CALL 0 SSTORE" for other in others]
+    return assemble(" ".join((trade, *calls, "STOP")))
+
+
+def exchange() -> Neighbours:
+    """One trader has traded, so the exchange's shard has stale copies of the token."""
+    shards = Neighbours({EXCHANGE: trading(), TOKEN: LEDGER})
+    shards.run(sign(TRADERS[0], 0, EXCHANGE, data=b"swap1"))
+    return shards
+
+
+def trades(shards: Neighbours, data: bytes = b"swap22") -> list[Transaction]:
+    return [sign(each, shards.nonce(each.recipient), EXCHANGE, data=data) for each in TRADERS]
+
+
+def loans(settled: Settled) -> int:
+    """How many tickets have locked the token's common slot."""
+    slot = TOKEN + (1).to_bytes(32, "big")
+    orders = [item for message in settled.network.delivered for item in message.items]
+    return len(
+        {
+            order.ticket
+            for order in orders
+            if isinstance(order, lanes.TryLock) and any(need.key == slot for need in order.needs)
+        }
+    )
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_calls_that_write_the_same_slot_share_loans(seed: int) -> None:
+    shards = exchange()
+    wanted = trades(shards)
+    settled = shards.run(*wanted, random=Random(seed))
+    assert [settled.done(trade).receipt.status for trade in wanted] == [1] * len(TRADERS)
+    assert loans(settled) <= SHARD_COUNT, "at most one for each submission"
+    assert shards.slot(TOKEN, 1) == 5 + 6 * len(TRADERS)
+    assert shards.balance(TOKEN) == ETHER + 1 + len(TRADERS)
+    counts = [shards.slot(TOKEN, int.from_bytes(each.recipient, "big")) for each in TRADERS]
+    assert counts == [2] + [1] * (len(TRADERS) - 1)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_they_are_right_even_if_messages_are_lost_and_repeated(seed: int) -> None:
+    shards = exchange()
+    wanted = trades(shards)
+    settled = shards.run(*wanted, random=Random(seed), lost=0.1, repeated=0.3)
+    assert [settled.done(trade).receipt.status for trade in wanted] == [1] * len(TRADERS)
+    assert shards.slot(TOKEN, 1) == 5 + 6 * len(TRADERS)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_each_has_its_own_result(seed: int) -> None:
+    """Some revert, one can't pay, one has a wrong nonce. The others don't notice."""
+    shards = exchange()
+    wanted = trades(shards)
+    wanted[3] = sign(TRADERS[3], 0, EXCHANGE, data=b"swap22", gas_limit=30_000)
+    wanted[5] = sign(TRADERS[5], 0, EXCHANGE, data=b"swap22", value=ETHER)
+    wanted[7] = sign(TRADERS[7], 1, EXCHANGE, data=b"swap22")
+    settled = shards.run(*wanted, random=Random(seed))
+    ended = [[each.receipt.status for each in settled.places(trade)] for trade in wanted]
+    assert (ended.pop(7), ended.pop(5), ended.pop(3)) == ([], [], [0])
+    assert ended == [[1]] * (len(TRADERS) - 3)
+    assert shards.slot(TOKEN, 1) == 5 + 6 * (len(TRADERS) - 3)
+
+
+def test_the_lender_has_a_write_set_for_each_in_their_order() -> None:
+    shards = exchange()
+    settled = shards.run(*trades(shards))
+    places = [(leg.position, leg.ticket) for leg in settled.legs(WriteSet, 2)]
+    calls = {(leg.position, leg.ticket) for leg in settled.calls}
+    assert places == sorted(set(places))
+    assert calls <= set(places)
+
+
+def test_a_call_that_needs_more_than_its_hint_says_finds_that_out() -> None:
+    """Only the later traders' token calls another contract."""
+    more = contract_at(3)
+    shards = Neighbours({EXCHANGE: trading(more), TOKEN: LEDGER, more: COUNTER})
+    shards.run(sign(TRADERS[0], 0, EXCHANGE, data=b"swap1", gas_limit=60_000))
+    wanted = trades(shards)
+    settled = shards.run(*wanted)
+    assert [settled.done(trade).receipt.status for trade in wanted] == [1] * len(TRADERS)
+    assert shards.slot(more, 0) == len(TRADERS)
+
+
+# --- messages
+
+CROWD = wallets(SHARD_COUNT, 50)
+
+
+def crowded(contracts: dict[Recipient, bytes]) -> Neighbours:
+    everybody = [wallet.recipient for group in CROWD.values() for wallet in group]
+    return Neighbours(contracts, {(who, home_key(who)): ETHER for who in everybody})
+
+
+def calls_of(senders: Sequence[Wallet], count: int, to: Recipient, gas: int) -> list[Transaction]:
+    """So many calls, for which the senders take turns."""
+    turns = [divmod(index, len(senders)) for index in range(count)]
+    return [sign(senders[who], nonce, to, gas_limit=gas) for nonce, who in turns]
+
+
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("home", [0, 1], ids=["senders beside it", "senders elsewhere"])
+def test_two_hundred_transactions_take_as_many_messages_as_ten(home: int, seed: int) -> None:
+    counts = []
+    for count in (10, 200):
+        shards = crowded({EXCHANGE: calling(TOKEN), TOKEN: COUNTER})
+        shards.run(sign(CROWD[SHARDS[3]][0], 0, EXCHANGE))  # leaves stale copies
+        sent = calls_of(CROWD[SHARDS[home]], count, EXCHANGE, 73_000)
+        settled = shards.run(*sent, random=Random(seed))
+        assert shards.slot(TOKEN, 0) == 1 + count
+        counts.append(Counter(map(type, said(settled, object))))
+    assert counts[0] == counts[1]
+    assert counts[0][lanes.CommitTicket] == 1 + home
+
+
+def test_a_batch_has_a_limit() -> None:
+    shards = crowded({TOKEN: b"\0"})
+    settled = shards.run(*calls_of(CROWD[SHARDS[1]], BATCH_MAX + 5, TOKEN, 30_000))
+    commits = said(settled, lanes.CommitTicket)
+    sizes = [sum(bool(member.returned) for member in each.by_members) for each in commits]
+    assert sizes == [BATCH_MAX, 5]
+
+
+# --- runs
+
+
+@pytest.fixture
+def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
+    """How often the EVM has run each transaction, by its hash. Replays don't count."""
+    counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), Neighbours.check_replay
+
+    def run(journal: Any, transaction: Transaction, *rest: Any) -> Any:
+        counted[transaction.hash] += 1
+        return evm(journal, transaction, *rest)
+
+    def replay(*arguments: Any) -> None:
+        before = counted.copy()
+        check_replay(*arguments)
+        counted.subtract(counted - before)
+
+    monkeypatch.setattr(dispatch, "the_evm", lambda: run)
+    monkeypatch.setattr(Neighbours, "check_replay", replay)
+    return counted
+
+
+def pair_of(token: Recipient) -> bytes:
+    """A contract that counts in slot 0, and calls the token in slot 1. A call with data puts the token there."""
+    swap = assemble("0 SLOAD 1 ADD 0 SSTORE 0 0 0 0 0 1 SLOAD GAS CALL STOP")
+    choose = assemble(f"CALLDATASIZE {4 + len(swap)} JUMPI")
+    return choose + swap + assemble(f"JUMPDEST {word_of(token)} 1 SSTORE STOP")
+
+
+@pytest.mark.parametrize("home", range(SHARD_COUNT))
+def test_a_swap_over_three_shards_runs_twice_for_a_new_sender_and_then_once(
+    runs: Counter[bytes], home: int
+) -> None:
+    """Only the pair's storage says which token it calls."""
+    pair, first, new = contract_at(1), PEOPLE[3][1], PEOPLE[home][0]
+    shards = Neighbours({EXCHANGE: calling(pair), pair: pair_of(TOKEN), TOKEN: LEDGER})
+    shards.run(sign(first, 0, pair, data=b"open"))
+    shards.run(sign(first, 1, EXCHANGE))
+    swaps = [sign(new, nonce, EXCHANGE) for nonce in range(3)]
+    for each in swaps:
+        shards.run(each)
+    assert [runs[each.hash] for each in swaps] == [2, 1, 1]
+    assert (shards.slot(pair, 0), shards.slot(TOKEN, number_of(new.recipient))) == (4, 3)
+
+
+def appending(executing: Sequence[int], each: int) -> tuple[Neighbours, list[Transaction]]:
+    """So many senders of each executing shard append to a list in shard 2, with little spare gas."""
+    routers = {shard: contract_at(shard) for shard in executing}
+    shards = crowded({**dict.fromkeys(routers.values(), calling(TOKEN)), TOKEN: MINTING})
+    return shards, [
+        sign(wallet, 0, router, gas_limit=95_000)
+        for shard, router in routers.items()
+        for wallet in CROWD[SHARDS[shard]][:each]
+    ]
+
+
+@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("each", [10, 50])
+@pytest.mark.parametrize("executing", [(0,), (0, 1), (0, 1, 3)], ids=str)
+def test_senders_who_append_to_one_list_are_all_executed_in_a_few_runs_each(
+    runs: Counter[bytes], executing: Sequence[int], each: int, seed: int
+) -> None:
+    shards, sent = appending(executing, each)
+    settled = shards.run(*sent, random=Random(seed))
+    assert [settled.done(call).receipt.status for call in sent] == [1] * len(sent)
+    listed = [shards.slot(TOKEN, number) for number in range(1, len(sent) + 1)]
+    assert sorted(listed) == sorted([number_of(call.sender) for call in sent])
+    assert runs.total() <= 9 * len(sent)
+
+
+def test_they_are_all_executed_although_the_tickets_of_one_shard_stay_older() -> None:
+    assert statuses(*appending((0, 1), 20), ticket_lead=20) == [1] * 40
