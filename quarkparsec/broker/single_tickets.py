@@ -48,6 +48,7 @@ class SingleAgent(Agent):
         self._destination: Final = destination
         self._shard_of: Final = shard_of
         self._missed_runs = 0
+        self._joined_attempt = 0
         self._needs: Final[dict[bytes, LockType]] = {}
         self._places: Final[dict[Recipient, ShardKey]] = {}
 
@@ -82,6 +83,8 @@ class SingleAgent(Agent):
 
     def _executed(self, _: ShardId, item: lanes.TicketExecuted) -> list[Outgoing]:
         self.refusal, self._wanted = None, None
+        if self._joined_attempt == self.attempt:
+            return self.release(self._now_ms)
         commits = {shard: self._commit(needs, item) for shard, needs in self.locks.items()}
         return self._await(AgentStage.COMMITTING, commits) if commits else self._finish()
 
@@ -107,9 +110,9 @@ class SingleAgent(Agent):
         return self.lock(self._now_ms, self.locks_with(item.for_others + item.needs))
 
     def _joined(self, _: ShardId, __: lanes.JoinedGroup) -> list[Outgoing]:
-        """Go on waiting for the destination, but without locks."""
-        released, self.locks = self.locks, {}
-        return [(shard, lanes.Rollback(self.ticket, self.attempt)) for shard in released]
+        """Go on waiting for the destination, but without locks. The rollbacks are repeated when it answers."""
+        self._joined_attempt = self.attempt
+        return [(shard, lanes.Rollback(self.ticket, self.attempt)) for shard in self.locks]
 
     def _gave_way(self, _: ShardId, __: lanes.Retry) -> list[Outgoing]:
         if self.attempt >= ATTEMPTS_MAX:

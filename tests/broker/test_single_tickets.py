@@ -195,6 +195,15 @@ def test_a_member_of_a_group_releases_its_locks_and_commits_nothing() -> None:
     assert shard.refusals == ()
 
 
+def test_a_member_whose_rollbacks_are_lost_repeats_them_until_they_are_answered() -> None:
+    shard = Upgraded(BORROWING).lend()
+    rollbacks = shard.decide(lanes.JoinedGroup)
+    assert shard.decide(lanes.JoinedGroup) == rollbacks
+    assert shard.decide(lanes.TicketExecuted, 4, ()) == rollbacks
+    assert shard.broker.wake(RESEND_MS) == rollbacks
+    assert shard.refusals == ()
+
+
 def test_a_member_that_comes_to_lead_locks_again_and_commits() -> None:
     shard = Upgraded(CALL).lend()
     shard.decide(lanes.JoinedGroup)

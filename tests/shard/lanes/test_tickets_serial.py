@@ -20,6 +20,7 @@ from tests.runners.dict_state import DictState
 from tests.shard.lanes.test_tickets_shuffled import (
     CONTRACTS,
     NETWORKS,
+    PEERS,
     WALLETS,
     WISHES,
     Wish,
@@ -63,15 +64,27 @@ def home_of_state(shards: Neighbours, who: Recipient) -> int:
     return shards.contracts.get(who, home_key(who)) % len(shards.states)
 
 
+@PEERS
 @given(WISHES, NETWORKS)
 def test_several_shards_do_the_same_as_one(
-    wishes: Sequence[Wish], network: tuple[int, float, float]
+    has_old_peers: bool, wishes: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
+    """The second round has the hints and the stale copies of the first."""
     shards, one = fresh(), alone()
     seed, lost, repeated = network
-    settled = shards.run(
-        *signed(shards, wishes), random=Random(seed), lost=lost, repeated=repeated
-    )
+    for _ in range(2):
+        settled = shards.run(
+            *signed(shards, wishes),
+            random=Random(seed),
+            lost=lost,
+            repeated=repeated,
+            has_old_peers=has_old_peers,
+        )
+        check_against(one, shards, settled)
+
+
+def check_against(one: Journal, shards: Neighbours, settled: Settled) -> None:
+    """Run a round's transactions in one shard, and compare the receipts and the accounts."""
     seen = {*CONTRACTS, *[wallet.recipient for wallet in WALLETS], DEPLOYER}
     for entry, receipt in serial_order(settled):
         transaction = decode_transaction(entry.raw, entry.sender)

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import Final
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -76,6 +77,10 @@ NETWORKS: Final = st.tuples(
 QUARTER: Final = settings(max_examples=settings().max_examples // 4)
 """For rounds with many transactions."""
 
+PEERS: Final = pytest.mark.parametrize(
+    "has_old_peers", [False, True], ids=["batches", "old peers"]
+)
+
 Wish = tuple[str, int, int]
 
 
@@ -119,25 +124,33 @@ def check_legs(settled: Settled) -> None:
         assert places == sorted(places)
 
 
+@PEERS
 @given(WISHES, NETWORKS)
 def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
-    wishes: Sequence[Wish], network: tuple[int, float, float]
+    has_old_peers: bool, wishes: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
     shards = fresh()
     seed, lost, repeated = network
     candidates = signed(shards, wishes)
-    settled = shards.run(*candidates, random=Random(seed), lost=lost, repeated=repeated)
+    settled = shards.run(
+        *candidates, random=Random(seed), lost=lost, repeated=repeated, has_old_peers=has_old_peers
+    )
     check_legs(settled)
     done = dict.fromkeys((wallet.recipient for wallet in WALLETS), 0)
     for candidate in candidates:
         done[candidate.transaction.sender] += len(settled.places(candidate.transaction))
     assert {who: shards.nonce(who) for who in done} == done
+    assert sum(done.values()) == len(candidates), "without a time limit, none is left"
     assert settled.invalid == []
 
 
+@PEERS
 @given(WISHES, NETWORKS, st.integers(0, 4_000))
 def test_no_transaction_is_half_done_when_a_lane_runs_out_of_time(
-    wishes: Sequence[Wish], network: tuple[int, float, float], deadline_ms: int
+    has_old_peers: bool,
+    wishes: Sequence[Wish],
+    network: tuple[int, float, float],
+    deadline_ms: int,
 ) -> None:
     shards = fresh()
     seed, lost, repeated = network
@@ -148,34 +161,43 @@ def test_no_transaction_is_half_done_when_a_lane_runs_out_of_time(
         lost=lost,
         repeated=repeated,
         deadline_ms=deadline_ms,
+        has_old_peers=has_old_peers,
     )
     check_legs(settled)
     left = [each for each in candidates if not settled.places(each.transaction)]
-    again = shards.run(*left)
+    again = shards.run(*left, has_old_peers=has_old_peers)
     check_legs(again)
     assert again.invalid == settled.invalid == []
 
 
+@PEERS
 @QUARTER
 @given(st.integers(0, 2**32), st.sampled_from([0.0, 0.3]))
-def test_a_hot_contract_serves_all_callers_in_one_epoch(seed: int, repeated: float) -> None:
+def test_a_hot_contract_serves_all_callers_in_one_epoch(
+    has_old_peers: bool, seed: int, repeated: float
+) -> None:
     shards = fresh()
     hot = contract_at(2, 2)
     calls = [sign(wallet, nonce, hot) for wallet in WALLETS for nonce in (0, 1)]
-    settled = shards.run(*calls, random=Random(seed), repeated=repeated)
+    settled = shards.run(
+        *calls, random=Random(seed), repeated=repeated, has_old_peers=has_old_peers
+    )
     receipts = [settled.done(call).receipt for call in calls]
     assert [receipt.status for receipt in receipts] == [1] * len(calls)
     assert shards.slot(hot, 0) == len(calls)
     assert shards.balance(hot) == ETHER - 5 * len(calls)
 
 
+@PEERS
 @QUARTER
 @given(st.integers(0, 2**32))
-def test_without_losses_every_transaction_is_executed_in_one_epoch(seed: int) -> None:
+def test_without_losses_every_transaction_is_executed_in_one_epoch(
+    has_old_peers: bool, seed: int
+) -> None:
     """Calls in a circle: each one pays a sender whose own call is in progress."""
     shards = fresh()
     calls = [sign(WALLETS[index], 0, contract_at((index + 1) % 4, 2)) for index in range(8)]
-    settled = shards.run(*calls, random=Random(seed))
+    settled = shards.run(*calls, random=Random(seed), has_old_peers=has_old_peers)
     used = {call.sender: settled.done(call).receipt.gas_used for call in calls}
     paid = [WALLETS[3 * ((index + 1) % 4) % 8].recipient for index in range(8)]
     for wallet in WALLETS:
