@@ -185,9 +185,8 @@ class Batcher:
             task, submission, sender = batch.members[0]
             if sender not in batch.held_back:
                 has_missed = task.misses > 0
-                decision = self._decider.decide(
-                    task, agent.ticket, loan, is_first=not batch.executed
-                )
+                is_first = not (batch.executed or batch.held_back)
+                decision = self._decider.decide(task, agent.ticket, loan, is_first=is_first)
                 if decision is Decision.WAITS:
                     return False
                 if decision is Decision.EXECUTED:

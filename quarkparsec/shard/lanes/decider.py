@@ -126,7 +126,7 @@ class Decider:
         self._take_number: Final = take_number
 
     def decide(self, task: Task, ticket: int, loan: Loan, *, is_first: bool) -> Decision:
-        """Execute a transaction under its batch's ticket. `is_first`: whether the batch has executed nothing yet."""
+        """Execute a transaction under its batch's ticket. `is_first`: whether it is the batch's first one."""
         transaction, frame_key = task.transaction, task.submitted.frame_key
         key = self._draft.true_key(transaction, frame_key)
         if key != frame_key:
@@ -145,9 +145,10 @@ class Decider:
         if isinstance(outcome, Done) and not lacking:
             return self._judge(task, ticket, loan, outcome)
         self._draft.journal.rollback(0)
-        # Callers of a popular contract change what the next one needs. They mustn't pay for one another.
-        if is_first or not task.misses:
-            task.misses += 1
+        # Callers of a popular contract change what the next one needs. They mustn't pay for one another, neither
+        # in this epoch nor in each one that they wait.
+        task.misses += is_first or not task.misses
+        if is_first or not task.abandoned_gas:
             task.abandoned_gas += outcome.gas_used
         task.need(loan.used() + lacking)
         return self._after_miss(task, lacking)
