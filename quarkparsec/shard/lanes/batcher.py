@@ -161,11 +161,13 @@ class Batcher:
     def _gather(self, ticket: int) -> tuple[deque[_Member], Wanted]:
         members, wanted = deque[_Member](), Wanted(self._lane_router)
         held_back: set[tuple[ShardId, Recipient]] = set()
+        # The submission that arrives first mustn't fill the block, so each gets half of what is left.
+        shares = dict.fromkeys(self._open, self._draft.gas_left // 2)
         for member in self._waiting:
             task = member.task
             if len(members) == self._size or wanted.is_full:
                 break
-            if member.sender in held_back:
+            if member.sender in held_back or shares[member.submission] < 0:
                 continue
             is_blocked = (
                 task.accessed and self._locks.foresee(ticket, task.accessed) is Verdict.RETRY
@@ -174,6 +176,7 @@ class Batcher:
                 held_back.add(member.sender)
             else:
                 members.append(member)
+                shares[member.submission] -= task.submitted.gas_limit
         for member in members:
             wanted.suggest(self._hints.of(member.task.transaction))
         return members, wanted

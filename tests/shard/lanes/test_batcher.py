@@ -27,6 +27,7 @@ from tests.shard.neighbours import (
     Neighbours,
     Settled,
     contract_at,
+    home_of,
     number_of,
     sign,
 )
@@ -247,3 +248,17 @@ def test_none_of_them_is_given_up_while_they_wait_for_many_epochs(
     shards, sent = appending(executing, 50 // len(executing))
     assert statuses(shards, sent, deadline_ms=60, delay_ms=2) == [1] * len(sent)
     assert shards.epoch > ABANDONED_RUNS_MAX
+
+
+# --- turns
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_the_senders_of_all_shards_get_a_turn_in_a_full_block(seed: int) -> None:
+    """Each shard alone could fill the block, because every call uses all its gas."""
+    shards = crowded({TOKEN: b"\xfe"})
+    sent = [sign(wallet, 0, TOKEN) for shard in (0, 1, 3) for wallet in CROWD[SHARDS[shard]]]
+    block = shards.run(*sent, random=Random(seed)).block(2)
+    turns = Counter(home_of(entry.sender) for entry in block.entries)
+    assert turns.total() == 30
+    assert turns.keys() == {0, 1, 3}
