@@ -28,8 +28,6 @@ from tests.simulation.world import Machines, World
 FIRST_SEED = 177
 """The first seed to try. It finds a suitable run at once, unless the simulator has changed."""
 
-EARLY_MS = 1_000
-"""When the run has made some blocks, but not all."""
 
 FORGOTTEN = 3
 """The states up to this epoch can't be read any more."""
@@ -115,10 +113,13 @@ class _Run(World):
 
     early: dict[ShardId, MemoryStore]
 
-    def copy_early(self) -> None:
-        self.early = {
-            shard_id: process.disk.snapshot() for shard_id, process in self.shards.items()
-        }
+    def _next(self) -> None:
+        """Copy each shard's disk as soon as it has a block."""
+        super()._next()
+        for shard_id in self.shards.keys() - self.early.keys():
+            disk = self.shards[shard_id].disk
+            if any(epoch_of(key, HEADER) for key, _ in rows(disk, HEADER)):
+                self.early[shard_id] = disk.snapshot()
 
 
 @cache
@@ -127,9 +128,9 @@ def _quiet_run() -> _Run:
     for seed in count(FIRST_SEED):
         world = _Run(seed, Machines(), Faults(), draw_traffic(Random(seed)))
         if world.genesis.shard_count == 2:
-            world.watch(EARLY_MS, world.copy_early)
+            world.early = {}
             world.run()
-            if world.now_ms > EARLY_MS and _is_telling(books_of(world)):
+            if _is_telling(books_of(world)):
                 return world
     raise AssertionError("there is always one more seed")
 
