@@ -72,6 +72,8 @@ class Journal(VisibleAccounts):
         """If somebody sets it: the pairs of words that are hashed, by their hashes (calls/prediction.py)."""
         self.newborn: list[Entry] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
+        self._new_codes: list[Hash32] = []
+        """What this transaction has added to `codes`. A replay never sees those of an abandoned run."""
 
     # --- one transaction
 
@@ -91,6 +93,7 @@ class Journal(VisibleAccounts):
         for entry in self.newborn:
             entry.created = False
         self.newborn.clear()
+        self._new_codes.clear()
         self.undo.clear()
         self.warm.clear()
         self.transient.clear()
@@ -118,6 +121,8 @@ class Journal(VisibleAccounts):
     def rollback(self, checkpoint: int) -> None:
         """Undo every change since `checkpoint`."""
         undo = self.undo
+        while not checkpoint and self._new_codes:
+            del self.codes[self._new_codes.pop()]
         while len(undo) > checkpoint:
             what, where, old = undo.pop()
             if isinstance(what, dict):
@@ -233,8 +238,9 @@ class Journal(VisibleAccounts):
         entry = self._written(recipient)
         self.undo.append((entry, "code_hash", entry.code_hash))
         entry.code_hash = keccak(code)
-        if code:
+        if code and entry.code_hash not in self.codes:
             self.codes[entry.code_hash] = code
+            self._new_codes.append(entry.code_hash)
 
     def assume_code(self, recipient: Recipient, code: bytes) -> None:
         """Take this code for the one that the account had when the epoch began."""

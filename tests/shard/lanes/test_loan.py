@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.chain.creation import create2_address
+from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.shard.lanes.hints import HINT_NEEDS_MAX, Hints
@@ -28,10 +28,18 @@ from tests.shard.neighbours import (
     SHARDS,
     Neighbours,
     contract_at,
+    home_of,
     salt_for_home,
     sign,
 )
-from tests.shard.programs import COUNTER, CREATE2_DEPLOYER, SELF_DESTRUCTING, calling, paying
+from tests.shard.programs import (
+    COUNTER,
+    CREATE2_DEPLOYER,
+    SELF_DESTRUCTING,
+    calling,
+    creating,
+    paying,
+)
 
 ALICE, BOB, _ = PEOPLE[0]
 DORA, EVE = PEOPLE[1][0], PEOPLE[2][0]
@@ -161,3 +169,11 @@ def test_a_row_that_the_loan_has_is_credited_at_once_and_any_other_at_the_end() 
     row = balance_of(AT, DORA.recipient)
     in_one_batch(market.shards, write(row.account, b"".join(row)), *sent)
     assert [market.balance(each) for each in (ALICE, DORA, EVE)] == [79, 14, 7]
+
+
+def test_a_code_that_only_an_abandoned_run_has_deployed_is_still_borrowed() -> None:
+    factories = (contract_at(0, number) for number in range(2, 99))
+    factory = next(each for each in factories if home_of(create_address(each, 1)) == 3)
+    codes = {NEAR: calling(FAR), FAR: COUNTER, factory: creating(deploying(COUNTER))}
+    settled = Neighbours(codes).run(sign(ALICE, 0, factory), sign(BOB, 0, NEAR), present=(0, 1, 2))
+    assert [copy.code for call in settled.calls for copy in call.borrowed] == [COUNTER]
