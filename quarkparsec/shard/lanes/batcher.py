@@ -25,7 +25,7 @@ from quarkparsec.broker.broker import OVERDUE_TICKET_MS, Broker
 from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.shard.lanes.decider import Decider, Decision, Task
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.hints import HINT_NEEDS_MAX, Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.loan import Loan, Wanted
 from quarkparsec.types import Recipient, ShardId
@@ -96,6 +96,7 @@ class Batcher:
         self._batch: _Batch | None = None
         self._size = BATCH_MAX
         self._overdue: Task | None = None
+        self._last_missed: Task | None = None
 
     def wake_ms(self, now_ms: int) -> int | None:
         """When transactions that wait for other tickets have to be dismissed."""
@@ -179,6 +180,8 @@ class Batcher:
                 shares[member.submission] -= task.submitted.gas_limit
         for member in members:
             wanted.suggest(self._hints.of(member.task.transaction))
+        if self._last_missed is not None:  # the others are often like it
+            wanted.suggest(self._last_missed.known_needs()[:HINT_NEEDS_MAX])
         return members, wanted
 
     def _run(self, batch: _Batch, agent: Agent) -> bool:
@@ -198,7 +201,9 @@ class Batcher:
                         submission.commits.append(agent)
                 else:
                     batch.held_back.add(sender)
-                    batch.missed_again += has_missed and decision is Decision.MISSED
+                    if decision is Decision.MISSED:
+                        batch.missed_again += has_missed
+                        self._last_missed = task
                     self._draft.tickets.retries += decision is not Decision.REFUSED
             batch.members.popleft()
         return True

@@ -78,16 +78,16 @@ class Task:
             self.places[need.recipient] = need.shard_key
             self.needs[need.key] = max(need.lock_type, self.needs.get(need.key, need.lock_type))
 
+    def known_needs(self) -> Needs:
+        places, locks = self.places, self.needs.items()
+        return tuple(
+            [Need(key, places[Recipient(key[:RECIPIENT_BYTES])], it) for key, it in locks]
+        )
+
     def refuse(self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None) -> None:
         """This block won't include it. Its pool keeps what its runs have found."""
-        found = self.needs.items() if self.misses else ()
-        needs = [
-            Need(each, self.places[Recipient(each[:RECIPIENT_BYTES])], lock)
-            for each, lock in found
-        ]
-        self.refusal = NotExecuted(
-            self.index, obstacle, self.abandoned_gas, tuple(needs), reason, key
-        )
+        needs = self.known_needs() if self.misses else ()
+        self.refusal = NotExecuted(self.index, obstacle, self.abandoned_gas, needs, reason, key)
 
 
 class Decision(Enum):

@@ -159,6 +159,13 @@ def test_two_hundred_transactions_take_as_many_messages_as_ten(home: int, seed: 
     assert counts[0][lanes.CommitTicket] == 1 + home
 
 
+def test_calls_of_a_contract_that_was_never_seen_share_what_they_find() -> None:
+    shards = crowded({EXCHANGE: calling(TOKEN), TOKEN: COUNTER})
+    settled = shards.run(*calls_of(CROWD[SHARDS[0]], 200, EXCHANGE, 73_000))
+    assert shards.slot(TOKEN, 0) == 200
+    assert len(said(settled, lanes.CommitTicket)) <= 8
+
+
 def test_a_batch_has_a_limit() -> None:
     shards = crowded({TOKEN: b"\0"})
     settled = shards.run(*calls_of(CROWD[SHARDS[1]], BATCH_MAX + 5, TOKEN, 30_000))
