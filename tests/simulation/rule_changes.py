@@ -10,6 +10,7 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Rejected
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.root.store import term_batch
+from quarkparsec.types import RECIPIENT_BYTES
 from tests.simulation.scenery import GAS_LIMIT
 
 CHANGES = 3
@@ -46,11 +47,16 @@ class RuleChanger:
 
     @property
     def _contracts(self):
-        """The last ones that transactions have created. Most live away from their homes."""
-        roots = self._world.checker.roots
-        return [
-            one.recipient for root in roots for each in root.summaries for one in each.created
-        ][-3:]
+        """The last ones that transactions have created. Most live away from their homes.
+
+        Not those whose balance a ledger is asked to record, in the last word of a call: the coinbase gets its tips at
+        the end of an epoch, and on a plain chain after each transaction.
+        """
+        world = self._world
+        watched = {each.data[-RECIPIENT_BYTES:] for each in world.clients.transactions}
+        summaries = [each for root in world.checker.roots for each in root.summaries]
+        created = [one.recipient for each in summaries for one in each.created]
+        return [each for each in created if each not in watched][-3:]
 
     def _ask(self):
         world = self._world
