@@ -89,6 +89,8 @@ class Upgrade:
         self.blocks = []
         self.mixtures = set()
         """Each has the release of the leading master, and the kind and release of another process."""
+        self.crossings = set()
+        """Each has the releases that led the shard of a call's sender, and the shard that executed it."""
 
     def replace(self, name):
         self.load.rpc = JsonRpc(self._cluster.urls[name == "gateway-0"])
@@ -108,6 +110,26 @@ class Upgrade:
             return is_done()
 
         return wait_for(work, f"the upgrade is stuck at {self.releases}", PAUSE_S)
+
+    def call_between_releases(self):
+        """If slaves of both releases lead, call contracts between all shards. Each call writes in two of them."""
+        leaders = self._leaders()
+        releases = [self.releases[slave] for slave, _ in leaders]
+        if len(set(releases)) == 1:
+            return
+        calls = self.load.call_across(len(leaders))
+        self.receipts += self.load.settle()
+        for each, (home, there) in calls.items():
+            assert ask(self.load.rpc, "eth_getTransactionReceipt", each)["status"] == "0x1"
+            legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
+            kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
+            assert kinds == {home: "writeSet", there: "call"}
+        if self._leaders() == leaders:
+            self.crossings |= {(releases[home], releases[there]) for home, there in calls.values()}
+
+    def _leaders(self):
+        shards = ask(self.load.rpc, "qp_getCluster")["shards"]
+        return [(shard["slave"], shard["term"]) for shard in shards]
 
     def read_blocks(self):
         """Ask an old gateway, as long as there is one."""
@@ -204,6 +226,8 @@ def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
     for name in first:
         upgrade.replace(name)
         upgrade.check_that_rules_cant_change()
+        upgrade.call_between_releases()
+    assert seed or upgrade.crossings >= {(OLD, RELEASE), (RELEASE, OLD)}
     wanted = {(a, kind, b) for a, b in ((OLD, RELEASE), (RELEASE, OLD)) for kind in KINDS}
     assert seed or wanted - upgrade.mixtures <= {(RELEASE, "master", OLD)}
     assert switches(cluster) == []

@@ -6,6 +6,7 @@ several transactions under way at once. The chain must fund the first account of
 
 import random
 from functools import partial
+from itertools import permutations
 
 import rlp
 from benchmarks.workloads import exchange
@@ -134,6 +135,19 @@ class Load:
         kinds |= {self._delegation: 2 if delegations else 0}
         drawn = self._dice.choices(list(kinds), list(kinds.values()), k=count)
         self._send([kind(self._dice.choice(self._senders)) for kind in drawn])
+
+    def call_across(self, shard_count):
+        """From each shard, call the relay of each other one, which calls the sender's. Doesn't wait.
+
+        Returns each call's hash, with the shards of its sender and of the first relay.
+        """
+        pairs = list(permutations(range(shard_count), 2))
+        raws = [
+            self._sign(self._users[a], self._relays[b], self._relays[a].rjust(32, b"\0"), 400_000)
+            for a, b in pairs
+        ]
+        self._send(raws)
+        return dict(zip(map(_hash, raws), pairs, strict=True))
 
     def interleave_swaps(self):
         """Let every sender swap, until a block lists the swaps of several shards in turn. Returns that block."""
