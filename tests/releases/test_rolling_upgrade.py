@@ -89,8 +89,6 @@ class Upgrade:
         self.blocks = []
         self.mixtures = set()
         """Each has the release of the leading master, and the kind and release of another process."""
-        self.crossings = set()
-        """Each has the releases that led the shard of a call's sender, and the shard that executed it."""
 
     def replace(self, name):
         self.load.rpc = JsonRpc(self._cluster.urls[name == "gateway-0"])
@@ -112,11 +110,10 @@ class Upgrade:
         return wait_for(work, f"the upgrade is stuck at {self.releases}", PAUSE_S)
 
     def call_between_releases(self):
-        """If slaves of both releases lead, call contracts between all shards. Each call writes in two of them."""
+        """Call contracts from each shard in each other one. Returns whether both releases have led meanwhile."""
         leaders = self._leaders()
-        releases = [self.releases[slave] for slave, _ in leaders]
-        if len(set(releases)) == 1:
-            return
+        if {self.releases[slave] for slave, _ in leaders} != {OLD, RELEASE}:
+            return False
         calls = self.load.call_across(len(leaders))
         self.receipts += self.load.settle()
         for each, (home, there) in calls.items():
@@ -124,8 +121,7 @@ class Upgrade:
             legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
             kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
             assert kinds == {home: "writeSet", there: "call"}
-        if self._leaders() == leaders:
-            self.crossings |= {(releases[home], releases[there]) for home, there in calls.values()}
+        return self._leaders() == leaders
 
     def _leaders(self):
         shards = ask(self.load.rpc, "qp_getCluster")["shards"]
@@ -227,7 +223,8 @@ def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
         upgrade.replace(name)
         upgrade.check_that_rules_cant_change()
         upgrade.call_between_releases()
-    assert seed or upgrade.crossings >= {(OLD, RELEASE), (RELEASE, OLD)}
+    if not seed:  # a slave that was restarted leads again only after a while
+        upgrade.work_until(upgrade.call_between_releases)
     wanted = {(a, kind, b) for a, b in ((OLD, RELEASE), (RELEASE, OLD)) for kind in KINDS}
     assert seed or wanted - upgrade.mixtures <= {(RELEASE, "master", OLD)}
     assert switches(cluster) == []
