@@ -30,6 +30,15 @@ JUMBLED: Final = Faults(repetition=0.5, delay_ms_max=300)
 REPEATED: Final = Faults(repetition=0.9, delay_ms_max=60)
 """For bugs that need an old message after a newer one, within a lane."""
 
+LOSSY: Final = Faults(loss=0.1, repetition=0.5, delay_ms_max=20)
+"""For bugs that need a lane to end while a message is missing."""
+
+STRAGGLING: Final = Faults(repetition=0.5, delay_ms_max=300, late=0.2)
+"""For bugs that need a message of an earlier round in the middle of a lane."""
+
+CALM: Final = Faults(delay_ms_max=20)
+"""For bugs that need lanes with many batches, and no fault."""
+
 LATE: Final = Faults(repetition=0.5, delay_ms_max=20, late=0.2, crash=0.005, power_cut=0.5)
 """For bugs that need a fault in the middle of a lane."""
 
@@ -45,20 +54,33 @@ class Planted(NamedTuple):
     splits: Splits = NO_SPLITS
 
 
+_CONTENDED: Final = (
+    "always waits",
+    "commits without locks",
+    "grants every lock",
+    "tells readers no position",
+)
+"""Bugs that need the batches of several shards to meet."""
+
 _FAULTS: Final = {
     "accepts old credits": REPEATED,
     "wounds prepared tickets": LATE,
     "commits twice": JUMBLED,
-    "forgets answers": JUMBLED,
+    "executes repeated submissions": LOSSY,
+    "answers before commits arrive": LOSSY,
+    **dict.fromkeys(_CONTENDED, CALM),
     "never asks again": JUMBLED,
 }
 
 _ONLY: Final = {
     "accepts old credits": ("create", "fund", "near", "far"),
     "wounds prepared tickets": ("spawn", "deploy"),
-    "always waits": ("relay",),
-    "returns only the leader's writes": ("relay",),
-    "shares stale copies": ("relay",),
+    **dict.fromkeys(_CONTENDED, ("relay",)),
+    "executes repeated submissions": ("call",),
+    "answers before commits arrive": ("call",),
+    "commits runs on stale copies": ("save", "relay"),
+    "returns only the first writes": ("relay",),
+    "doesn't update the loan": ("relay",),
     "gives stand-ins the home key": ("create", "relay"),
     "prepares too early": ("call", "spawn"),
     "ignores wounds": ("call", "spawn"),
@@ -84,7 +106,9 @@ PLANTED: Final[dict[str, Planted]] = {
     "accepts old welcomes": Planted(
         Machines(shard=machines.AcceptsOldWelcomes), HARSH, only=("near",)
     ),
-    "accepts other rounds": Planted(Machines(shard=machines.AcceptsOtherRounds)),
+    "accepts other rounds": Planted(
+        Machines(shard=machines.AcceptsOtherRounds), STRAGGLING, only=("far",)
+    ),
     "loses money": Planted(Machines(shard=machines.LosesMoney)),
     **{
         name: Planted(Machines(), _FAULTS.get(name), patch, _ONLY.get(name, ()))
@@ -106,26 +130,30 @@ FOUND_BY: Final = {
     "skips replay": 16,
     "forgets positions": 4,
     "accepts old welcomes": 8,
-    "accepts other rounds": 58,
-    "always waits": 3,
-    "returns only the leader's writes": 8,
-    "shares stale copies": 3,
-    "commits without locks": 119,
-    "knows contracts too early": 18,
+    "accepts other rounds": 3,
+    "returns only the first writes": 8,
+    "doesn't update the loan": 3,
+    "commits without locks": 90,
+    "knows contracts too early": 22,
     "prepares too early": 40,
-    "ignores wounds": 9,
-    "reuses ticket numbers": 64,
-    "drops old destinations": 9,
-    "debits twice": 18,
+    "ignores wounds": 11,
+    "reuses ticket numbers": 100,
+    "drops old destinations": 27,
+    "debits twice": 25,
     "accepts old answers": 25,
-    "accepts old credits": 414,
-    "accepts everything": 9,
-    "ignores missed blocks": 58,
+    "accepts old credits": 145,
+    "accepts everything": 27,
+    "ignores missed blocks": 75,
     "remembers late answers": 4,
-    "continues alone": 9,
+    "continues alone": 12,
     "hides its sweep": 4,
     "shows foreign money": 12,
     "hides the cursor": 4,
-    "forgets its place": 8,
+    "forgets its place": 11,
+    "commits before persisting": 1,
+    "doesn't judge": 5,
+    "answers before commits arrive": 1,
+    "executes repeated submissions": 7,
+    "tells readers no position": 68,
 }
 """The first seed to try for bugs that few seeds find."""

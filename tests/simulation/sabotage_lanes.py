@@ -8,28 +8,30 @@ from typing import Any, Final, NamedTuple
 import pytest
 from msgspec.structs import replace
 
-from quarkparsec.broker import agent as agents
-from quarkparsec.broker.agent import Agent
+from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.broker.ticket_states import Granted, Reply, TicketState
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.root.store import RootStore
 from quarkparsec.runners.outcome import Done, NeedKeys
 from quarkparsec.shard.lanes import decider as deciders
+from quarkparsec.shard.lanes import loan as loans
 from quarkparsec.shard.lanes import participant as participants
-from quarkparsec.shard.lanes.decider import Decider
+from quarkparsec.shard.lanes.batcher import Batcher
+from quarkparsec.shard.lanes.decider import Decider, Decision
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.groups import Loan
 from quarkparsec.shard.lanes.legs import apply_write_set, run_call
+from quarkparsec.shard.lanes.loan import Loan, Wanted
 from quarkparsec.shard.lanes.participant import Participant, copies
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.account import Account
 from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import LockType, Recipient, ShardId, home_key
+from quarkparsec.state.missing import Missing
+from quarkparsec.types import LockType, Recipient, ShardId, Slot, home_key
 from quarkparsec.wire import lanes
-from quarkparsec.wire.borrowing import EntryCopy, Need
+from quarkparsec.wire.borrowing import EntryCopy, Need, is_slot
 from quarkparsec.wire.lanes import Outgoing
 
 
@@ -55,11 +57,9 @@ def _doesnt_judge(*_: object) -> tuple[Verdict, tuple[Reply, ...]]:
     return Verdict.PROCEED, ()
 
 
-def _always_waits(
-    self: LockTable, ticket: int, accessed: Any
-) -> tuple[Verdict, tuple[Reply, ...]]:
-    free = not list(self._holders_against(ticket, accessed))
-    return (Verdict.PROCEED if free else Verdict.WAIT), ()
+def _always_waits(self: LockTable, ticket: int, accessed: Any) -> Verdict:
+    is_free = not list(self._holders_against(ticket, accessed))
+    return Verdict.PROCEED if is_free else Verdict.WAIT
 
 
 def _forgets_positions(
@@ -89,7 +89,8 @@ def _commits_twice(
 
 def _loses_writes(self: Participant, source: ShardId, item: lanes.TicketCommand) -> list[Outgoing]:
     if isinstance(item, lanes.CommitTicket):
-        item = replace(item, returned=item.returned[1:])
+        members = [replace(each, returned=each.returned[1:]) for each in item.by_members]
+        item = replace(item, by_members=tuple(members))
     return _HEAR_AGENT(self, source, item)
 
 
@@ -101,14 +102,43 @@ def _lends_stale_copies(lender: Journal, needs: lanes.Needs) -> Iterator[EntryCo
         yield lent.setdefault((copy.recipient, *slots), copy)
 
 
-def _locks_only_for_reading(known: dict[bytes, Need], need: Need) -> None:
-    _ADD(known, replace(need, lock_type=LockType.READ))
+def _locks_only_for_reading(self: Wanted, key: bytes, _: LockType) -> None:
+    _LOCK(self, key, LockType.READ)
 
 
-def _returns_only_the_leaders_writes(
-    self: Loan, _: int, __: int, returned: tuple[EntryCopy, ...]
-) -> None:
-    self.take_back(returned)
+def _returns_only_the_first_writes(self: Loan, *arguments: Any) -> None:
+    """Gives each lender back only what one transaction of the batch has changed."""
+    _SETTLE(self, *arguments)
+    for writes in self.writes.values():
+        del writes[1:]
+
+
+def _leaves_words_out_of_legs(self: Loan, recipient: Recipient, slot: Slot) -> int | None:
+    """Gives a word without noting that the transaction has taken it."""
+    return self._lent[recipient].words.get(slot)
+
+
+def _commits_runs_on_stale_copies(self: Decider, *arguments: Any) -> Any:
+    """Doesn't note the words that a run has taken from stale copies, so that run counts."""
+    missing = self._draft.journal.missing
+
+    def note(*needs: Need) -> None:
+        if not all(is_slot(need.key) for need in needs):
+            Missing.note(missing, *[need for need in needs if not is_slot(need.key)])
+
+    missing.note = note  # type: ignore[method-assign]
+    try:
+        return _RUN(self, *arguments)
+    finally:
+        del missing.note
+
+
+def _tells_readers_no_position(self: Agent, *arguments: Any) -> list[Outgoing]:
+    """Tells the batch's last position only to the lenders that get something back."""
+    for shard, commit in _COMMIT(self, *arguments):
+        if not any(each.returned for each in commit.by_members):
+            self._awaited[shard] = replace(commit, position=0, by_members=())
+    return self.repeat(self.said_ms)
 
 
 def _needs_no_locks(*_: object) -> tuple[Need, ...]:
@@ -168,11 +198,20 @@ def _omits_legs(draft: BlockDraft, leg: WriteSet) -> None:
     draft.ticket_legs.pop()
 
 
-def _forgets_answers(self: Decider, source: ShardId, _: Any, answer: Any) -> list[Outgoing]:
-    return [(source, answer)]
+def _executes_repeated_submissions(
+    self: Batcher, source: ShardId, item: lanes.Submit
+) -> list[Outgoing]:
+    self._answers.pop((source, item.number), None)
+    return _HEAR_SUBMISSION(self, source, item)
 
 
-def _never_rolls_back(self: Decider, *arguments: Any) -> list[Outgoing]:
+def _answers_before_commits_arrive(self: Batcher) -> list[Outgoing]:
+    for submission in self._open:
+        submission.commits.clear()
+    return _ANSWER(self)
+
+
+def _never_rolls_back(self: Decider, *arguments: Any) -> Decision:
     """Doesn't roll back a run that isn't committed."""
     journal = self._draft.journal
     rollback, journal.rollback = journal.rollback, _never  # type: ignore[method-assign]
@@ -187,19 +226,22 @@ def _asks_no_homes(*arguments: Any) -> Any:
     outcome = _RUN_CALL(*arguments)
     if not isinstance(outcome, NeedKeys):
         return outcome
+    unasked = {need.recipient for need in outcome.needs}
+    if any(need.key not in unasked for need in outcome.needs):
+        return outcome
     draft, call, *rest = arguments
     free = [EntryCopy(need.recipient, b"") for need in outcome.needs]
     outcome = _RUN_CALL(draft, call._replace(borrowed=(*call.borrowed, *free)), *rest)
     if not isinstance(outcome, Done):
         return outcome
-    lent = {copy.recipient for copy in call.borrowed}
     return replace(
-        outcome, returned=tuple(each for each in outcome.returned if each.recipient in lent)
+        outcome,
+        returned=tuple(each for each in outcome.returned if each.recipient not in unasked),
     )
 
 
 def _prepares_too_early(self: Agent, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
-    self._awaited.intersection_update({source})
+    self._awaited.clear()
     return _LOCKED(self, source, item)
 
 
@@ -260,13 +302,18 @@ def _ends_without_answers(self: TransferLane) -> None:
 _HEAR_AGENT: Final = Participant.hear
 _APPLY_WRITE_SET: Final = apply_write_set
 _COPIES: Final = copies
-_ADD: Final = agents._add
+_LOCK: Final = Wanted._lock
+_SETTLE: Final = Loan.settle
+_COMMIT: Final = Agent.commit
+_HEAR_SUBMISSION: Final = Batcher.hear
+_ANSWER: Final = Batcher._answer
 _TAKE_BACK: Final = Journal.take_back
 _STAND_IN: Final = BorrowedAccounts.stand_in
+_RUN: Final = Decider._run
 _JUDGE: Final = Decider._judge
 _RUN_CALL: Final = run_call
-_LOCKING: Final = agents.AgentStage.LOCKING
-_PREPARING: Final = agents.AgentStage.PREPARING
+_LOCKING: Final = AgentStage.LOCKING
+_PREPARING: Final = AgentStage.PREPARING
 _WOUND: Final = LockTable._wound
 _LOCKED: Final = Agent._locked
 _MAKE_PLAN: Final = TransferLane._make_plan
@@ -276,26 +323,26 @@ _END_IF_TAKEN: Final = TransferLane._end_if_taken
 
 PATCHES: Final[dict[str, Patch]] = {
     "doesn't judge": Patch(LockTable, "judge", _doesnt_judge),
-    "always waits": Patch(LockTable, "judge", _always_waits),
+    "always waits": Patch(LockTable, "foresee", _always_waits),
     "forgets positions": Patch(Participant, "hear", _forgets_positions),
     "votes without a position": Patch(Participant, "hear", _votes_without_a_position),
     "commits twice": Patch(Participant, "hear", _commits_twice),
     "loses writes": Patch(Participant, "hear", _loses_writes),
     "lends stale copies": Patch(participants, "copies", _lends_stale_copies),
-    "locks only for reading": Patch(agents, "_add", _locks_only_for_reading),
-    "returns only the leader's writes": Patch(Loan, "settle", _returns_only_the_leaders_writes),
-    "shares stale copies": Patch(Loan, "take_back", _never),
-    "commits without locks": Patch(deciders, "_unlocked", _needs_no_locks),
+    "locks only for reading": Patch(Wanted, "_lock", _locks_only_for_reading),
+    "returns only the first writes": Patch(Loan, "settle", _returns_only_the_first_writes),
+    "doesn't update the loan": Patch(loans, "_take_back", _never),
+    "commits without locks": Patch(Loan, "unlocked", _needs_no_locks),
     "knows contracts too early": Patch(Journal, "take_back", _knows_contracts_too_early),
     "releases when prepared": Patch(Participant, "hear", _releases_when_prepared),
     "grants every lock": Patch(Participant, "hear", _grants_every_lock),
     "leaves no references": Patch(participants, "apply_write_set", _leaves_no_references),
     "omits legs": Patch(participants, "apply_write_set", _omits_legs),
-    "forgets answers": Patch(Decider, "_respond", _forgets_answers),
+    "executes repeated submissions": Patch(Batcher, "hear", _executes_repeated_submissions),
     "never rolls back": Patch(Decider, "_judge", _never_rolls_back),
     "asks no homes": Patch(deciders, "run_call", _asks_no_homes),
-    "prepares too early": Patch(agents.TRANSITIONS, (_LOCKING, lanes.Locked), _prepares_too_early),
-    "ignores wounds": Patch(agents.TRANSITIONS, (_PREPARING, lanes.Wounded), _ignores_wounds),
+    "prepares too early": Patch(Agent.transitions, (_LOCKING, lanes.Locked), _prepares_too_early),
+    "ignores wounds": Patch(Agent.transitions, (_PREPARING, lanes.Wounded), _ignores_wounds),
     "wounds prepared tickets": Patch(LockTable, "_wound", _wounds_prepared_tickets),
     "reuses ticket numbers": Patch(RootStore, "tickets_bound", _remembers_nothing),
     "forgets its term": Patch(RootStore, "term", _remembers_nothing),
@@ -308,4 +355,8 @@ PATCHES: Final[dict[str, Patch]] = {
     "gives stand-ins the home key": Patch(
         BorrowedAccounts, "stand_in", _gives_stand_ins_the_home_key
     ),
+    "answers before commits arrive": Patch(Batcher, "_answer", _answers_before_commits_arrive),
+    "leaves words out of legs": Patch(Loan, "word", _leaves_words_out_of_legs),
+    "commits runs on stale copies": Patch(Decider, "_run", _commits_runs_on_stale_copies),
+    "tells readers no position": Patch(Agent, "commit", _tells_readers_no_position),
 }

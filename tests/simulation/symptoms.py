@@ -12,6 +12,7 @@ STALE_COPY: Final = Symptom(r"borrowed account \w+ as it never was")
 OTHER_WRITES: Final = Symptom("returned something else than was taken back")
 OTHER_CREDITS: Final = Symptom(r"shipped other credits than shard \d+ took")
 OTHER_REPLAY: Final = Symptom(r"another block \d+ comes out of a replay")
+INCOMPLETE_LEG: Final = Symptom("a block holds a transaction that it can't hold: NeedKeys")
 GIVEN_UP: Final = Symptom("a transaction is given up that one plain EVM would run")
 LEFT_OUT: Final = Symptom("a shard that is there is left out")
 NO_LIVENESS: Final = Symptom("no liveness")
@@ -34,27 +35,27 @@ SYMPTOMS: Final = {
     "never syncs sealed blocks": Symptom("a block is committed that its shard can lose"),
     "skips replay": Symptom("a shard's last block is another"),
     "accepts old welcomes": LOST_BLOCK,
-    "accepts other rounds": Symptom("a ticket number was used twice"),
+    "accepts other rounds": OTHER_CREDITS,
     "loses money": Symptom("money is lost or made"),
     "doesn't judge": STALE_COPY,
     "always waits": LEFT_OUT,
-    "forgets positions": STALE_COPY,
+    "forgets positions": Symptom("a transaction that it can't hold: .*nonce too high"),
     "votes without a position": STALE_COPY,
     "commits twice": Symptom("aren't in their serial order"),
     "loses writes": OTHER_WRITES,
     "lends stale copies": STALE_COPY,
     "locks only for reading": GIVEN_UP,
-    "returns only the leader's writes": OTHER_WRITES,
-    "shares stale copies": STALE_COPY,
+    "returns only the first writes": OTHER_WRITES,
+    "doesn't update the loan": STALE_COPY,
     "commits without locks": STALE_COPY,
     "knows contracts too early": STALE_COPY,
     "releases when prepared": STALE_COPY,
     "grants every lock": STALE_COPY,
     "leaves no references": OTHER_REPLAY,
     "omits legs": OTHER_WRITES,
-    "forgets answers": Symptom(r"calls were executed under \d+ tickets"),
+    "executes repeated submissions": OTHER_WRITES,
     "never rolls back": OTHER_REPLAY,
-    "asks no homes": Symptom("a block holds a transaction that it can't hold: NeedKeys"),
+    "asks no homes": INCOMPLETE_LEG,
     "prepares too early": GIVEN_UP,
     "ignores wounds": LEFT_OUT,
     "wounds prepared tickets": LEFT_OUT,
@@ -67,6 +68,10 @@ SYMPTOMS: Final = {
     "accepts everything": MISPLACED_CREDIT,
     "ends without answers": OTHER_CREDITS,
     "gives stand-ins the home key": GIVEN_UP,
+    "answers before commits arrive": OTHER_WRITES,
+    "leaves words out of legs": INCOMPLETE_LEG,
+    "commits runs on stale copies": INCOMPLETE_LEG,
+    "tells readers no position": STALE_COPY,
     "never asks again": Symptom("a committed transaction is unknown"),
     "counts every answer": Symptom("a committed transaction is unknown"),
     "ignores missed blocks": Symptom("a gateway looks for a contract where it isn't"),
