@@ -37,7 +37,7 @@ LATE: Final = Faults(late=0.9)
 """For bugs that need an old transaction of the log."""
 
 
-REMOTE: Final = Faults(loss=0.1, delay_ms_max=100, crash=0.002, slow_disk_ms_max=1_000)
+REMOTE: Final = Faults(loss=0.2, delay_ms_max=20, crash=0.01, power_cut=1.0, disk_ms_max=100)
 """For bugs that need a replica that lags behind."""
 
 
@@ -109,7 +109,7 @@ PLANTED: Final = {
         3, (Patch(EtcdLog, "begin", _begins_whatever_there_is),), LATE
     ),
     "a replica without the last block is appointed": Planted(
-        143,
+        6,
         (Patch(master, "next_leader", _anybody), Patch(root_machine, "has_block", _always)),
         REMOTE,
     ),
