@@ -109,6 +109,24 @@ class Upgrade:
 
         return wait_for(work, f"the upgrade is stuck at {self.releases}", PAUSE_S)
 
+    def call_between_releases(self):
+        """Call contracts from each shard in each other one. Returns whether both releases have led meanwhile."""
+        leaders = self._leaders()
+        if {self.releases[slave] for slave, _ in leaders} != {OLD, RELEASE}:
+            return False
+        calls = self.load.call_across(len(leaders))
+        self.receipts += self.load.settle()
+        for each, (home, there) in calls.items():
+            assert ask(self.load.rpc, "eth_getTransactionReceipt", each)["status"] == "0x1"
+            legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
+            kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
+            assert kinds == {home: "writeSet", there: "call"}
+        return self._leaders() == leaders
+
+    def _leaders(self):
+        shards = ask(self.load.rpc, "qp_getCluster")["shards"]
+        return [(shard["slave"], shard["term"]) for shard in shards]
+
     def read_blocks(self):
         """Ask an old gateway, as long as there is one."""
         number = next(iter(self._gateways(OLD)), 0)
@@ -204,6 +222,9 @@ def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
     for name in first:
         upgrade.replace(name)
         upgrade.check_that_rules_cant_change()
+        upgrade.call_between_releases()
+    if not seed:  # a slave that was restarted leads again only after a while
+        upgrade.work_until(upgrade.call_between_releases)
     wanted = {(a, kind, b) for a, b in ((OLD, RELEASE), (RELEASE, OLD)) for kind in KINDS}
     assert seed or wanted - upgrade.mixtures <= {(RELEASE, "master", OLD)}
     assert switches(cluster) == []
