@@ -9,6 +9,7 @@ because that follows from the logs.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 from itertools import accumulate
 
 from msgspec import Struct
@@ -84,7 +85,17 @@ def in_one_block(receipts: Sequence[Receipt]) -> list[bytes]:
     ]
 
 
+class BlockLogs(tuple[Log, ...]):
+    """The logs of a receipt in a new block. Two tries and the database need their encoding, so it is kept."""
+
+    @cached_property
+    def encoded(self) -> bytes:
+        return _encode_logs(tuple(self))
+
+
 def _encode_logs(logs: tuple[Log, ...]) -> bytes:
+    if isinstance(logs, BlockLogs):
+        return logs.encoded
     return rlp.wrap_list(b"".join(map(Log.encode, logs)))
 
 

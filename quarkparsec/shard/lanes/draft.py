@@ -17,7 +17,7 @@ from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.receipt import BlockLogs, Receipt
 from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
@@ -169,7 +169,7 @@ class BlockDraft:
             status=done.status,
             cumulative_gas_used=Gas(self.gas_used),
             bloom=bloom(done.logs) if done.logs else EMPTY_BLOOM,
-            logs=done.logs,
+            logs=BlockLogs(done.logs) if done.logs else (),
             gas_used=done.gas_used,
             effective_gas_price=effective_gas_price(transaction, self.context.base_fee),
             contract=done.contract,
