@@ -23,6 +23,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
@@ -65,6 +66,10 @@ _SUPERSEDED: Final = "nonce too low: another transaction with the same nonce was
 
 def _always(_: Transaction) -> bool:
     return True
+
+
+_LAST: Final = 2**62
+"""More than any number of arrivals."""
 
 
 class Capacity(NamedTuple):
@@ -151,7 +156,8 @@ class Pool:
         """At most `count_max` pending transactions, in the order in which a block should try them.
 
         The highest effective tip comes first, then the earliest arrival; each sender's transactions are in nonce
-        order. Each kind has its own maximum, so many slow transactions can't keep payments out.
+        order. Each kind has its own maximum, so many slow transactions can't keep payments out. Nor can a
+        flood of calls keep out those of other contracts: once it has half a block, it comes last among equal tips.
         """
         heads = [
             _head(queue, 0, base_fee)
@@ -161,13 +167,20 @@ class Pool:
         heapify(heads)
         chosen: list[Pooled] = []
         left = [count_max, count_max // 2, min(count_max, HEAVY_CANDIDATES_MAX)]
+        share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
         while heads and left[Kind.PAYMENT]:
-            _, _, queue, index = heads[0]
+            tip, turn, queue, index = heads[0]
             item = queue.pending[index]
             kind = kind_of(item.transaction)
             if not left[kind]:
                 heappop(heads)
                 continue
+            if kind is not Kind.PAYMENT:
+                gas = gas_by_target.get(item.transaction.to, 0)
+                if gas >= share and turn < _LAST:
+                    heapreplace(heads, (tip, _LAST + turn, queue, index))
+                    continue
+                gas_by_target[item.transaction.to] = gas + item.transaction.gas_limit
             left[kind] -= 1
             chosen.append(item)
             index += 1

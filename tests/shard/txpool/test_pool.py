@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
@@ -117,6 +118,17 @@ def test_the_earlier_arrival_is_first_among_equal_tips() -> None:
     for sender in (CAROL, ALICE, BOB):
         add(pool, signed(sender))
     assert chosen(pool) == [(CAROL, 0), (ALICE, 0), (BOB, 0)]
+
+
+@pytest.mark.parametrize(("tip", "place"), [(100, 3), (99, 10)])
+def test_a_flood_of_one_contract_does_not_delay_a_call_of_another(tip: int, place: int) -> None:
+    pool = Pool(RULES)
+    for nonce in range(10):
+        add(pool, signed(ALICE, nonce, gas_limit=200_000))
+    add(pool, replace(signed(CAROL, tip=tip, gas_limit=200_000), to=ALICE))
+    order = [each.transaction for each in pool.candidates(Wei(0), 48)]
+    assert order.pop(place).sender == CAROL
+    assert [each.nonce for each in order] == list(range(10))
 
 
 def test_the_tip_is_what_the_fee_cap_leaves_above_the_base_fee() -> None:
