@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
+import logging
 import os
 import stat
 from collections.abc import Callable
@@ -24,6 +25,9 @@ CACHED_MAX: Final = 16
 """Files in the cache, one for each release and kind of processor. The oldest ones go."""
 
 _SUFFIX: Final = ".evm"
+_UNUSABLE: Final = "machine code can't be kept in %s (%s), so each start takes longer"
+
+log = logging.getLogger("engine")
 
 
 class Engine(NamedTuple):
@@ -68,28 +72,32 @@ def cache_folder() -> Path:
     for variable, name in (("CACHE_DIRECTORY", ""), ("XDG_CACHE_HOME", "quarkparsec")):
         if (folder := Path(os.environ.get(variable, ""), name)).is_absolute():
             return folder
-    return Path(os.path.expanduser("~/.cache/quarkparsec"))  # noqa: PTH111 - it raises no error
+    return Path(os.path.expanduser("~/.cache/quarkparsec"))  # unlike Path.home, it raises no error
 
 
 def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
     """What `make` gives. Of processes that start together, one makes it and the others wait."""
     try:
-        if not folder.is_absolute():  # the user has no home
-            return make()
+        if not folder.is_absolute():
+            raise OSError("the user has no home")
         make_folder(folder, private=True)
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    except OSError:
+    except OSError as error:
+        log.info(_UNUSABLE, folder, error.strerror or error)
         return make()
     try:
         if not _is_private(descriptor):
+            log.info(_UNUSABLE, folder, "others can write to it")
             return make()
         with suppress(OSError):
             fcntl.flock(descriptor, fcntl.LOCK_EX)
         with suppress(OSError):
             return _read(descriptor, name)
         made = make()
-        with suppress(OSError):
+        try:
             _write(folder, name, made)
+        except OSError as error:
+            log.info(_UNUSABLE, folder, error.strerror or error)
         return made
     finally:
         os.close(descriptor)
@@ -97,7 +105,9 @@ def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
 
 def _read(folder: int, name: str) -> bytes:
     """Raises OSError unless the file is the user's own, and whole."""
-    descriptor = os.open(name + _SUFFIX, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
+    descriptor = os.open(
+        name + _SUFFIX, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder
+    )
     with os.fdopen(descriptor, "rb") as file:
         stored = file.read() if _is_private(descriptor) else b""
     digest, made = stored[:32], stored[32:]

@@ -23,6 +23,7 @@ from cluster.command import Command
 from cluster.config import ClusterConfig
 from cluster.data_lock import running_slaves
 from cluster.disk.free_space import shortage
+from cluster.engine import wanted_engine
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner, known_keys
@@ -131,6 +132,7 @@ def main(
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] else 0
     wanted = Options(**options, rules=rules)
     check_options(wanted)
+    wanted_engine()  # slaves would refuse a wrong one again and again
     directory = DataDirectory(data_dir)
     directory.check_is_ours()
     with directory.lock() as lock, PortReservations() as ports:

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster import engine
+from cluster import ROOT, engine
 from cluster.engine import CACHED_MAX, cache_folder, cached, wanted_engine
 from quarkparsec.errors import InvalidInput
 
@@ -55,7 +55,8 @@ def test_a_file_that_can_not_be_trusted_is_replaced(folder, spoil):
 
 
 @pytest.mark.parametrize("whose", ["everybody's", "another user's"])
-def test_a_folder_of_others_is_neither_read_nor_written(folder, whose, monkeypatch):
+def test_a_folder_of_others_is_neither_read_nor_written(folder, whose, monkeypatch, caplog):
+    caplog.set_level("INFO")
     before = [path.read_bytes() for path in folder.iterdir()]
     if whose == "everybody's":
         folder.chmod(0o1777)
@@ -63,6 +64,7 @@ def test_a_folder_of_others_is_neither_read_nor_written(folder, whose, monkeypat
         monkeypatch.setattr(engine.os, "geteuid", lambda: folder.stat().st_uid + 1)
     assert cached(folder, "name", lambda: b"second") == b"second"
     assert [path.read_bytes() for path in folder.iterdir()] == before
+    assert f"can't be kept in {folder} (others can write to it)" in caplog.text
 
 
 def test_it_works_without_a_folder(folder):
@@ -90,6 +92,14 @@ def test_an_unknown_engine_is_refused(monkeypatch):
     monkeypatch.setenv(engine.VARIABLE, "fast")
     with pytest.raises(InvalidInput, match="must be native or plain, not 'fast'"):
         wanted_engine()
+
+
+def test_the_launcher_refuses_it_before_it_starts_anything(tmp_path):
+    command = [sys.executable, ROOT / "scripts/run_cluster.py", "--data-dir", tmp_path / "data"]
+    wrong = {**os.environ, engine.VARIABLE: "fast"}
+    ended = subprocess.run([*command, "--port", "0"], env=wrong, capture_output=True, timeout=120)
+    assert (ended.returncode, [*tmp_path.iterdir()]) == (2, [])
+    assert b"must be native or plain" in ended.stderr
 
 
 def test_without_llvmlite_the_plain_interpreter_runs():
