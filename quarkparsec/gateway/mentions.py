@@ -18,6 +18,9 @@ _PADDING: Final = bytes(_WORD_BYTES - RECIPIENT_BYTES)
 _NO_ADDRESSES: Final = frozenset((b"", bytes(RECIPIENT_BYTES), b"\xff" * RECIPIENT_BYTES))
 """Compilers fill their code with zeros and masks."""
 
+_SMALL: Final = bytes(6)
+"""The start of a word below 2^112. Hardly any address is that small, and hardly any amount larger."""
+
 _PUSH0: Final = 0x5F
 _OTHER_PUSHES: Final = b"|".join(
     rb"\x%02x.{%d}" % (_PUSH0 + size, size) for size in range(1, _WORD_BYTES) if size != 20
@@ -34,7 +37,8 @@ The last choice always matches, so no byte is read twice.
 def mentions(init_code: bytes) -> list[Recipient]:
     """Zero-padded words that are aligned with the end, as arguments are; then the addresses that the code pushes.
 
-    Both are in the order of the data. Of too many, the last words count, and the first pushes.
+    Both are in the order of the data. Of too many, the last words count, and the first pushes. But words that are
+    more likely amounts never displace others.
     """
     if len(init_code) > INITCODE_BYTES_MAX:
         return []
@@ -44,8 +48,10 @@ def mentions(init_code: bytes) -> list[Recipient]:
         for start in starts
         if init_code.startswith(_PADDING, start)
     )
+    small = [word for word in words if word.startswith(_SMALL)]
+    counted = {*[*small, *[word for word in words if not word.startswith(_SMALL)]][-MENTIONS_MAX:]}
     pushed = _distinct(_PUSHED.findall(init_code))
-    return _distinct([*words[-MENTIONS_MAX:], *pushed[:MENTIONS_MAX]])
+    return _distinct([*[word for word in words if word in counted], *pushed[:MENTIONS_MAX]])
 
 
 def _distinct(found: Iterable[bytes]) -> list[Recipient]:

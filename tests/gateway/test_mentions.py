@@ -37,6 +37,12 @@ def test_of_too_many_the_last_words_and_the_first_pushes_count() -> None:
     assert mentions(code) == words[-MENTIONS_MAX:] + pushed[:MENTIONS_MAX]
 
 
+def test_amounts_do_not_displace_an_address() -> None:
+    amounts = [(10**24 + n).to_bytes(20) for n in range(40)]
+    found = mentions(b"".join(PADDING + each for each in (ONE, *amounts)))
+    assert found == [ONE, *amounts[1 - MENTIONS_MAX :]]
+
+
 def test_data_that_is_too_long_for_a_creation_is_not_searched() -> None:
     longest = (PUSH20 + ONE).rjust(INITCODE_BYTES_MAX, b"\x01")
     assert mentions(longest) == [ONE]
