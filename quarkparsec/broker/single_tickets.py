@@ -25,6 +25,8 @@ from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Outgoing
 
 ATTEMPTS_MAX: Final = 64
+"""Of one ticket. Then its transaction waits for the next epoch."""
+
 MISSED_RUNS_MAX: Final = 1
 """Before a dry run, as in that release."""
 

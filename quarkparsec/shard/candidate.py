@@ -79,6 +79,10 @@ class Kind(IntEnum):
 
 def kind_of(transaction: Transaction) -> Kind:
     """Classify a transaction by its gas limit."""
-    if transaction.gas_limit <= PAYMENT_GAS_MAX:
+    return kind_by_gas(transaction.gas_limit)
+
+
+def kind_by_gas(gas_limit: int) -> Kind:
+    if gas_limit <= PAYMENT_GAS_MAX:
         return Kind.PAYMENT
-    return Kind.HEAVY if transaction.gas_limit >= HEAVY_GAS_MIN else Kind.LIGHT
+    return Kind.HEAVY if gas_limit >= HEAVY_GAS_MIN else Kind.LIGHT

@@ -1,9 +1,12 @@
 """What the running transaction needs of other shards, and this shard doesn't have.
 
 The first missing entry could stop the run. But then a transaction that uses ten accounts of other shards would run
-ten times. So the EVM *scouts*: it runs on with a stand-in for whatever is missing (`stale_copies`), and only records
-it. The run counts for nothing, but it finds nearly everything at once. Only what depends on entries that the shard
-has never seen, or that have changed since, is left for the next run.
+ten times. So the EVM *scouts*: it runs on with a stand-in for whatever is missing, and only records it. The run
+counts for nothing, but it finds nearly everything at once.
+
+With empty stand-ins, a swap would stop at the first reserve or allowance of zero. So a stand-in is a *stale copy* if
+the shard has one: what it has last seen of the entry. Only what depends on entries that the shard has never seen, or
+that have changed since, is left for the next run.
 """
 
 from __future__ import annotations
@@ -13,12 +16,28 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from quarkparsec.cache import Cache
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.types import LockType
-from quarkparsec.wire.borrowing import Need
+from quarkparsec.state.account import Account, delegate_of
+from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.types import LockType, Recipient, Slot
+from quarkparsec.wire.borrowing import EntryCopy, Need
 
 MISSING_MAX: Final = 256
 """Entries of other shards that one run of a transaction finds missing. Then it stops."""
+
+STALE_CONTRACTS_MAX: Final = 4_096
+"""Of which a shard keeps stale copies. Each takes about 400 bytes."""
+STALE_CODES_MAX: Final = 64
+"""A code is only needed here until a transaction that has borrowed it is in a block."""
+STALE_WORDS_MAX: Final = 50_000
+"""Each takes about 200 bytes."""
+
+UNSEEN_AMOUNT: Final = 2**96
+"""Stands in for a value of a mapping. Most are balances and allowances, and this much is enough for most calls."""
+
+_SMALL_SLOT: Final = bytes(24)
+"""The start of a slot that is a variable's position, and not a hash."""
 
 
 class KeysNeeded(QuarkparsecError):
@@ -61,3 +80,41 @@ class Missing:
                 for key, need in sorted(self._needs.items())
             ]
         )
+
+
+class StaleCopies:
+    """What a shard has last seen of other shards' contracts and their storage.
+
+    Users' accounts hardly ever decide a transaction's path.
+    """
+
+    def __init__(self) -> None:
+        self._contracts: Final[Cache[Recipient, Account]] = Cache(STALE_CONTRACTS_MAX)
+        self._codes: Final[Cache[Recipient, bytes]] = Cache(STALE_CODES_MAX)
+        self._words: Final[Cache[bytes, bytes]] = Cache(STALE_WORDS_MAX)
+
+    def remember(self, copy: EntryCopy) -> None:
+        """Keep what another shard has lent."""
+        recipient, account = copy.recipient, account_of(copy)
+        if account is None or not account.has_code or delegate_of(copy.code) is not None:
+            self._contracts.pop(recipient)
+        else:
+            self._contracts.put(recipient, account)
+            if copy.code:
+                self._codes.put(recipient, copy.code)
+        for slot, word in copy.slots:
+            self._words.put(recipient + slot, word)
+
+    def contract(self, recipient: Recipient) -> Account | None:
+        """A contract's account, which also says where it lives."""
+        return self._contracts.get(recipient)
+
+    def code(self, recipient: Recipient) -> bytes:
+        return self._codes.get(recipient) or b""
+
+    def word(self, recipient: Recipient, slot: Slot) -> int:
+        """The word in a slot, or a guess if it has never been seen."""
+        word = self._words.get(recipient + slot)
+        if word is None:
+            return 0 if slot.startswith(_SMALL_SLOT) else UNSEEN_AMOUNT
+        return int.from_bytes(word, "big")

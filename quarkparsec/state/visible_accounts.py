@@ -23,10 +23,9 @@ from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of, is_po
 from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
-from quarkparsec.state.missing import Missing
+from quarkparsec.state.missing import Missing, StaleCopies
 from quarkparsec.state.place import Place
 from quarkparsec.state.residence import Residence
-from quarkparsec.state.stale_copies import StaleCopies
 from quarkparsec.types import Address, Hash32, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 

@@ -153,7 +153,7 @@ FOUND_BY: Final = {
     "commits before persisting": 1,
     "doesn't judge": 5,
     "answers before commits arrive": 1,
-    "executes repeated submissions": 7,
+    "executes repeated submissions": 59,
     "tells readers no position": 68,
 }
 """The first seed to try for bugs that few seeds find."""

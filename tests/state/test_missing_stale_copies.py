@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.state.account import DELEGATION_PREFIX, Account
-from quarkparsec.state.stale_copies import UNSEEN_AMOUNT, StaleCopies
+from quarkparsec.state.missing import UNSEEN_AMOUNT, StaleCopies
 from quarkparsec.types import Nonce, Recipient, ShardKey, Slot, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 

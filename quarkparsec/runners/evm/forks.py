@@ -22,7 +22,9 @@ RULES: Final[dict[Fork, Rules]] = {
     "prague": Rules(
         table.PRAGUE, precompiles.PRAGUE, run, run_call, run_creation, run_reserved, True
     ),
-    "osaka": Rules(table.OSAKA, precompiles.OSAKA, run, run_call, run_creation, run_reserved, True),
+    "osaka": Rules(
+        table.OSAKA, precompiles.OSAKA, run, run_call, run_creation, run_reserved, True
+    ),
 }
 
 

@@ -35,6 +35,7 @@ BATCH_MAX: Final = 256
 """Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
 
 BATCH_MIN: Final = 4
+"""Enough to show whether the next batch can be larger."""
 
 
 @dataclass(slots=True, eq=False)
@@ -231,13 +232,13 @@ class Batcher:
     def _dismiss(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
         """Keep only the transactions that can still be executed. With an obstacle, none can."""
         refused: set[tuple[ShardId, Recipient]] = set()
-        waiting, gas_left = [], self._draft.gas_left
+        waiting = []
         for member in self._waiting:
             task = member.task
             if task.is_executed:
                 continue
             if task.refusal is None:
-                if member.sender in refused or task.submitted.gas_limit > gas_left:
+                if member.sender in refused or not self._decider.has_room_for(task):
                     task.refuse(Obstacle.NO_ROOM)
                 elif obstacle is not None or now_ms >= self._deadline_of(task):
                     task.refuse(obstacle or Obstacle.OUT_OF_TIME)

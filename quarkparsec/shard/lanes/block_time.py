@@ -19,12 +19,16 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.runners.trial import OutOfTime
-from quarkparsec.shard.candidate import Kind, kind_of
+from quarkparsec.shard.candidate import Kind, kind_by_gas, kind_of
 from quarkparsec.types import Demand
 
 TRANSACTION_TIME_MS_MAX: Final = 1_000
 """A transaction that computes longer fails, because all shards wait for it. Useful transactions take less than a
 third of this at the development chain's transaction gas limit."""
+
+LATER_LANE_TIME_MS: Final = 100
+"""For payments, and for light transactions, in lane 2. A wallet waits for the running epoch and for its own, so under
+a flood of calls between shards, this keeps its wait below half a second."""
 
 Result = TypeVar("Result")
 
@@ -49,8 +53,15 @@ class BlockTime:
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
         self._left_ms[Kind.PAYMENT] = self._left_ms[Kind.LIGHT] = float(
-            self.patience * BLOCK_TIME_MS
+            self.patience * LATER_LANE_TIME_MS
         )
+
+    def has_run_out(self, gas_limit: int) -> bool:
+        """Whether transactions with this gas limit must wait for another block, as far as is known."""
+        has_run_out = self._left_ms[kind_by_gas(gas_limit)] <= 0
+        if has_run_out:
+            self.demand = Demand.UNMET
+        return has_run_out
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:

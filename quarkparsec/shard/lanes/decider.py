@@ -125,6 +125,11 @@ class Decider:
         self._hints: Final = hints
         self._take_number: Final = take_number
 
+    def has_room_for(self, task: Task) -> bool:
+        """Whether the block has the gas and the time, so that locking for a transaction is worthwhile."""
+        gas_limit = task.submitted.gas_limit
+        return gas_limit <= self._draft.gas_left and not self._time.has_run_out(gas_limit)
+
     def decide(self, task: Task, ticket: int, loan: Loan, *, is_first: bool) -> Decision:
         """Execute a transaction under its batch's ticket. `is_first`: whether it is the batch's first one."""
         transaction, frame_key = task.transaction, task.submitted.frame_key

@@ -11,7 +11,7 @@ from typing import Final
 
 from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.state.stale_copies import StaleCopies
+from quarkparsec.state.missing import StaleCopies
 from quarkparsec.wire.lanes import Needs
 
 HINTS_MAX: Final = 4_096

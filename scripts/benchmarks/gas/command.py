@@ -24,7 +24,11 @@ SLOW_S: Final = 0.5
 
 @benchmark("gas")
 @click.option(
-    "--gas", "limit", type=click.IntRange(100_000), default=TRANSACTION_GAS, help="Gas for each loop."
+    "--gas",
+    "limit",
+    type=click.IntRange(100_000),
+    default=TRANSACTION_GAS,
+    help="Gas for each loop.",
 )
 @click.option(
     "--only", default="", help="Run only loops whose name contains this text.", show_default=False
@@ -35,11 +39,7 @@ def gas(results: Results, limit: int, only: str, interpreted: bool) -> None:
 
     Each one runs in a loop until the gas is used up.
     """
-    chosen = [
-        loop
-        for loop in (*loops(), *programs())
-        if only.casefold() in loop.name.casefold()
-    ]
+    chosen = [loop for loop in (*loops(), *programs()) if only.casefold() in loop.name.casefold()]
     engine = "plain" if interpreted else start_engine().name
     with scratch_folder() as folder, closing(Bench(folder)) as bench:
         gc.freeze()

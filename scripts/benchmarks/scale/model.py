@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX, BLOCK_GAS_MAX, BLOCK_TIME_MS, SHARDS_MAX
 from quarkparsec.shard.lanes.batcher import BATCH_MAX
-from quarkparsec.shard.lanes.run import TICKET_LANE_BUDGET_MS
+from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
 
 HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
 CORES: Final = 8
@@ -80,7 +80,7 @@ def assumptions(world: AssumedWorld) -> list[str]:
         "A shard with its own slave costs the master no more than one that shares a slave, as measured.",
         "The load is even, and gateways get batches for few shards. Nobody asks for receipts.",
         f"A block has at most {GAS_TARGET:,} gas, the target of the largest gas limit.",
-        f"Lane 1 has {BLOCK_TIME_MS} ms, lane 2 {TICKET_LANE_BUDGET_MS} ms. All CPU time of a transfer counts there.",
+        f"Lane 1 has {BLOCK_TIME_MS} ms, lane 2 {LATER_LANE_TIME_MS} ms. All CPU time of a transfer counts there.",
         "Epochs don't overlap, and each opens at once. Every barrier waits for the slowest shard.",
         "The master handles one message at a time. Telling a gateway of a block costs it a message.",
         "With the Lua token, payees are anywhere: each shard sends credits to all others in lane 3.",
@@ -162,7 +162,7 @@ def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: AssumedWorld) 
     """Every shard has as many senders, and the block of the first has to take all their calls."""
     fixed, near, far, others = costs.epoch, costs.in_shard, costs.across, shards - 1
     count = _fitting(GAS_TARGET / (near.gas + others * far.gas), near.home, BLOCK_TIME_MS)
-    count = _fitting(count, max(far.home, others * far.token), TICKET_LANE_BUDGET_MS)
+    count = _fitting(count, max(far.home, others * far.token), LATER_LANE_TIME_MS)
     trips = -(-count // BATCH_MAX)
     messages_s = trips * fixed.exchange / 2
     token_s = fixed.lane_shard + others * (count * far.token + messages_s)

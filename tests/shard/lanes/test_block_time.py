@@ -8,7 +8,11 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, PAYMENT_GAS_MAX, Kind, kind_of
-from quarkparsec.shard.lanes.block_time import TRANSACTION_TIME_MS_MAX, BlockTime
+from quarkparsec.shard.lanes.block_time import (
+    LATER_LANE_TIME_MS,
+    TRANSACTION_TIME_MS_MAX,
+    BlockTime,
+)
 from quarkparsec.types import Demand
 from tests.simulation.wallet import Wallet
 
@@ -70,6 +74,17 @@ def test_the_next_lane_has_new_time_except_for_heavy_transactions() -> None:
     time.renew()
     with time.job(clock.watch()):
         assert [time.is_up_for(each) for each in (PAYMENT, LIGHT, HEAVY)] == [False, False, True]
+
+
+def test_the_next_lane_is_shorter() -> None:
+    clock, time = Clock(), BlockTime()
+    time.renew()
+    with time.job(clock.watch()):
+        assert not time.is_up_for(LIGHT)
+        clock.pass_ms(LATER_LANE_TIME_MS)
+    assert time.demand == Demand.MET
+    assert [time.has_run_out(each.gas_limit) for each in (PAYMENT, LIGHT)] == [False, True]
+    assert time.demand == Demand.UNMET
 
 
 def test_an_epoch_may_postpone_heavy_transactions() -> None:

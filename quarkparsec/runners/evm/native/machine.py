@@ -88,7 +88,9 @@ class Machine(Function):
                     in_place[number](self)
                 elif number not in meanings:
                     self._ask(number, *[self.pop() for _ in range(pops)])
-                elif (word := meanings[number](self, *[self.pop() for _ in range(pops)])) is not None:
+                elif (
+                    word := meanings[number](self, *[self.pop() for _ in range(pops)])
+                ) is not None:
                     self.push(word)
         with self.at(self._exit):
             (self._arena + at.FRAME).store(self._frame() - self._arena)
