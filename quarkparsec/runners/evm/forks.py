@@ -7,11 +7,11 @@ from typing import Final
 
 from quarkparsec.chain.fork import Fork
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.frame_host import run_reserved
 from quarkparsec.runners.evm.instructions import table
 from quarkparsec.runners.evm.instructions.creations import run_creation
 from quarkparsec.runners.evm.interpreter import run, run_call
-from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.precompiles import table as precompiles
 from quarkparsec.runners.evm.rules import Rules
 

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.frame import Frame
-from quarkparsec.runners.evm.world import World
-from quarkparsec.types import Recipient
 from quarkparsec.runners.evm.rules import Precompile
+from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import (
     FullStack,
     Halt,
@@ -21,6 +20,7 @@ from quarkparsec.runners.py_evm import (
 )
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.types import Recipient
 
 
 def run(frame: Frame) -> None:
