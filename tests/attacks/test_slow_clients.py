@@ -85,4 +85,6 @@ def test_idle_connections_give_way_to_new_ones_and_active_ones_stay(target: Targ
         for _ in range(3):
             with connections(target.port, HTTP_CONNECTIONS_MAX, "127.0.0.2"):
                 wallet.sendall(request)
+                wallet.settimeout(PATIENCE_S)
+                wallet.recv(1, socket.MSG_PEEK)  # the server first has to accept all the others
                 assert b"0x5143" in read_all(wallet)

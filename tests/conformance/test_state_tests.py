@@ -44,7 +44,7 @@ def run_in_both(case: StateCase) -> Result:
     result = run(case)
     if case not in SLOW:
         with plain():
-            assert run(case) == result
+            assert repr(run(case)) == repr(result)
     return result
 
 

@@ -160,11 +160,13 @@ def use(node: Node, url: str) -> None:
     pay_and_call(node.python, [*QUARKPARSEC, "send"], url)
 
 
-def test_compose_on_one_host_loads_the_library_and_leaves_only_the_data(tmp_path: Path) -> None:
+def test_compose_on_one_host_loads_the_library_and_leaves_only_data_and_cache(
+    tmp_path: Path,
+) -> None:
     with running(compose("compose.yaml"), tmp_path) as node:
         use(node, PUBLISHED)
         assert node.has_mcl()
-    assert [path.name for path in (tmp_path / "volume").iterdir()] == ["data"]
+    assert {path.name for path in (tmp_path / "volume").iterdir()} == {"data", ".cache"}
 
 
 def test_compose_for_several_hosts(tmp_path: Path) -> None:

@@ -88,7 +88,7 @@ def test_a_credit_that_differs_from_its_transfer_is_found(stopped: Path) -> None
     found = json.loads(audit(stopped, "--json", "--epoch", str(epoch)).stdout)
     checks = {finding["check"]: finding["words"] for finding in found["findings"]}
     assert checks == {
-        "block": "the legs or the sweep in the body don't fit the header",
+        "block": "the legs, the sweep or the rules in the body don't fit the header",
         "legs": "shard 2 shipped other credits than shard 0 took",
     }
 
