@@ -23,7 +23,8 @@ SEVEN = assemble(f"7 {returning(1)}")
 """Returns 7."""
 ENDLESS = assemble("JUMPDEST 0 0 0 0 4 GAS STATICCALL POP 0 JUMP")
 """Calls a precompiled contract forever. Each call is slow for its gas."""
-THREE_MEGABYTES = assemble(f"0 {3 * 2**20} MSTORE {returning(0)}")
+HOARDING = assemble("JUMPDEST 1 GAS TSTORE 0 JUMP")
+"""Fills transient storage forever. The EVM's own memory wouldn't do: it is mapped before a call begins."""
 
 NO_LIMIT = 10**12
 """So much gas that only the time limit can end a call, even on a fast machine."""

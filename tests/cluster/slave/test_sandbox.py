@@ -26,8 +26,8 @@ from tests.cluster.sandboxed import (
     CHAIN,
     ENDLESS,
     GENESIS,
+    HOARDING,
     SEVEN,
-    THREE_MEGABYTES,
     creation,
     fresh_store,
     no_other_shard,
@@ -193,7 +193,7 @@ def test_a_call_whose_sandbox_dies_is_rejected(way: str) -> None:
             code = ENDLESS
             asyncio.get_running_loop().call_later(0.05, os.kill, pid, signal.SIGKILL)
         else:
-            code = THREE_MEGABYTES
+            code = HOARDING
             assert await ask(sandbox, SEVEN) == 7
             resource.prlimit(pid, resource.RLIMIT_DATA, (2**20, 2**20))
         with pytest.raises(Rejected, match="out of memory"):
