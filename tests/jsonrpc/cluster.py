@@ -146,7 +146,7 @@ class MemoryCluster:
         self.simulated: Sequence[SimulatedBlock] = ()
         self.oldest_state = 0
         self.outcome: bytes | Exception = b""
-        self.trace: object = {}
+        self.trace: object = {"output": "0x"}
         self.traced: list[TraceOptions] = []
         """The options of all traces that were asked for."""
         self.submitted: list[list[bytes]] = []
@@ -414,8 +414,10 @@ class MemoryCluster:
         mined.sort(
             key=lambda pair: index_of(block, pair[1].block.shard_id, pair[1].transaction_index)
         )
-        results.add(len(mined) * len(orjson.dumps(self.trace)))
-        return [Trace(transaction_hash, orjson.dumps(self.trace)) for transaction_hash, _ in mined]
+        is_empty_list = options.tracer == "parityCalls" and not isinstance(self.trace, list)
+        shown = orjson.dumps([] if is_empty_list else self.trace)
+        results.add(len(mined) * len(shown))
+        return [Trace(transaction_hash, shown) for transaction_hash, _ in mined]
 
     async def trace_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False

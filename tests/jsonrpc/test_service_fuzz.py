@@ -63,7 +63,6 @@ messages = st.fixed_dictionaries(
 def busy() -> Door:
     """A cluster with some history."""
     cluster = MemoryCluster()
-    cluster.trace = []  # the tracers of trace_* give lists
     cluster.seal({1: [Did(sign(), logs=(transfer_log(),))], 2: [Did(sign(nonce=1))]})
     cluster.seal({0: [Did(sign(nonce=2, gasPrice=10**10))]})
     return Door(cluster)

@@ -18,7 +18,7 @@ from cluster.disk.leveldb import LevelDBStore
 store = LevelDBStore(Path(sys.argv[1]))
 store.write({b"key": bytes(1000)}, sync=True)
 store.flush()
-threads = sorted(map(int, os.listdir("/proc/self/task")))
+threads = sorted(map(int, os.listdir("/proc/self/task")), key=lambda thread: thread != os.getpid())
 print(*[os.getpriority(os.PRIO_PROCESS, thread) for thread in threads])
 """
 
