@@ -20,13 +20,16 @@
         "own_process": false,               true: a single master serves only this gateway's admin port, and
                                             `python -m cluster gateway` the other one; may be left out
         "trusted_proxies": ["10.0.0.0/24"], addresses or networks whose X-Forwarded-For is believed; may be left out
+        "allow_unprotected_txs": false,     whether it accepts transactions without a chain id; may be left out
         "budget": null                      what a client may spend each second (docs/json-rpc.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
                                             and no proxy is trusted
       }, …],
       "etcd": null,                         or where the masters keep their log, see below
       "replicas": 1,                        1, 3 or 5: how many processes have each piece of data
-      "min_epoch_ms": null                  overrides the genesis file unless null
+      "min_epoch_ms": null,                 overrides the genesis file unless null
+      "keep_blocks": "30d",                 older blocks are pruned; a time, or a number; may be left out
+      "comment": "…"                        any text; may be left out
     }
 
 A process keeps its data in a folder of its own beside this file: `master-0/`, `slave-0/`.
@@ -50,22 +53,28 @@ the other processes.
 from __future__ import annotations
 
 import secrets
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, Literal, TypeVar
 
 import msgspec
 
 from cluster.disk.durable import write_file
+from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
+from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.versions import FIRST_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
 
 CONFIG_FILE: Final = "cluster.json"
+
+_PORTS: Final = range(1, 65_536)
+_ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
 
 
 class Endpoint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -108,6 +117,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     metrics: bool = True
     own_process: bool | msgspec.UnsetType = msgspec.UNSET
     trusted_proxies: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    allow_unprotected_txs: bool | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def url(self) -> str:
@@ -165,6 +175,15 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     replicas: Literal[1, 3, 5] = 1
     min_epoch_ms: int | None = None
     format: int = FIRST_FORMAT
+    keep_blocks: int | str | msgspec.UnsetType = msgspec.UNSET
+    comment: str | msgspec.UnsetType = msgspec.UNSET
+
+    @property
+    def retention(self) -> Retention | None:
+        """How much history is kept; None for all. Raises InvalidInput."""
+        return (
+            None if self.keep_blocks is msgspec.UNSET else parse_retention(str(self.keep_blocks))
+        )
 
     def master(self, name: str) -> MasterConfig:
         """The master of that name. Raises InvalidInput."""
@@ -214,22 +233,84 @@ class _AnyConfig(msgspec.Struct):
 def load_config(path: Path) -> ClusterConfig:
     """Read and check a cluster file. Raises InvalidInput, Incompatible."""
     try:
-        text = current_config(path.read_bytes())
-        check_format(str(path), b"%d" % msgspec.json.decode(text, type=_AnyConfig).format)
-        config = msgspec.json.decode(text, type=ClusterConfig)
-        for gateway in config.gateways:
-            parse_proxies(gateway.trusted_proxies or ())
+        text = current_config(plain_json(path.read_bytes()))
+        check_format(
+            str(path), b"%d" % msgspec.json.decode(text, type=_AnyConfig, strict=False).format
+        )
+        config = msgspec.json.decode(text, type=ClusterConfig, strict=False)
+        check_config(config, has_begun=any(path.parent.glob("master-*")))
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     except (InvalidInput, *MALFORMED) as error:
         raise InvalidInput(f"{path}: {error}") from error
+    return config
+
+
+def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
+    """Raise InvalidInput if no cluster can run like this.
+
+    Once a chain on several hosts `has_begun`, one host's file needn't list the slaves that have joined on others.
+    """
     processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
     names = [process.name for process in processes]
     if not config.masters or not config.slaves or len(set(names)) != len(names):
         raise InvalidInput(
-            f"{path}: there must be at least one master and one slave, and each process needs its own name"
+            "there must be at least one master and one slave, and each process needs its own name"
         )
-    return config
+    if config.replicas > len(config.slaves) and not (has_begun and _has_several_hosts(config)):
+        raise InvalidInput(
+            f"replicas is {config.replicas}, which needs as many slaves, but there are {len(config.slaves)}"
+        )
+    if (config.min_epoch_ms or 0) < 0:
+        raise InvalidInput("min_epoch_ms is negative")
+    for gateway in config.gateways:
+        parse_proxies(gateway.trusted_proxies or ())
+    if config.keep_blocks is not msgspec.UNSET:
+        parse_retention(str(config.keep_blocks))
+    _check_ports(config)
+
+
+def _has_several_hosts(config: ClusterConfig) -> bool:
+    hosts = (one.host for one in (*config.masters, *config.slaves))
+    return len({LOCALHOST if is_loopback(host) else host for host in hosts}) > 1
+
+
+def _check_ports(config: ClusterConfig) -> None:
+    """Each host of a cluster has its own loopback address, so only addresses of one machine are compared."""
+    users: dict[tuple[str, int], str] = {}
+    for name, host, port in _listeners(config):
+        if port not in _PORTS:
+            raise InvalidInput(f"{name} has port {port}, but a port is between 1 and {_PORTS[-1]}")
+        if _has_several_hosts(config) and (is_loopback(host) or host in _ALL_ADDRESSES):
+            continue
+        host = "127.0.0.1" if host == LOCALHOST else host
+        for (other_host, other_port), other in users.items():
+            if other_port == port and (
+                host == other_host or {host, other_host} & {*_ALL_ADDRESSES}
+            ):
+                raise InvalidInput(
+                    f"{other} and {name} both have port {port}; give one of them another"
+                )
+        users[host, port] = name
+
+
+def _listeners(config: ClusterConfig) -> Iterator[tuple[str, str, int]]:
+    """Who listens at which address and port."""
+    for one in (*config.masters, *config.slaves, *config.gateways):
+        yield one.name, one.host, one.port
+    for gateway in config.gateways:
+        yield f"the admin port of {gateway.name}", gateway.admin.host, gateway.admin.port
+    if config.etcd is not None:
+        for name, member in zip(config.etcd.names, config.etcd.endpoints, strict=True):
+            yield name, member.host, member.port
+
+
+def with_retention(config: ClusterConfig, keep_blocks: str | None) -> ClusterConfig:
+    """The same cluster with what `--keep-blocks` says, if anything. Raises InvalidInput."""
+    if keep_blocks is None:
+        return config
+    is_all = parse_retention(keep_blocks) is None
+    return msgspec.structs.replace(config, keep_blocks=msgspec.UNSET if is_all else keep_blocks)
 
 
 def save_config(path: Path, config: ClusterConfig) -> None:

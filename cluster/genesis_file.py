@@ -1,17 +1,20 @@
 """The genesis file of a cluster, and beside it a summary of its accounts.
 
 A genesis file may hold a million accounts, which take half a minute to read. So the first process that has read them
-saves a summary (`AllocSummary`) together with the hash of the file. As long as the file does not change, later starts
-read the summary only.
+saves a summary (`AllocSummary`) together with the other fields and the hash of the file. As long as the file does not
+change, later starts read the summary only.
 """
 
 from __future__ import annotations
 
 import contextlib
+import hashlib
 from pathlib import Path
+from typing import Any, Final
 
 import msgspec
 
+from cluster import GENESIS_FILES
 from cluster.disk.durable import write_file
 from quarkparsec.chain.genesis import (
     Alloc,
@@ -21,36 +24,57 @@ from quarkparsec.chain.genesis import (
     parse_accounts,
     parse_genesis,
 )
-from quarkparsec.crypto.keccak import keccak
+from quarkparsec.chain.genesis.file import plain_fields, without_accounts
+from quarkparsec.chain.genesis.importing import Imported, import_genesis
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.progress import Track, untracked
-from quarkparsec.types import Hash32
+
+DEVNET: Final = GENESIS_FILES / "devnet.json"
+TESTNET: Final = GENESIS_FILES / "testnet.json"
+
+DEVNET_CHAIN_ID: Final = 20_803
 
 
-class _SummaryFile(msgspec.Struct, frozen=True):
-    file_hash: Hash32
-    """Hash of the genesis file that the summary is for."""
+class Summary(msgspec.Struct, frozen=True):
+    """All that a running chain needs of its genesis file."""
+
+    sha256: bytes
+    """Of the genesis file that the summary is for."""
+    fields: bytes
+    """That file without its accounts."""
     alloc: AllocSummary
+
+    def genesis(self, path: Path, track: Track = untracked) -> Genesis:
+        """The chain. If its accounts are needed, they are read from `path`. Raises InvalidInput."""
+        return parse_genesis(
+            self.fields, Alloc(self.alloc, lambda: self._accounts(path, track), track)
+        )
+
+    def _accounts(self, path: Path, track: Track) -> Entries:
+        text = read_genesis(path)
+        if hashlib.sha256(text).digest() != self.sha256:
+            raise InvalidInput(
+                f"{path} has changed since this process started; restore it, or restart the cluster"
+            )
+        return parse_accounts(text, track)
 
 
 def load_genesis(path: Path, track: Track = untracked) -> Genesis:
     """Read a cluster's genesis file. Raises InvalidInput."""
+    held = load_summary(path)
+    if held is not None:
+        return held.genesis(path, track)
     text = read_genesis(path)
-    held = _load_summary(path)
-    file_hash = keccak(text)
-    if held is not None and held.file_hash == file_hash:
-        alloc = Alloc(held.alloc, lambda: _read_accounts(path, file_hash, track), track)
-        return parse_genesis(text, alloc)
     genesis = parse_genesis(text, track=track)
     with contextlib.suppress(OSError):  # the next start will take as long as this one
-        _save_summary(path, text, genesis)
+        save_summary(path, summary_of(text, genesis))
     return genesis
 
 
 def save_genesis(path: Path, text: bytes, genesis: Genesis) -> None:
-    """Write the genesis file of a new cluster. `genesis` is the parsed `text`. Raises OSError."""
+    """Write the genesis file of a cluster. `genesis` is the parsed `text`. Raises OSError."""
     write_file(path, text)
-    _save_summary(path, text, genesis)
+    save_summary(path, summary_of(text, genesis))
 
 
 def read_genesis(path: Path) -> bytes:
@@ -61,26 +85,47 @@ def read_genesis(path: Path) -> bytes:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
 
 
-def _read_accounts(path: Path, file_hash: Hash32, track: Track) -> Entries:
-    text = read_genesis(path)
-    if keccak(text) != file_hash:
-        raise InvalidInput(
-            f"{path} has changed since this process started; restore it, or restart the cluster"
-        )
-    return parse_accounts(text, track)
+# --- the files that users name
 
 
-def _summary_path(path: Path) -> Path:
-    return path.with_suffix(".summary")
+def import_file(
+    path: Path, shards: int | None = None, template: dict[str, Any] | None = None
+) -> Imported:
+    """Read a file of any format for a new chain. By default, the devnet has what it doesn't say.
+
+    Raises InvalidInput.
+    """
+
+    def read_named(name: str) -> bytes | None:
+        places = (path.parent / name, Path(name))  # pyquarkchain itself looks in the latter
+        return next((read_genesis(each) for each in places if each.is_file()), None)
+
+    template = template or plain_fields(read_genesis(DEVNET))
+    return import_genesis(read_genesis(path), template, shards, read_named)
 
 
-def _load_summary(path: Path) -> _SummaryFile | None:
-    try:
-        return msgspec.json.decode(_summary_path(path).read_bytes(), type=_SummaryFile)
-    except (OSError, *MALFORMED):
-        return None
+def is_included(path: Path) -> bool:
+    """Whether a genesis file is one that comes with the node."""
+    return path.resolve().parent == GENESIS_FILES.resolve()
 
 
-def _save_summary(path: Path, text: bytes, genesis: Genesis) -> None:
-    summary = _SummaryFile(keccak(text), genesis.alloc.summary)
-    write_file(_summary_path(path), msgspec.json.encode(summary))
+# --- the summary
+
+
+def summary_of(text: bytes, genesis: Genesis) -> Summary:
+    """`genesis` is the parsed `text`."""
+    return Summary(hashlib.sha256(text).digest(), without_accounts(text), genesis.alloc.summary)
+
+
+def load_summary(path: Path) -> Summary | None:
+    """The summary of the genesis file at `path`; None if there is none for its present contents."""
+    with contextlib.suppress(OSError, *MALFORMED), path.open("rb") as file:
+        held = msgspec.json.decode(path.with_suffix(".summary").read_bytes(), type=Summary)
+        if held.sha256 == hashlib.file_digest(file, "sha256").digest():
+            return held
+    return None
+
+
+def save_summary(path: Path, summary: Summary) -> None:
+    """Write it beside the genesis file at `path`. Raises OSError."""
+    write_file(path.with_suffix(".summary"), msgspec.json.encode(summary))

@@ -31,10 +31,13 @@ TRANSACTION_BYTES_MAX: Final = 131_072
 """The largest encoded transaction; geth's pool has the same limit (txMaxSize)."""
 
 INITCODE_BYTES_MAX: Final = 49_152
-"""EIP-3860."""
+"""EIP-3860. A chain's rules may allow more."""
 
 NONCE_MAX: Final = 2**64 - 2
 """EIP-2681: the next nonce must still fit in 64 bits."""
+
+PRUNED_ROWS_MAX: Final = 2_000
+"""Rows that pruning deletes at once, in some ten milliseconds."""
 
 # --- between processes
 

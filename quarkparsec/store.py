@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator, Mapping
+from heapq import merge
 from itertools import islice
 from typing import Final, Protocol
 
@@ -84,6 +85,26 @@ class MemoryStore:
     def _delete(self, key: bytes) -> None:
         if self._values.pop(key, None) is not None:
             del self._keys[bisect_left(self._keys, key)]
+
+
+class Overlay:
+    """A `Reader` of what a store will hold once a batch is written."""
+
+    def __init__(self, reader: Reader, batch: Mapping[bytes, bytes | None]) -> None:
+        self._reader: Final = reader
+        self._batch: Final = batch
+
+    def get(self, key: bytes) -> bytes | None:
+        return self._batch[key] if key in self._batch else self._reader.get(key)
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        rows = self._batch.items()
+        new = sorted(
+            (key, value) for key, value in rows if value is not None and start <= key < stop
+        )
+        return merge(
+            new, (row for row in self._reader.scan(start, stop) if row[0] not in self._batch)
+        )
 
 
 def write_in_pieces(store: Store, rows: Iterable[tuple[bytes, bytes | None]]) -> None:

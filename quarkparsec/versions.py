@@ -1,10 +1,10 @@
 """The versions of this release, and which others it works with.
 
 Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
-other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`). A database keeps the mark of
-format 5 until it gets such a block, and a chain makes none while a process is too old for them. From then on, its
-master refuses such processes. Data of format 2 is migrated (`quarkparsec.migration`). Any other format is refused and
-left alone. It isn't damaged.
+other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning. A
+database keeps the mark of format 5 until it gets such a block, and a chain makes none while a process is too old for
+them. From then on, its master refuses such processes. Data of format 2 is migrated (`quarkparsec.migration`). Any
+other format is refused and left alone. It isn't damaged.
 
 What a change means for these numbers:
 

@@ -13,6 +13,7 @@ from cluster import ROOT
 from cluster.command import Command
 from cluster.options import UserPath
 from quarkparsec.codec.quantities import data
+from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.runners.lua import check, deployable
 from quarkparsec.runners.lua.abi import AbiType
@@ -44,7 +45,7 @@ def main(file: Path | None, example: str | None, list_examples: bool) -> None:
 
 
 def _compile(file: Path) -> None:
-    source = file.read_bytes()
+    source = plain_text(file.read_bytes())
     try:
         interface = check(source)
     except InvalidInput as mistake:

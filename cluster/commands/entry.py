@@ -21,6 +21,7 @@ SUBCOMMANDS: Final = {
     "loadtest": "cluster.commands.loadtest.command:main",
     "compile-lua": "cluster.commands.compile_lua:main",
     "new-genesis": "cluster.commands.new_genesis:main",
+    "export-genesis": "cluster.commands.export_genesis:main",
     "new-cluster": "cluster.commands.operating.new_cluster:main",
     "run-host": "cluster.commands.operating.run_host:main",
     "run-slave": "cluster.commands.operating.run_slave:main",

@@ -1,66 +1,232 @@
-"""Create a genesis file for a chain of your own."""
+"""Create a genesis file for a chain of your own. It refuses the mistakes that can't be undone later."""
 
+from __future__ import annotations
+
+import re
+import secrets
+from fractions import Fraction
 from pathlib import Path
+from typing import Any, Final
 
 import click
-import orjson
 
 from cluster.command import Command
+from cluster.commands.allow_lists import allow_option, edited, how_many
 from cluster.disk.durable import write_file
-from cluster.genesis_file import read_genesis
+from cluster.gateway.page.faucet import faucet_key_beside
+from cluster.genesis_file import import_file, is_included
 from cluster.options import GenesisPath, UserPath, check_shards_max
-from quarkparsec.chain.genesis import for_new_chain, parse_genesis
-from quarkparsec.migration.files import current_genesis
+from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.chain.genesis.accounts import read_long_address
+from quarkparsec.chain.genesis.file import encode_file, plain_fields
+from quarkparsec.chain.genesis.values import (
+    COMMENT,
+    load_object,
+    read_checked_address,
+    read_number,
+)
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.checksum import with_checksum
+from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import Address, Recipient, home_key
 
-WEI_PER_ETHER = 10**18
+WEI_PER_ETHER: Final = 10**18
+FAUCET_ETHER: Final = 10**9
+SHARDS: Final = 4
+
+_PLACEHOLDERS: Final = (0, 0xFEE00)
+"""Coinbases whose key nobody has: that of most other files, and that of the included ones."""
+
+_ETHER: Final = re.compile(r"\d{1,60}(?:\.\d{1,18})?", re.ASCII)
+
+Gift = tuple[Recipient, int]
+
+
+class _Gift(click.ParamType[Gift]):
+    name = "RECIPIENT=ETHER"
+
+    def convert(
+        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+    ) -> Gift:
+        recipient, _, ether = value.partition("=")
+        if not _ETHER.fullmatch(ether):
+            self.fail(
+                f"{value} is not RECIPIENT=ETHER, with a number of ether such as 100 or 0.5",
+                param,
+                ctx,
+            )
+        try:
+            return read_checked_address(recipient), int(Fraction(ether) * WEI_PER_ETHER)
+        except InvalidInput as error:
+            self.fail(str(error), param, ctx)
 
 
 @click.command(cls=Command)
-@click.option("--chain-id", type=int, required=True, help="Chain id, which wallets sign.")
-@click.option("--shards", type=int, default=4, help="Number of shards, a power of two.")
 @click.option(
-    "--fund",
-    multiple=True,
-    metavar="RECIPIENT=ETHER",
-    help="Give an account some ether. Can be repeated.",
+    "--chain-id",
+    type=int,
+    help="Chain id, which wallets sign.",
+    show_default="from a base file of yours",
+)
+@click.option(
+    "--shards",
+    type=int,
+    help="Number of shards, a power of two.",
+    show_default=f"{SHARDS}, or pyquarkchain's",
+)
+@click.option(
+    "--fund", type=_Gift(), multiple=True, help="Give an account some ether. Can be repeated."
+)
+@click.option(
+    "--faucet",
+    is_flag=True,
+    help="Make a key beside the file, from which the live page hands out ether.",
+)
+@click.option(
+    "--free-gas", is_flag=True, help="No base fee, so that accounts without ether can send."
 )
 @click.option(
     "--coinbase",
     help="Account that receives the priority fees.",
-    show_default="from the base file",
+    show_default="the base file's if it is a real one, else the faucet or the first funded account",
 )
+@allow_option("sender", "send transactions")
+@allow_option("deployer", "create contracts")
+@click.option("--code-size-limit", type=int, help="Bytes of code that a new contract may have.")
 @click.option(
     "--base",
     type=GenesisPath(),
     default="testnet",
-    help="Genesis file to copy all other fields from, or the name devnet or testnet.",
+    help="Genesis file to copy all other fields from, or the name devnet or testnet. "
+    "It may be of geth, Besu, anvil or pyquarkchain.",
+)
+@click.option(
+    "--keep-accounts/--no-keep-accounts",
+    default=None,
+    help="Whether the accounts of the base file stay.",
+    show_default="those of another node's file do, and those of your own file without --fund",
 )
 @click.option("--output", type=UserPath(), required=True, help="File to create.")
-def main(
-    chain_id: int,
-    shards: int,
-    fund: tuple[str, ...],
-    coinbase: str | None,
-    base: Path,
-    output: Path,
-) -> None:
+def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: Any) -> None:
     """Create a genesis file for a chain of your own."""
-    check_shards_max(shards)
-    changes = {"chain_id": chain_id, "shard_count": shards, "alloc": dict(map(_account, fund))}
-    changes |= {"coinbase": coinbase} if coinbase else {}
-    held = for_new_chain(current_genesis(read_genesis(base)))
-    parse_genesis(held)
-    text = orjson.dumps(orjson.loads(held) | changes, option=orjson.OPT_INDENT_2) + b"\n"
+    check_shards_max(shards or 1)
+    key, key_file = secrets.token_bytes(32), faucet_key_beside(output)
+    if key_file.exists():  # the new chain would take it for its faucet's
+        raise InvalidInput(f"{key_file} already exists; choose another --output")
+    fields = _base_fields(base, shards, options)
+    gifts: list[Gift] = [*options["fund"]]
+    if faucet:
+        gifts.insert(0, (recipient_of(key), FAUCET_ETHER * WEI_PER_ETHER))
+    _fund(fields["alloc"], gifts)
+    _set_rules(fields, options)
+    if faucet and fields.get("senders"):
+        fields["senders"] = edited(fields["senders"], [[data(recipient_of(key))]])
+    _choose_coinbase(fields, options["coinbase"], gifts)
+    text = encode_file(fields)
     genesis = parse_genesis(text)
+    _check_is_usable(genesis)
     write_file(output, text, replace=False)
-    ether = genesis.supply / WEI_PER_ETHER
+    if faucet:
+        write_file(key_file, f"{data(key)}\n".encode(), private=True, replace=False)
+    _describe(output, genesis, key_file if faucet else None)
+
+
+def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dict[str, Any]:
+    """The fields that the new file begins with. Raises InvalidInput."""
+    if is_included(base) and options["chain_id"] is None:
+        raise click.UsageError("Missing option '--chain-id'.")
+    text, report, is_foreign = import_file(base, shards)
+    for line in report:
+        click.echo(line)
+    count = len(parse_genesis(text).alloc.entries)
+    fields = plain_fields(text)
+    if not is_foreign and shards is None:
+        fields["shard_count"] = SHARDS
+    keeps = options["keep_accounts"]
+    if keeps or (keeps is None and (is_foreign or not (is_included(base) or options["fund"]))):
+        fields["alloc"] = load_object(text)["alloc"]
+    elif keeps is None and count and not is_included(base):
+        click.echo(
+            f"Note: the {count:,} accounts of {base} are left out; --keep-accounts keeps them"
+        )
+    return fields
+
+
+def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
+    """Add to the balances. Raises InvalidInput."""
+    names = {read_long_address(name): name for name in alloc if name != COMMENT}
+    funded = set()
+    for recipient, wei in gifts:
+        if recipient in funded:
+            raise InvalidInput(f"--fund names {_shown(recipient)} twice; give it the sum once")
+        funded.add(recipient)
+        name = names.get(Address(recipient, home_key(recipient)), data(recipient))
+        account = alloc[name] = alloc.get(name) or {}
+        account["balance"] = hex(read_number(account.get("balance") or 0) + wei)
+
+
+def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
+    for name in ("chain_id", "code_size_limit"):
+        if options[name] is not None:
+            fields[name] = options[name]
+    if options["free_gas"]:
+        fields["base_fee"] = "0x0"
+    for role in ("sender", "deployer"):
+        if allowed := options[f"allow_{role}"]:
+            fields[f"{role}s"] = edited(fields.get(f"{role}s") or (), allowed)
+
+
+def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gift]) -> None:
+    """Tips that go to a placeholder are lost. So without a real coinbase, the first account with ether gets them."""
+    if wanted is not None:
+        fields["coinbase"] = data(read_checked_address(wanted))
+    elif int(fields["coinbase"], 16) in _PLACEHOLDERS:
+        users = (
+            name
+            for name, account in fields["alloc"].items()
+            if isinstance(account, dict)
+            and read_number(account.get("balance") or 0) >= WEI_PER_ETHER
+            and not account.get("code")
+        )
+        found = (read_long_address(name).recipient for name in users)
+        senders = map(read_checked_address, map(str.lower, fields.get("senders") or ()))
+        first = gifts[0][0] if gifts else next(found, None) or next(senders, None)
+        fields["coinbase"] = fields["coinbase"] if first is None else data(first)
+
+
+def _check_is_usable(genesis: Genesis) -> None:
+    """Raise InvalidInput if nobody could ever send a transaction."""
+    if not genesis.base_fee:
+        return
+    if not genesis.supply:
+        raise InvalidInput(
+            "the chain would have no ether, so nobody could pay for gas; add --fund, --faucet or --free-gas"
+        )
+    entries, senders = genesis.alloc.entries, genesis.permissions.senders
+    if senders and not any(each in entries and entries[each].balance for each in senders):
+        raise InvalidInput(
+            "no allowed sender would have ether for gas; --fund one of them, or add --free-gas"
+        )
+
+
+def _describe(output: Path, genesis: Genesis, key_file: Path | None) -> None:
+    ether, (_, senders, deployers) = genesis.supply / WEI_PER_ETHER, genesis.permissions
     click.echo(
-        f"{output}: chain {genesis.chain_id}, {shards} shards, {ether:,} ether, hash {genesis.hash.hex()}"
+        f"{output}: chain {genesis.chain_id}, {genesis.shard_count} shards, {ether:,} ether, "
+        f"hash {genesis.hash.hex()}"
     )
+    is_lost = int.from_bytes(genesis.coinbase, "big") in _PLACEHOLDERS
+    click.echo(
+        f"Tips go to {_shown(genesis.coinbase)}{', whose key nobody has' if is_lost else ''}"
+    )
+    if senders or deployers:
+        click.echo(f"Who may send: {how_many(senders)}. Who may deploy: {how_many(deployers)}")
+    if key_file is not None:
+        click.echo(
+            f"{key_file} is the faucet's key. Keep it secret, and beside the file until the chain has begun"
+        )
 
 
-def _account(text: str) -> tuple[str, dict[str, str]]:
-    recipient, _, ether = text.partition("=")
-    if not ether.isascii() or not ether.isdecimal():
-        raise click.BadParameter(f"{text} is not RECIPIENT=ETHER, with a whole number of ether")
-    return recipient.lower(), {"balance": hex(int(ether) * WEI_PER_ETHER)}
+def _shown(recipient: Recipient) -> str:
+    return f"0x{with_checksum(recipient.hex())}"

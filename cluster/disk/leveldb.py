@@ -14,6 +14,7 @@ The memory that a database may take is set when it is opened, from the number of
 If there are more shards later, it keeps its memory until the next start.
 
 Tables aren't compressed. Most bytes are hashes, and trying to compress them took most of the time of a compaction.
+Accounts are shortened instead (`short_rows.py`).
 
 Compactions run in a thread of LevelDB, at a lower priority than the threads that work on blocks. After a split, every
 database compacts for seconds, because the halves share tables, and otherwise root blocks would wait for that. LevelDB
@@ -41,10 +42,11 @@ from cluster.disk.binding import plyvel
 from cluster.disk.cursor import Cursor
 from cluster.disk.durable import make_folder, sync_folder
 from cluster.disk.recovery import recover
+from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
 from quarkparsec.cache import share_of_room
 from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
-from quarkparsec.versions import FORMAT_ROW, check_format
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW, check_format
 
 STORE_CACHE_BYTES: Final = 32 * 2**20
 """Uncompressed blocks that a shard's database caches: the upper levels of a million accounts' tables."""
@@ -57,6 +59,12 @@ STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
 """LevelDB's default. Smaller buffers make so many small tables that merging them costs more than they save."""
 
 BLOOM_FILTER_BITS: Final = 10
+
+COMPACTED_BYTES: Final = 16 * 2**20
+"""A piece of a compaction that was asked for: a fraction of a second."""
+
+_PREFIX_BYTES: Final = 32
+"""Keys are divided into such pieces by so many of their bytes."""
 
 NICENESS: Final = 10
 """While all cores are busy, compactions get a tenth of one. If that isn't enough, writers have to wait for them,
@@ -77,9 +85,10 @@ class LevelDBReader:
 
     def get(self, key: bytes) -> bytes | None:
         try:
-            return self._look_up(key)
+            value = self._look_up(key)
         except plyvel.Error as error:
             raise Damaged(f"LevelDB cannot read: {_message(error)}") from error
+        return expand(key, value) if value and value[:1] == MARK else value
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         # plyvel's other iterator doesn't look for an error when no row follows, so damage would seem to be the end.
@@ -87,7 +96,8 @@ class LevelDBReader:
             with self._source.raw_iterator(verify_checksums=True) as iterator:
                 iterator.seek(start)
                 while iterator.valid() and (key := iterator.key()) < stop:
-                    yield key, iterator.value()
+                    value = iterator.value()
+                    yield key, expand(key, value) if value[:1] == MARK else value
                     iterator.next()
         except plyvel.Error as error:
             raise Damaged(f"LevelDB cannot read: {_message(error)}") from error
@@ -116,8 +126,10 @@ class LevelDBStore(LevelDBReader):
         self._failure: DiskFull | Damaged | None = None
         self._cursor: Final = Cursor(database)
         super().__init__(database, self._cursor.get)
+        self._shortens = False
         try:
             if not is_old and (mark := self.get(FORMAT_ROW)) is not None:
+                self._shortens = mark == FORMAT_MARK
                 check_format(f"the database {path.name}", mark)
         except Damaged:
             pass  # an audit or a repair still reads the other rows
@@ -127,11 +139,13 @@ class LevelDBStore(LevelDBReader):
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
         writer = self._source.write_batch(sync=sync)
+        self._shortens |= batch.get(FORMAT_ROW) == FORMAT_MARK
+        tables = TABLES if self._shortens else ()
         for key, value in batch.items():
             if value is None:
                 writer.delete(key)
             else:
-                writer.put(key, value)
+                writer.put(key, shorten(value) if key.startswith(tables) else value)
         with self._writing():
             self._log.append(writer, sync=sync)
 
@@ -146,6 +160,31 @@ class LevelDBStore(LevelDBReader):
         """
         with self._writing():
             self._source.compact_range(start=_AFTER_EVERY_KEY, stop=_AFTER_EVERY_KEY)
+
+    def compact_from(self, start: bytes) -> bytes | None:
+        """Compact a piece of the keys from `start` on. Returns where the rest begins, or None at the end.
+
+        Other writes wait meanwhile, because a compaction begins a new log behind the back of `write_log`.
+        """
+
+        def is_enough(number: int) -> bool:
+            return bool(
+                self._source.approximate_size(start, number.to_bytes(_PREFIX_BYTES, "big"))
+                >= COMPACTED_BYTES
+            )
+
+        low, high = (
+            int.from_bytes(start.ljust(_PREFIX_BYTES, b"\0"), "big") + 1,
+            2 ** (8 * _PREFIX_BYTES) - 1,
+        )
+        is_last = not is_enough(high)
+        while low < high and not is_last:  # too many numbers for `bisect`
+            middle = (low + high) // 2
+            low, high = (low, middle) if is_enough(middle) else (middle + 1, high)
+        stop = high.to_bytes(_PREFIX_BYTES, "big")
+        with self._writing():
+            self._source.compact_range(start=start, stop=stop)
+        return None if is_last else stop
 
     def snapshot(self) -> LevelDBReader:
         snapshot = self._source.snapshot()

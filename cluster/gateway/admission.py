@@ -30,7 +30,7 @@ from cluster.limits import (
     ADMISSION_THREADS,
 )
 from quarkparsec.chain.impersonation import impersonated_in
-from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.chain.transaction import UNPROTECTED, Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.gateway.resubmission import LocalTransactions
@@ -75,10 +75,13 @@ class _Entrance:
 class Admission:
     """Takes raw transactions, and acknowledges them or gives the reason for their refusal."""
 
-    def __init__(self, router: Router, *, development: bool = False) -> None:
+    def __init__(
+        self, router: Router, *, development: bool = False, takes_unprotected: bool = False
+    ) -> None:
         """On a `development` chain, transactions may name a sender and have no signature. Batches never pause."""
         self._router: Final = router
         self._impersonates: Final = development
+        self._takes_unprotected: Final = takes_unprotected
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
         self._alone: Final = _Entrance(self._admit_batch)
         self._in_batches: Final = _Entrance(
@@ -171,11 +174,17 @@ class Admission:
         decoded: list[Transaction | QuarkparsecError] = []
         for raw in raws:
             try:
-                sender = impersonated_in(raw) if self._impersonates else None
-                decoded.append(decode_transaction(raw, sender))
+                decoded.append(self._decode_one(raw))
             except QuarkparsecError as error:
                 decoded.append(error)
         return decoded
+
+    def _decode_one(self, raw: bytes) -> Transaction:
+        sender = impersonated_in(raw) if self._impersonates else None
+        transaction = decode_transaction(raw, sender, cluster=self._router.genesis.chain_id)
+        if not (transaction.is_protected or self._takes_unprotected):
+            raise Rejected(f"{UNPROTECTED}; the node's --rpc.allow-unprotected-txs allows others")
+        return transaction
 
     async def _send_all(self, waiting: Sequence[_Waiting], shard_count: int) -> list[_Waiting]:
         """Send each transaction to its shard. Returns those that must be sent again."""

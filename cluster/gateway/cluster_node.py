@@ -83,6 +83,7 @@ class ClusterNode:
         self, identity: Identity, router: Router, admission: Admission, version: str
     ) -> None:
         self._genesis: Final = identity.genesis
+        self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._replica_count: Final = identity.config.replicas
         self._router: Final = router
         self._admission: Final = admission
@@ -105,10 +106,6 @@ class ClusterNode:
         self._workbench.close()
 
     @property
-    def chain_id(self) -> int:
-        return self._genesis.chain_id
-
-    @property
     def client_version(self) -> str:
         system = f"{platform.system().lower()}-{platform.machine()}"
         return f"QuarkParsec/v{self._version}/{system}/python{platform.python_version()}"
@@ -116,6 +113,10 @@ class ClusterNode:
     @property
     def first_rules(self) -> ChainRules:
         return self._genesis.rules
+
+    @property
+    def first_kept(self) -> Epoch:
+        return self._router.root.first_kept
 
     @property
     def filter_positions(self) -> FilterPositions:
@@ -280,7 +281,7 @@ class ClusterNode:
 
     async def loads(self) -> Sequence[ShardLoad]:
         head = self.head()
-        first = max(1, head.number - LOAD_BLOCKS + 1)
+        first = max(1, self.first_kept, head.number - LOAD_BLOCKS + 1)
         blocks = await self.root_blocks([Epoch(each) for each in range(first, head.number + 1)])
         transactions = [0] * head.shard_count
         for block in blocks:
@@ -362,7 +363,9 @@ class ClusterNode:
         )
         head, pairs = self.last_seen_head(), zip(queries, results, strict=True)
         rules = rules_after(head, self.first_rules)
-        return [await with_history(*each, head, rules, self._root_block) for each in pairs]
+        return [
+            await with_history(*each, head, rules, self._router.root.hash_of) for each in pairs
+        ]
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch)

@@ -15,11 +15,13 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
+from cluster.gateway.page.faucet import faucet_method, load_faucet_key
 from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
 from cluster.gateway.page.playground import split_token
@@ -28,6 +30,7 @@ from cluster.gateway.port.http_server import Handler, HttpServer
 from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.router import Router
 from cluster.gateway.scrapes import Scrapes
+from cluster.genesis_file import DEVNET_CHAIN_ID
 from cluster.identity import Identity
 from cluster.limits import ADMIN_CONNECTIONS_MAX, HTTP_CONNECTIONS_MAX
 from cluster.logs import REPORT_BUG
@@ -51,9 +54,13 @@ log = logging.getLogger("gateway")
 
 
 @asynccontextmanager
-async def open_node(identity: Identity, router: Router) -> AsyncIterator[ClusterNode]:
+async def open_node(
+    identity: Identity, router: Router, *, takes_unprotected: bool = False
+) -> AsyncIterator[ClusterNode]:
     """A node that is connected to the master and to every slave while the context lasts."""
-    admission = Admission(router, development=identity.genesis.development)
+    admission = Admission(
+        router, development=identity.genesis.development, takes_unprotected=takes_unprotected
+    )
     links = asyncio.create_task(router.run())
     node = ClusterNode(identity, router, admission, RELEASE)
     try:
@@ -76,7 +83,9 @@ async def serve(
     router = Router(identity, identity.credentials(Role.GATEWAY, config.name))
     meter = GatewayMeter(config.name, is_in_master=config == identity.config.gateway_in_master)
     router.root.measure = meter.measure
-    async with open_node(identity, router) as node:
+    async with open_node(
+        identity, router, takes_unprotected=_takes_unprotected(identity, config)
+    ) as node:
         publisher = Publisher(node)
         public = _public_server(identity, config, node, publisher, meter, Scrapes(router, meter))
         admin = _admin_server(identity, config, node)
@@ -119,6 +128,13 @@ async def run_gateway(
     await serve(identity, config, stop, has_admin=has_admin)
 
 
+def _takes_unprotected(identity: Identity, config: GatewayConfig) -> bool:
+    """By default, only chains whose money is worth nothing take transactions that were signed for any chain."""
+    if config.allow_unprotected_txs is not UNSET:
+        return config.allow_unprotected_txs
+    return identity.genesis.development or identity.genesis.chain_id == DEVNET_CHAIN_ID
+
+
 def _public_server(
     identity: Identity,
     config: GatewayConfig,
@@ -135,6 +151,9 @@ def _public_server(
     if config.has_page:
         shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
         methods = {**methods, **page_methods(node, shelf)}
+    if (key := load_faucet_key(identity, config)) is not None:
+        faucet = faucet_method(node, key)
+        methods = {**methods, faucet.name: faucet}
 
     def at_key(key: ShardKey) -> Handler:
         return _answer(KeyNode(node, key), methods, node, meter)

@@ -29,6 +29,7 @@ from quarkparsec.limits import SUCCESSOR_POLL_MS
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import (
     Measurement,
@@ -94,6 +95,8 @@ class RootFollower:
         self._is_led: Final = asyncio.Event()
         """Set when a master says that it leads."""
         self._head: RootBlock | None = None
+        self.first_kept = Epoch(0)
+        """Earlier blocks are pruned."""
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self.upheaval: Final = asyncio.Event()
@@ -139,7 +142,7 @@ class RootFollower:
         return TroubleChanged(words, self._trouble.shards)
 
     async def by_number(self, number: Epoch) -> RootBlock | None:
-        """The root block of an epoch, or None if it doesn't exist yet."""
+        """The root block of an epoch, or None if it doesn't exist yet. Raises PrunedHistory."""
         found = self._by_number.get(number)
         if found is not None or number > self.head().number:
             return found
@@ -149,6 +152,15 @@ class RootFollower:
         """The root block with this hash."""
         found = self._by_hash.get(block_hash)
         return found or await self._fetch(ReadRootBlock(None, block_hash))
+
+    async def hash_of(self, number: Epoch) -> Hash32:
+        """The hash of a committed block, which may be pruned. Raises Unavailable."""
+        if (found := self._by_number.get(number)) is not None:
+            return found.hash
+        answer = await self.request(ReadRootHashes(number, number))
+        if not isinstance(answer, RootHashes) or not answer.hashes:
+            raise Unavailable(f"the hash of block {number} isn't available")
+        return Hash32(answer.hashes[0])
 
     async def request(self, query: Message) -> Message:
         """Ask the master something that changes nothing. If it ceases to lead meanwhile, ask the next one.
@@ -184,6 +196,7 @@ class RootFollower:
 
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, RootCommitted):
+            self.first_kept = Epoch(message.first_kept)
             self._take(RootBlock.decode(message.block))
         elif isinstance(message, WentBack):
             self._go_back(RootBlock.decode(message.block))

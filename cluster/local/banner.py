@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from cluster.config import ClusterConfig
+from cluster.gateway.page.faucet import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
@@ -29,13 +30,18 @@ def banner(
     for gateway in config.gateways:
         yield f"JSON-RPC   {gateway.url}"
     if config.gateways[0].has_page:
-        yield f"live page  {page_link(load_identity(directory.config), config.gateways[0])}"
+        identity = load_identity(directory.config)
+        yield f"live page  {page_link(identity, config.gateways[0])}"
+        if (key := load_faucet_key(identity, config.gateways[0])) is not None:
+            yield f"faucet     on the live page; it pays from 0x{recipient_of(key).hex()}"
     yield f"admin RPC  {config.gateways[0].admin.url} (token in {directory.token})"
     if len(config.masters) > 1:
         yield f"masters    {len(config.masters)}: {cluster['master']} leads"
     yield f"chain id   {int(cluster['chainId'], 16)}"
     yield f"block      {int(cluster['epoch'], 16)}"
     yield f"shards     {shard_count}: {_holdings(cluster)}"
+    if config.retention is not None:
+        yield f"history    older blocks are pruned (--keep-blocks {config.keep_blocks})"
     yield f"data       {directory.path}"
     accounts = list(_accounts(balances, shard_count))
     if accounts:

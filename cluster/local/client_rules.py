@@ -31,6 +31,7 @@ class ClientRules(NamedTuple):
     page: bool | None = None
     metrics: bool | None = None
     trusted_proxies: tuple[str, ...] | None = None
+    allow_unprotected_txs: bool | None = None
 
 
 def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
@@ -156,6 +157,16 @@ _OPTIONS: Final = (
         default=None,
         help="Whether the JSON-RPC server answers GET /metrics, for Prometheus.",
         show_default="as before, or yes",
+    ),
+    click.option(
+        "--rpc.allow-unprotected-txs",
+        "allow_unprotected_txs",
+        type=bool,
+        is_flag=False,
+        flag_value=True,
+        metavar="[=false]",
+        help="Whether transactions without a chain id are accepted, as keyless deployments need.",
+        show_default="as before, or yes for the devnet and with --dev",
     ),
 )
 

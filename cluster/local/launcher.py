@@ -109,6 +109,13 @@ from quarkparsec.errors import Incompatible, Rejected, Unavailable
     help="Minimum time between two blocks.",
     show_default="from the genesis file",
 )
+@click.option(
+    "--keep-blocks",
+    metavar="TIME|NUMBER",
+    help="Prune blocks that are older, such as 30d, 12h or 100000, with their receipts and states. "
+    "all keeps everything.",
+    show_default="as before, or all",
+)
 @log_options
 @console_level_option
 @start_timeout_option

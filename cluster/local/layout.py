@@ -6,6 +6,7 @@
     lock-slave-0 …  held by each slave
     secret          what the processes prove to one another, mode 0600
     jwt.hex         the token of the admin port, mode 0600
+    faucet.key      the private key of the live page's faucet, if it has one; mode 0600
     logs/           one file per process
     run/            one file per process with its process id
     master-0/ …     the root chain, as each master has it
@@ -14,7 +15,8 @@
     slave-0/ …      the shards of each slave, and the topology as the slave last heard it
 
 A later start continues the same chain with the same processes, and refuses options that ask for others. Only the
-ports and rules for clients, the time between blocks, and whether there are several masters can change.
+ports and rules for clients, the time between blocks, how many are kept, and whether there are several masters can
+change.
 """
 
 from __future__ import annotations
@@ -22,14 +24,11 @@ from __future__ import annotations
 import contextlib
 import secrets
 import shutil
-import time
 from pathlib import Path
 from typing import Final, NamedTuple
 
-import msgspec
 from msgspec.structs import replace
 
-from cluster import GENESIS_FILES
 from cluster.config import (
     CONFIG_FILE,
     ClusterConfig,
@@ -37,13 +36,16 @@ from cluster.config import (
     create_secret,
     load_config,
     save_config,
+    with_retention,
 )
 from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
 from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
-from cluster.genesis_file import load_genesis, read_genesis, save_genesis
+from cluster.gateway.page.faucet import FAUCET_FILE, faucet_key_beside
+from cluster.genesis_file import DEVNET, load_genesis, save_genesis
+from cluster.local.chosen_chain import continue_chain, new_chain
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
 from cluster.local.lost_member import mark_as_new
@@ -59,16 +61,13 @@ from cluster.local.shape import (
 )
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
-from cluster.options import check_shards_max
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.genesis import Genesis, edited_since, for_new_chain, parse_genesis
+from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
-from quarkparsec.migration.files import EARLIER_RULES
 from quarkparsec.progress import Track, untracked
+from quarkparsec.root.retention.window import parse_retention
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import is_shard_count
-
-DEVNET: Final = GENESIS_FILES / "devnet.json"
 
 
 class Options(NamedTuple):
@@ -88,6 +87,8 @@ class Options(NamedTuple):
     rules: ClientRules = ClientRules()
     dev: bool = False
     """Whether it is a development chain."""
+    keep_blocks: str | None = None
+    """None: as before, or else all."""
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -174,16 +175,15 @@ class DataDirectory:
                 f"restore the file, or choose another --data-dir"
             )
         else:
-            text = _read_genesis(options.genesis or DEVNET, options.shards)
-            text = for_development(text, int(time.time())) if options.dev else text
-            genesis = parse_genesis(text, track=track)
+            path = options.genesis or DEVNET
+            text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
             rpc_ports = chosen_rpc_ports(
                 options.rpc_ports, options.rules.host or LOOPBACK, None, ports
             )
             config = new_config(genesis, options.replicas or 1, options.slaves, rpc_ports, ports)
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
-            self.create(text, genesis)
-        config = with_rules(config, options.rules)
+            self.create(text, genesis, path)
+        config = with_retention(with_rules(config, options.rules), options.keep_blocks)
         self.make_folders()
         mark_as_new([self.path / name for name in member_names(config)])
         save_config(self.config, config)
@@ -194,10 +194,19 @@ class DataDirectory:
         for folder in (self.logs, self.run):
             folder.mkdir(exist_ok=True)
 
-    def create(self, text: bytes, genesis: Genesis) -> None:
-        """Write a new cluster's genesis file, and new secrets. `genesis` is the parsed `text`. Raises OSError."""
+    def create(self, text: bytes, genesis: Genesis, source: Path | None = None) -> None:
+        """Write a new cluster's genesis file, and new secrets. Raises OSError.
+
+        `genesis` is the parsed `text`, and `source` the file that it came from.
+        """
         make_folder(self.path)
         save_genesis(self.genesis, text, genesis)
+        if source is not None and (key := faucet_key_beside(source)).is_file():
+            write_file(self.path / FAUCET_FILE, key.read_bytes(), private=True)
+        self.create_secrets()
+
+    def create_secrets(self) -> None:
+        """Write new secrets. Raises OSError."""
         create_secret(self.secret)
         write_file(self.token, f"{secrets.token_hex(32)}\n".encode(), private=True)
 
@@ -247,7 +256,8 @@ class DataDirectory:
         if options.shards is not None:
             self._check_shards(held, options.shards)
         if options.genesis is not None:
-            self._check_genesis(held, options.genesis, options, track)
+            shards = None if options.shards is None else held.shard_count
+            continue_chain(self.genesis, held, options.genesis, shards, track)
 
     def _block_0(self) -> RootBlock | None:
         """The beginning of the root chain. None if it can't be read; the master will say why."""
@@ -276,20 +286,6 @@ class DataDirectory:
                 topology = load_topology(path)
                 counts += [] if topology is None else [topology.shard_count]
         return max(counts)
-
-    def _check_genesis(self, held: Genesis, path: Path, options: Options, track: Track) -> None:
-        text = _read_genesis(path, None if options.shards is None else held.shard_count)
-        text = for_development(text, held.timestamp) if options.dev else text
-        if text == self.genesis.read_bytes():
-            return
-        wanted = parse_genesis(text, track=track)
-        is_included = path.resolve().parent == GENESIS_FILES.resolve()
-        earlier = [replace(wanted, **rules) for rules in EARLIER_RULES if is_included]
-        if all(each.digest != held.digest for each in (wanted, *earlier)):
-            raise InvalidInput(
-                f"{self.path} holds another chain than {path}: {_differences(held, wanted)}. "
-                f"Start it without --genesis, or choose another --data-dir"
-            )
 
     def _resume(self, options: Options, ports: PortReservations) -> ClusterConfig:
         held = load_config(self.config)
@@ -320,46 +316,11 @@ def check_options(options: Options) -> None:
     """Raise InvalidInput if the options contradict each other."""
     if options.dev and (options.replicas or 1) > 1:
         raise InvalidInput("a development chain has one replica; start it without --replicas")
-
-
-def for_development(text: bytes, now_s: int) -> bytes:
-    """The genesis file of a development chain that begins now. It makes blocks only when somebody needs them."""
-    fields = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
-    chosen = {
-        "development": True,
-        "archive": True,
-        "timestamp": hex(now_s),
-        "min_epoch_ms": 0,
-        "heartbeat_ms": 0,
-    }
-    return msgspec.json.encode({**fields, **chosen})
-
-
-def _differences(held: Genesis, wanted: Genesis) -> str:
-    """The fields in which two chains differ, with both values if they are short."""
-    ours, theirs = _rules(held), _rules(wanted)
-    return "; ".join(
-        f"its {name} is {value}, not {theirs[name]}"
-        if isinstance(value, int | str)
-        else f"its {name} differs"
-        for name, value in ours.items()
-        if value != theirs[name]
-    )
-
-
-def _rules(genesis: Genesis) -> dict[str, object]:
-    """What a chain's hash covers, by the fields of the file."""
-    rules = msgspec.structs.asdict(genesis)
-    for name in ("min_epoch_ms", "heartbeat_ms", "history_ms", "archive", "migration"):
-        del rules[name]
-    well_known = genesis.well_known, rules.pop("everywhere")
-    return rules | {"alloc": genesis.alloc.summary.digest, "well_known": well_known}
-
-
-def _read_genesis(path: Path, shards: int | None) -> bytes:
-    text = for_new_chain(read_genesis(path))
-    if shards is None:
-        return text
-    check_shards_max(shards)
-    fields = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
-    return msgspec.json.encode({**fields, "shard_count": shards})
+    if parse_retention(options.keep_blocks or "all") is not None and options.dev:
+        raise InvalidInput(
+            "a development chain may go back to any block, so it keeps all; start it without --keep-blocks"
+        )
+    if options.rpc_port and options.rpc_port == options.admin_port:
+        raise InvalidInput(
+            f"the JSON-RPC port and the admin port are both {options.rpc_port}; choose another --admin-port"
+        )

@@ -139,7 +139,7 @@ class Master:
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
         self._thread: Final = ThreadPoolExecutor(1, "root")
-        self.machine: Final = RootMachine(identity.genesis, self._store)
+        self.machine: Final = RootMachine(identity.genesis, self._store, identity.config.retention)
         self.driver: Final = Driver(
             "the root chain",
             self.machine,
@@ -391,7 +391,7 @@ class Master:
             self._tell_trouble()
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
-            self._tell_followers(RootCommitted(effect.block.encode()))
+            self._tell_followers(RootCommitted(effect.block.encode(), self._chain.first_kept()))
             self._tell_split(effect.block)
             self._rule_orders.committed(effect.block)
         elif isinstance(effect, Rewound):
@@ -439,7 +439,7 @@ class Master:
 
     def _follow(self, connection: Connection) -> None:
         connection.notify(_topology_message(self._topology))
-        connection.notify(RootCommitted(self.machine.head.encode()))
+        connection.notify(RootCommitted(self.machine.head.encode(), self._chain.first_kept()))
         connection.notify(self._trouble_message())
         connection.notify(self._health.latest)
         self._followers.add(connection)

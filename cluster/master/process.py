@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from contextlib import closing
+from collections.abc import Coroutine, Sequence
+from contextlib import closing, suppress
+from typing import Any
 
 from cluster.bus.connection import Listener, listen
 from cluster.disk.durable import put_aside
 from cluster.disk.free_space import wait_for_room
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
 from cluster.identity import Identity
 from cluster.master.etcd import Access, Etcd, load_access
@@ -26,6 +29,7 @@ from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import Damaged, DiskFull, InvalidInput
 from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
+from quarkparsec.root.retention.pruner import RootPruner
 from quarkparsec.store import Store
 from quarkparsec.wire.session import Role
 
@@ -38,11 +42,14 @@ async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None
     While the disk is full, there is no master. The gateway keeps running, and says why.
     """
     begun = asyncio.Event()
-    tasks = [  # in the order in which they must end
-        asyncio.create_task(stop.wait()),
-        asyncio.create_task(_serve(identity, begun)),
-        asyncio.create_task(_run_masters(identity, name, begun)),
-    ]
+    await _until_one_ends(
+        [stop.wait(), _serve(identity, begun), _run_masters(identity, name, begun)]
+    )
+
+
+async def _until_one_ends(works: Sequence[Coroutine[Any, Any, object]]) -> None:
+    """Run these together. Then the others are ended, in their order. Raises the error of the first."""
+    tasks = [asyncio.create_task(work) for work in works]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in done:
@@ -69,9 +76,10 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                 )
                 if access is None:
                     check_alone(database)
-                    await _lead(identity, name, database, meter, begun)
+                    work = _lead(identity, name, database, meter, begun)
                 else:
-                    await _take_turns(identity, name, database, access, meter, begun)
+                    work = _take_turns(identity, name, database, access, meter, begun)
+                await _until_one_ends([work, _prune(database)])
         except DiskFull as full:
             log.error("%s", _standstill(full))
             begun.set()
@@ -81,6 +89,13 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
             log.error("%s; the other masters have copies, but check this disk", damage)
             put_aside(identity.folder / name)
         await wait_for_room(identity.folder)
+
+
+async def _prune(database: LevelDBStore) -> None:
+    """Raises Corrupt. A full disk is left to the master's next write, which tells the gateways."""
+    with suppress(DiskFull):
+        await Pruning(database, RootPruner(database)).run()
+    await asyncio.Event().wait()
 
 
 def check_succession(identity: Identity, name: str) -> Access | None:

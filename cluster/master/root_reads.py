@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX
-from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.errors import InvalidInput, PrunedHistory
+from quarkparsec.limits import BLOCK_HASH_WINDOW, HISTORY_WINDOW
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.log_follower import chain_after
 from quarkparsec.root.store import RootStore
@@ -33,9 +33,13 @@ def read_root(store: Store, chain: RootStore, directory: Directory, query: Messa
 def _read_block(chain: RootStore, query: ReadRootBlock) -> Message:
     number, block_hash = query.number, Hash32(query.hash)
     block = chain.block_by_hash(block_hash) if number is None else chain.block(Epoch(number))
+    if block is None and number is not None and number < chain.first_kept():
+        raise PrunedHistory(f"block {number} is no longer kept")
     return Nothing() if block is None else Encoded(block.encode())
 
 
 def _read_hashes(chain: RootStore, query: ReadRootHashes) -> RootHashes:
-    last = min(query.last, query.first + BLOCK_HASH_WINDOW, chain.head().number)
+    last = min(query.last, query.first + BLOCK_HASH_WINDOW, chain.head_number())
+    if max(0, query.first) < chain.oldest() - HISTORY_WINDOW:
+        return RootHashes([])
     return RootHashes(list(chain.hashes(max(0, query.first), last)))

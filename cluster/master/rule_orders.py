@@ -116,4 +116,6 @@ class RuleOrders:
 def _describe(rules: ChainRules | RuleChange) -> str:
     values = {name: getattr(rules, name) for name in RuleChange._fields[1:]}
     shown = {**values, "coinbase": rules.coinbase and data(rules.coinbase)}
+    for name in ("senders", "deployers"):
+        shown[name] = None if values[name] is None else len(values[name]) or "everybody"
     return ", ".join(f"{name} {value}" for name, value in shown.items() if value)

@@ -22,11 +22,11 @@ def to_pooled(candidate: Candidate) -> PooledTransaction:
     )
 
 
-def to_candidates(pooled: Iterable[PooledTransaction]) -> Sequence[Candidate]:
+def to_candidates(pooled: Iterable[PooledTransaction], chain_id: int) -> Sequence[Candidate]:
     """The inverse of `to_pooled`."""
     return [
         Candidate(
-            decode_transaction(each.raw, Recipient(each.sender)),
+            decode_transaction(each.raw, Recipient(each.sender), cluster=chain_id),
             ShardKey(each.frame_key),
             each.runs_code,
             each.needs,

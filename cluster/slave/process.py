@@ -31,9 +31,10 @@ from cluster.limits import REPORT_MS
 from cluster.slave.calls import Calls
 from cluster.slave.dry_runs import DryRuns
 from cluster.slave.lane_links import LaneLinks
+from cluster.slave.maintenance.pruner import keep_pruning
+from cluster.slave.maintenance.scrubber import Scrubber
 from cluster.slave.moves import SlaveMoves
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.scrubber import Scrubber
 from cluster.slave.shard_host import ShardHost
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.transaction_lookup import TransactionLookup
@@ -74,6 +75,7 @@ class Slave:
         self.has_left: Final = asyncio.Event()
         """Set when the slave was removed from the cluster."""
         self._name: Final = name
+        self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
         self._calls: Final = Calls(identity.genesis, self._ask_for_call)
         self._dry_runs: Final = DryRuns(self._calls)
@@ -93,6 +95,7 @@ class Slave:
         )
 
         self._scrubber: Final = Scrubber(self.registry.replicated)
+        self._pruner: Final = asyncio.create_task(keep_pruning(self.registry.open_shards))
         self._arrivals: Final = Arrivals()
         self._filters: Final = FilterStore()
         self._shortage = ""
@@ -129,6 +132,7 @@ class Slave:
     def close(self) -> None:
         """Stop all shards and close their databases."""
         self._scrubber.close()
+        self._pruner.cancel()
         self.moves.close()
         self.lanes.close()
         self._dry_runs.close()
@@ -287,7 +291,7 @@ class Slave:
                 verdicts.append(None)
                 continue
             try:
-                transaction_hash = host.admit(_candidate(submission))
+                transaction_hash = host.admit(_candidate(submission, self._chain_id))
             except Rejected as refusal:
                 verdicts.append(str(refusal))
             else:
@@ -330,8 +334,10 @@ def _wall_clock_ms() -> int:
     return now_ms() + clock_ahead_ms()
 
 
-def _candidate(submission: queries.Submission) -> Candidate:
-    transaction = decode_transaction(submission.raw, Recipient(submission.sender))
+def _candidate(submission: queries.Submission, chain_id: int) -> Candidate:
+    transaction = decode_transaction(
+        submission.raw, Recipient(submission.sender), cluster=chain_id
+    )
     return Candidate(transaction, ShardKey(submission.frame_key), submission.runs_code)
 
 

@@ -27,7 +27,7 @@ from cluster.limits import DISK_LOOK_MS
 from cluster.slave.follower_host import FollowerHost
 from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Unavailable
+from quarkparsec.errors import Corrupt, Incompatible, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.types import ShardId
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
@@ -104,6 +104,10 @@ class Replica:
                     damage,
                 )
                 is_useless = True
+            except PrunedHistory as reason:
+                log.info("shard %d is copied anew: %s", self._shard_id, reason)
+                is_useless = True
+                await asyncio.sleep(REPLICA_RETRY_MS / 1000)
             except Incompatible as refusal:
                 await self._leave_alone(refusal)
             except (QuarkparsecError, TimeoutError, OSError) as error:

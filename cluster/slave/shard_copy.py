@@ -205,7 +205,9 @@ class ShardCopy:
         while not is_over:
             query = ReadPool(self._shard_id, self._move, len(self.pool))
             part = await self._ask(query, PoolPart)
-            self.pool += await self._in_thread(to_candidates, part.transactions)
+            self.pool += await self._in_thread(
+                to_candidates, part.transactions, self._genesis.chain_id
+            )
             is_over = part.are_all
 
     # --- within

@@ -211,6 +211,10 @@ class ShardRegistry:
             raise Unavailable(f"{self._name} is still copying shard {shard_id}")
         return follower
 
+    def open_shards(self) -> list[OpenShard]:
+        """The shards whose databases are open."""
+        return [*self.hosts.values(), *self.replicas.open()]
+
     def replicated(self) -> list[OpenShard]:
         """The open shards that have other replicas."""
         led = [host for host in self.hosts.values() if host.leader is not None]
@@ -282,7 +286,8 @@ class ShardRegistry:
 
     def take_pool(self, message: PoolPassedOn) -> None:
         """Take the transactions that were waiting in the pool of the last leader."""
-        host, candidates = self.hosts.get(message.shard_id), to_candidates(message.transactions)
+        host = self.hosts.get(message.shard_id)
+        candidates = to_candidates(message.transactions, self._identity.genesis.chain_id)
         if host is not None:
             host.take_over(candidates)
         elif message.shard_id in self._known.shards_of(self._name):

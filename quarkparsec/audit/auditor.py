@@ -14,6 +14,9 @@ the old number of shards, and the states after it to the new one.
 A migrated chain is run again from its first block (`Genesis.first_block`). Of earlier blocks, the hashes, the roots
 of transactions and receipts, and the states that are still kept are checked.
 
+A pruned chain is checked from its first kept block, and run again from the oldest state that all shards show. What
+was burned before is taken from the root chain.
+
 If a shard has several replicas, the blocks and the state of each are checked. Whatever is summed, compared or run
 again comes from the first one, because the others have the same hashes. A replica that lags is checked up to its last
 block.
@@ -26,6 +29,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from quarkparsec.audit.bodies import BodyAudit, check_fees, check_list_roots, read_block
@@ -43,13 +47,14 @@ from quarkparsec.audit.root_chain import (
 from quarkparsec.audit.tables import TableAudit, is_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt
+from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.progress import Track, untracked
+from quarkparsec.root.block_rows import EMPTY
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
-from quarkparsec.state.stored import read_head
+from quarkparsec.state.stored import read_first_kept, read_head
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch, ShardId, Wei
 
@@ -87,7 +92,7 @@ class Auditor:
         self.lagging: Final[dict[tuple[ShardId, str], Epoch]] = {}
         """Replicas that lack blocks, with the last root block that each has applied."""
         self.unreplayable = range(0)
-        """The epochs that should have been run again, but are from before a migration."""
+        """The epochs that should have been run again, but are from before a migration or the oldest kept state."""
         self._empty_store: Final = databases.empty_store
         self._at_rest: Final = databases.at_rest
         self._chain: Final = RootStore(databases.master)
@@ -103,12 +108,33 @@ class Auditor:
         """The last root block. Raises Corrupt if there is none."""
         return self._chain.head().number
 
+    @cached_property
+    def first_kept(self) -> Epoch:
+        """The first block that no database has pruned; 0 if none has. Running shards were copied later."""
+        found = [self._chain.first_kept()]
+        for shard_id, slave, store in self._all_replicas():
+            with self.findings.at(self.head(), shard_id, "state", slave) as report:
+                found.append(read_first_kept(store))
+                if self._at_rest and found[-1] > found[0]:
+                    report(
+                        f"the shard has pruned the blocks before {found.pop()}, but the root chain keeps more"
+                    )
+        return max(found)
+
     def check(self, first: Epoch, last: Epoch, *, replay: bool) -> None:
         """Check root blocks `first` to `last`, at most the head, and everything that they commit to.
 
         With `replay`, or if the state of `first` is no longer kept, every block up to `last` is run again.
         """
+        if last < self.first_kept:
+            raise PrunedHistory(
+                f"the blocks before {self.first_kept} are pruned, so block {last} can't be audited"
+            )
+        first = max(first, self.first_kept)
         self._check_blocks(first, last)
+        if self.first_kept:
+            self._check_kept_states(first, last, replay=replay)
+            return
         oldest = self._oldest_shown(first, last)
         replay |= first < oldest
         first_block = self._genesis.first_block
@@ -118,14 +144,22 @@ class Auditor:
             self._check_tables(max(oldest, before), before)
         self._check_tables(max(oldest, last if replay else first), last)
         if replay and last >= first_block:
-            self._replay(first, last)
+            self._replay(first_block, first, last)
 
-    def check_stored(self) -> None:
-        """Check every block since genesis, and the last state. That needs no block to be run again."""
-        self._check_blocks(Epoch(0), self.head())
+    def _check_kept_states(self, first: Epoch, last: Epoch, *, replay: bool) -> None:
+        """Of a pruned chain, only what the tables still show can be the beginning of a replay."""
+        oldest = self._oldest_shown(Epoch(first - 1), last)
+        self.unreplayable = range(first, min(last + 1, oldest + replay))
+        self._check_tables(max(oldest, last if replay else first), last)
+        if replay and oldest < last:
+            self._replay(oldest, first, last)
+
+    def check_stored(self, *, builds_genesis: bool = True) -> None:
+        """Check every kept block, and the last state. That needs no block to be run again."""
+        self._check_blocks(self.first_kept, self.head(), builds_genesis=builds_genesis)
         self.check_last_state()
-        if first_block := self._genesis.first_block:
-            self._replay(first_block, first_block)
+        if (first_block := self._genesis.first_block) and not self.first_kept:
+            self._replay(first_block, first_block, first_block)
 
     def check_last_state(self) -> None:
         """Check only the state of all shards at the head, and the supply."""
@@ -160,6 +194,8 @@ class Auditor:
         epoch, root_hash = BlockStore(store).last_root() or (Epoch(0), None)
         self.lagging[shard_id, slave] = epoch
         root = self._root(epoch)
+        if epoch < self._chain.oldest():
+            return  # it will be copied anew
         if root is None or (root_hash is not None and root.hash != root_hash):
             report(f"the replica has applied another root block {epoch} than the root chain has")
 
@@ -186,17 +222,25 @@ class Auditor:
 
     # --- blocks
 
-    def _check_blocks(self, first: Epoch, last: Epoch) -> None:
+    def _check_blocks(self, first: Epoch, last: Epoch, *, builds_genesis: bool = True) -> None:
         for shard_id, slave, store in self._all_replicas():
             self._catch_up(shard_id, slave, store)
-        numbers = self._track("root blocks", range(last + 1))
-        check_root_chain(self._chain, self._genesis, numbers, self.findings)
-        self.checked["root blocks"] = last + 1
+        numbers = self._track("root blocks", range(self._chain.oldest(), last + 1))
+        check_root_chain(
+            self._chain, self._genesis, numbers, self.findings, builds_genesis=builds_genesis
+        )
+        self.checked["root blocks"] = last + 1 - self._chain.oldest()
         self._check_bodies(first, last)
 
     def _check_bodies(self, first: Epoch, last: Epoch) -> None:
-        for number in self._track("shard blocks", range(max(first, 1), last + 1)):
-            epoch = self._epoch(number)
+        rows = self._chain.rows(max(first, 1), last + 1)
+        was_empty = False
+        for _, (number, row) in zip(
+            self._track("shard blocks", range(max(first, 1), last + 1)), rows, strict=False
+        ):
+            # Two empty blocks have no bodies, and the root chain's check has compared their money.
+            is_skipped, was_empty = was_empty and row[:1] == EMPTY, row[:1] == EMPTY
+            epoch = None if is_skipped else self._epoch(number)
             if epoch is not None:
                 self._check_epoch(*epoch)
                 root, parent = epoch
@@ -273,11 +317,11 @@ class Auditor:
             return tables.check(summary.shard_header().state_root)
         return None
 
-    def _replay(self, first: Epoch, last: Epoch) -> None:
+    def _replay(self, first_block: Epoch, first: Epoch, last: Epoch) -> None:
+        """Run the blocks after `first_block` again, and check the money from `first` on."""
         replay = ClusterReplay(
-            self._genesis, self._chain, self._stores, self._empty_store, self.findings
+            self._genesis, self._chain, self._stores, self._empty_store, self.findings, first_block
         )
-        first_block = self._genesis.first_block
         if first_block and (begun := self._root(first_block)) is not None:
             self._money.check(begun, replay.sums)
         for number in self._track("blocks run again", range(first_block + 1, last + 1)):

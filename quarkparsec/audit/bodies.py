@@ -154,7 +154,9 @@ class BodyAudit:
         raw = stored.entry.raw
         try:
             transaction = decode_transaction(
-                raw, impersonated_in(raw) if self._genesis.development else None
+                raw,
+                impersonated_in(raw) if self._genesis.development else None,
+                cluster=self._genesis.chain_id,
             )
             if rules is not None:
                 check_admissible(transaction, rules_of(self._genesis, rules))

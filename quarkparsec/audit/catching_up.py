@@ -49,7 +49,7 @@ def catch_up(
 
 def _blocks(chain: RootStore, born: Epoch, said: Epoch) -> Iterator[RootBlock]:
     """A shard that was away at its split counts from its return, and must have no block of its own before that."""
-    return map(chain.require, range(born + 1, said + 1))
+    return map(chain.require, range(max(born + 1, chain.oldest()), said + 1))
 
 
 def _apply_sealed(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Literal, NamedTuple
 
-from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
 from quarkparsec.types import Epoch, ShardId
 
 AUDIT_FINDINGS_MAX: Final = 1_000
@@ -77,7 +77,7 @@ class CheckedPlace:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> bool:
-        if not isinstance(error, Corrupt | InvalidInput):
+        if not isinstance(error, Corrupt | InvalidInput | PrunedHistory):
             return False
         self._report(str(error))
         return True

@@ -19,7 +19,7 @@ from quarkparsec.audit.bodies import read_block
 from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.audit.loans import Loans
 from quarkparsec.audit.money import Sums
-from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
+from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.root.blocks import undivided
@@ -31,7 +31,7 @@ from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import Account
-from quarkparsec.state.first_state import first_accounts, first_codes
+from quarkparsec.state.first_state import copy_state, first_accounts, first_codes
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
 from quarkparsec.store import Reader, Store, write_in_pieces
@@ -49,22 +49,34 @@ def replay_block(
     header = block.header
 
     def block_hash(number: int) -> Hash32 | None:
-        if not 0 <= number < header.number:
-            return None
-        root = chain.block(Epoch(number))
-        return None if root is None else root.hash
+        return chain.hash_of(number) if 0 <= number < header.number else None
 
     opening = open_block_again(genesis, header.parent_hash, block, state.shard_count, block_hash)
     return replay(state, block, opening, watch)
 
 
 def begin_state(
-    genesis: Genesis, chain: RootStore, shard_id: ShardId, source: Reader, store: Store
+    genesis: Genesis,
+    chain: RootStore,
+    shard_id: ShardId,
+    source: Reader,
+    store: Store,
+    epoch: Epoch,
 ) -> None:
-    """Fill an empty store with a shard's state after the first block. Raises Corrupt.
+    """Fill an empty store with a shard's state after a block. Raises Corrupt.
 
-    That of a migrated chain is taken from `source`, a database of the shard.
+    Unless the genesis file gives it, it is taken from `source`, a database of the shard: from the copy that a
+    migration has made, or from the history of a pruned chain.
     """
+    if epoch != genesis.first_block:
+        summary = chain.require(epoch).summaries[shard_id]
+        header = summary.shard_header()
+        if (
+            summary.sweep != SWEPT
+            or copy_state(source, epoch, header.number, store) != header.state_root
+        ):
+            raise Corrupt(f"the state that is kept for block {epoch} isn't whole")
+        return
     if not genesis.first_block:
         open_shard(store, genesis, shard_id)
         return
@@ -151,22 +163,20 @@ class ClusterReplay:
         stores: Mapping[ShardId, Store],
         empty_store: Callable[[ShardId], Store],
         findings: Findings,
+        epoch: Epoch,
     ) -> None:
-        """`stores` hold the blocks; `empty_store` makes a store in which a shard's blocks are run again."""
+        """`stores` hold the blocks; `empty_store` makes a store in which a shard's blocks after `epoch` are run
+        again."""
         self._stores: Final = stores
         self._empty_store: Final = empty_store
         self._findings: Final = findings
         self._replays: dict[ShardId, ShardReplay | None] = {}
-        count = (
-            chain.require(genesis.first_block).shard_count
-            if genesis.first_block
-            else genesis.shard_count
-        )
+        count = chain.require(epoch).shard_count if epoch else genesis.shard_count
         for shard_id in map(ShardId, range(count)):
             self._replays[shard_id] = None
-            with findings.at(genesis.first_block, shard_id, "replay"):
+            with findings.at(epoch, shard_id, "replay"):
                 store, blocks = empty_store(shard_id), BlockStore(stores[shard_id])
-                begin_state(genesis, chain, shard_id, stores[shard_id], store)
+                begin_state(genesis, chain, shard_id, stores[shard_id], store, epoch)
                 self._replays[shard_id] = ShardReplay(genesis, chain, shard_id, blocks, store)
 
     @property

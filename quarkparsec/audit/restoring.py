@@ -1,6 +1,7 @@
 """Rebuilds a lost shard database from what is left of it and from other copies.
 
-It starts with an earlier copy of the database, or with the genesis state. From there, it runs every block that the
+It starts with an earlier copy of the database, or with the genesis state; on a pruned chain, with the oldest
+state in the damaged database. From there, it runs every block that the
 root chain names for the shard, from any body that can still be read. Each must reproduce its header. A shard that
 came from a split takes the same way as its accounts: its first blocks are those of the shard that was split.
 
@@ -16,15 +17,15 @@ from typing import Final
 from quarkparsec.audit.bodies import BodyAudit
 from quarkparsec.audit.replaying import begin_state
 from quarkparsec.audit.root_chain import fees_allowed
-from quarkparsec.audit.tables import TableAudit
+from quarkparsec.audit.tables import TableAudit, oldest_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt
+from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.progress import Track
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.blocks.rows import BORN, body_batch, root_batch
+from quarkparsec.shard.blocks.rows import BORN, body_batch, header_batch, kept_batch, root_batch
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import is_created
@@ -71,7 +72,8 @@ class Restoration:
         if follower.header.hash != head.summaries[self._shard_id].block_hash:
             raise Corrupt("the restored shard isn't the one that the root chain names")
         hashes = self._chain.hashes_seen_after(head.number)
-        self._store.write(root_batch(self._store, head.number, hashes), sync=True)
+        kept = kept_batch(self._store, self._chain.first_kept())
+        self._store.write(root_batch(self._store, head.number, hashes) | kept, sync=True)
         return head.number
 
     # --- the beginning
@@ -79,7 +81,7 @@ class Restoration:
     def _begin(self, track: Track) -> BlockFollower:
         if is_created(self._store):
             return self._believe_copy(track)
-        if self._genesis.first_block:
+        if self._genesis.first_block or self._chain.first_kept():
             self._salvage_beginning()
             return self._believe_copy(track)
         first = ShardId(self._shard_id % self._genesis.shard_count)
@@ -89,21 +91,28 @@ class Restoration:
         return self._follower()
 
     def _salvage_beginning(self) -> None:
-        """Take from a damaged database what a migrated chain can't make again: first state and older blocks."""
-        first = self._chain.require(self._genesis.first_block)
-        whole_id, store = self._whole_id(first), self._store
+        """Take from a damaged database what can't be made again: the first state, and the blocks up to it."""
+        chain, store, kept = self._chain, self._store, self._chain.first_kept()
+        whole_id = (
+            self._shard_id if kept else self._whole_id(chain.require(self._genesis.first_block))
+        )
         source = next(iter(self._sources(whole_id)), None)
         if source is None:
             raise Corrupt(f"nothing is left of shard {whole_id}; use a backup")
-        begin_state(self._genesis, self._chain, whole_id, source, store)
+        epoch = oldest_shown(chain, {whole_id: source}) if kept else self._genesis.first_block
+        try:
+            begin_state(self._genesis, chain, whole_id, source, store, epoch)
+        except Corrupt as error:
+            raise Corrupt(f"{error}; use a backup") from error
         write_in_pieces(store, source.scan(FIRST_STATE, prefix_stop(FIRST_STATE)))
-        born, blocks = self._chain.birth_of(whole_id), BlockStore(source)
-        for number in range(born + 1 if born else 0, first.number + 1):
+        born, blocks = chain.birth_of(whole_id), BlockStore(source)
+        last = chain.require(epoch).summaries[whole_id].shard_header()
+        store.write(header_batch(last), sync=False)  # its block may be pruned
+        for number in range(max(kept, born + 1 if born else 0), epoch + 1):
             if (block := blocks.block(Epoch(number))) is not None:
                 store.write(body_batch(block, blocks.receipts(block.number)), sync=False)
-        hashes = self._chain.hashes_seen_after(first.number)
         marks = {BORN: encode_epoch(born) if born else None, JOINED_KEY: source.get(JOINED_KEY)}
-        store.write(root_batch(store, first.number, hashes) | marks, sync=False)
+        store.write(root_batch(store, epoch, chain.hashes_seen_after(epoch)) | marks, sync=False)
 
     def _believe_copy(self, track: Track) -> BlockFollower:
         """Check an earlier copy of the database, as of its last root block. Raises Corrupt."""
@@ -115,7 +124,10 @@ class Restoration:
         if named != (follower.root.root_hash, follower.header.hash):
             raise Corrupt("the copy's last block isn't one that the root chain names")
         blocks = BlockStore(self._store)
-        for number in track("checking blocks", range(blocks.born + 1, root.number + 1)):
+        for number in track(
+            "checking blocks",
+            range(max(blocks.born + 1, self._chain.first_kept()), root.number + 1),
+        ):
             self._check_block(blocks, place.shard_id, number)
         audit = TableAudit(
             self._store, place, read_head(self._store).epoch, read_sweep(self._store), _refuse
@@ -169,7 +181,7 @@ def _read(source: BlockStore, epoch: Epoch, block_hash: Hash32) -> ShardBlock | 
         if block is None:
             record = source.sealed_record()
             block = None if record is None else record.block
-    except Corrupt:
+    except (Corrupt, PrunedHistory):
         return None
     return block if block is not None and block.hash == block_hash else None
 

@@ -8,6 +8,8 @@ and the roots of transactions and receipts in a true block.
 
 Up to the first block of a migrated chain, base fees and gas limits followed other rules. They are taken as they are,
 and the genesis file has the hash of that block.
+
+Of a pruned chain, the oldest kept block and the landmarks before it can only be checked against their own headers.
 """
 
 from __future__ import annotations
@@ -15,13 +17,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import fields
 
+from quarkparsec.audit.empty_blocks import EmptyBlocks
 from quarkparsec.audit.findings import Findings, ReportFinding
 from quarkparsec.chain.block import RootBlock, ShardSummary
-from quarkparsec.chain.commitments import ListRoots
+from quarkparsec.chain.commitments import ListRoots, root_state_root
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.rules import check_change
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.root.block_rows import is_landmark
 from quarkparsec.root.blocks import (
     check_split,
     check_summary,
@@ -42,18 +46,49 @@ def check_root_chain(
     genesis: Genesis,
     numbers: Iterable[int],
     findings: Findings,
+    *,
+    builds_genesis: bool = True,
 ) -> None:
-    """Check root blocks `numbers`, which are consecutive and start at 0."""
+    """Check root blocks `numbers`, which are consecutive and start at the oldest one that is kept.
+
+    `builds_genesis`: block 0 is made again from the accounts of the genesis file, which takes long if they are many.
+    """
+    for epoch, row in chain.rows(0, chain.oldest()):
+        with findings.at(epoch, None, "root chain") as report:
+            if is_landmark(row):
+                _check_alone(chain.require(epoch), genesis, report)
     parent: RootBlock | None = None
+    empty, is_skipped = EmptyBlocks(chain), False
     for number in numbers:
+        if empty.follows(number):
+            is_skipped = True
+            continue
         block = None
         with findings.at(Epoch(number), None, "root chain") as report:
+            parent, is_skipped = chain.block(Epoch(number - 1)) if is_skipped else parent, False
             block = _stored_block(chain, Epoch(number), report)
-            if block is not None and number == 0:
+            if block is not None and number == 0 and builds_genesis:
                 _check_genesis(block, genesis, report)
             elif block is not None and parent is not None:
                 _check_follows(block, parent, genesis, report)
+            elif block is not None:
+                _check_alone(block, genesis, report)
         parent = block
+        empty.begin(block)
+
+
+def _check_alone(block: RootBlock, genesis: Genesis, report: ReportFinding) -> None:
+    """What can be checked without the parent: that the header commits to the rest."""
+    money = block.fees_pending, block.supply
+    if block.header.state_root != root_state_root(
+        block.summaries, *money, block.rules, block.upcoming
+    ):
+        report("the state root isn't that of the block's summaries")
+    if not block.number and (block.header.prevrandao, block.supply) != (
+        genesis.hash,
+        genesis.supply,
+    ):
+        report("root block 0 isn't what the genesis file gives")
 
 
 def _stored_block(chain: RootStore, number: Epoch, report: ReportFinding) -> RootBlock | None:

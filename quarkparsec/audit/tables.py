@@ -2,7 +2,8 @@
 
 The tries are rebuilt from the flat tables alone, storage before accounts, and compared with the roots in the accounts
 and the header. At the shard's head, the stored trie nodes must be exactly the rebuilt ones: none missing, different
-or left over.
+or left over. That takes memory for all accounts. So the head is first compared with its stored tries in a single
+pass (`trie.checking`), and only rebuilt if there is a difference to describe.
 
 Entries that a split leaves behind stay until they are swept, with everything that belongs to them. Up to the sweep's
 cursor, entries must look as they are seen from here; after it, they may still be whole. Storage that is listed as
@@ -12,7 +13,8 @@ only back to the end of the last sweep.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping
 from functools import partial
 from itertools import groupby
 from typing import Final
@@ -21,7 +23,8 @@ from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.state.account import Account
+from quarkparsec.root.store import RootStore
+from quarkparsec.state.account import Account, plain_user
 from quarkparsec.state.history import table_as_of
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import (
@@ -43,6 +46,7 @@ from quarkparsec.state.tables import (
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.trie.building import Visit, rebuild
+from quarkparsec.trie.checking import pair_hash, sum_of_leaves
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId, Wei
 
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
@@ -56,6 +60,17 @@ def is_shown(reader: Reader, shard_id: ShardId, root: RootBlock) -> bool:
     return summary.sweep == SWEPT or summary.shard_header().number == read_head(reader).epoch
 
 
+def oldest_shown(chain: RootStore, shards: Mapping[ShardId, Reader]) -> Epoch:
+    """The oldest root block whose state all shards show. They then show all later ones. Raises Corrupt."""
+
+    def are_shown(number: int) -> bool:
+        root = chain.require(number)
+        return all(is_shown(reader, shard_id, root) for shard_id, reader in shards.items())
+
+    numbers = range(chain.oldest(), chain.head_number())
+    return Epoch(numbers.start + bisect_left(numbers, True, key=are_shown))
+
+
 class TableAudit:
     """The tables of one shard as they were after `epoch`, swept up to `sweep`."""
 
@@ -66,7 +81,7 @@ class TableAudit:
         self._reader: Final = reader
         self._epoch: Final = epoch
         self._sweep: Final = sweep
-        self._report: Final = report
+        self._report = report
         self._is_head: Final = epoch >= read_head(reader).epoch
         self._garbage: Final = set(_listed(reader))
         """Recipients whose storage no longer counts, whatever is left of it."""
@@ -77,6 +92,9 @@ class TableAudit:
     def check(self, state_root: Hash32) -> Wei:
         """Note every difference from what `state_root` commits to. Returns the sum of all own balances."""
         self._check_marks()
+        if self._is_head and self._fits_stored_tries(state_root):
+            return Wei(self._balances)
+        self._balances = 0
         storage_roots = dict(self._storage_roots())
         leaves = list(self._leaves(storage_roots))
         for recipient in storage_roots:
@@ -87,6 +105,55 @@ class TableAudit:
         if self._is_head:
             self._check_node_count()
         return Wei(self._balances)
+
+    def _fits_stored_tries(self, state_root: Hash32) -> bool:
+        """Whether the head has no fault at all."""
+        quiet: list[str] = []
+        report, self._report = self._report, quiet.append
+        try:
+            total = self._sum_of_accounts()
+        finally:
+            self._report = report
+            self._codes.clear()
+        nodes = self._reader.scan(ACCOUNT_NODE, prefix_stop(ACCOUNT_NODE))
+        paths = ((key[len(ACCOUNT_NODE) :], encoded) for key, encoded in nodes)
+        return not quiet and total is not None and total == sum_of_leaves(state_root, paths)
+
+    def _sum_of_accounts(self) -> int | None:
+        """The multiset hash of the accounts; None if the storage of one doesn't fit. Three tables go side by side."""
+        words, nodes = self._by_recipient(STORAGE), self._by_recipient(STORAGE_NODE)
+        total, owns = 0, self._place.owns
+        for key, encoded in self._reader.scan(ACCOUNT, prefix_stop(ACCOUNT)):
+            recipient = Recipient(key[len(ACCOUNT) :])
+            total += pair_hash(keccak(recipient), encoded)
+            user = plain_user(encoded)
+            if user is not None and owns(user[1]):
+                self._balances += user[0]
+                continue
+            account = decode_account(encoded)
+            self._balances += account.balance if owns(account.shard_key) else 0
+            self._check_swept(recipient, account)
+            self._check_code(recipient, account)
+            if account.storage_root != EMPTY_TRIE_ROOT:
+                (owner, slots), (holder, trie) = next(words, (b"", ())), next(nodes, (b"", ()))
+                held = sum(
+                    pair_hash(keccak(slot[_SLOT_START:]), rlp.encode_bytes(word))
+                    for slot, word in slots
+                )
+                paths = ((path[_SLOT_START:], node) for path, node in trie)
+                if (owner, holder, held) != (
+                    recipient,
+                    recipient,
+                    sum_of_leaves(account.storage_root, paths),
+                ):
+                    return None
+        return None if next(words, None) or next(nodes, None) else total
+
+    def _by_recipient(
+        self, table: bytes
+    ) -> Iterator[tuple[Recipient, Iterator[tuple[bytes, bytes]]]]:
+        groups = groupby(self._reader.scan(table, prefix_stop(table)), key=_recipient_of)
+        return (group for group in groups if group[0] not in self._garbage)
 
     def _check_marks(self) -> None:
         if read_place(self._reader) != self._place:

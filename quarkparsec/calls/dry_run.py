@@ -30,7 +30,7 @@ def dry_run(
     out_of_time: OutOfTime,
 ) -> NeedsResponse:
     """All that the transaction reads and writes, in any shard. Raises Elsewhere, Unavailable, PrunedHistory."""
-    transaction = decode_transaction(query.raw, Recipient(query.sender))
+    transaction = decode_transaction(query.raw, Recipient(query.sender), cluster=chain.chain_id)
     epoch = Epoch(query.environment.epoch)
     state = ClusterState(StateView(reader, epoch), epoch, ask, transaction.named)
     journal = Journal(state, EVERYWHERE)

@@ -160,6 +160,7 @@ def block_of(
         everywhere=chain.well_known if is_old else chain.everywhere,
         cluster_gas_limit=Gas(environment.gas_limit),
         history_since=rules.history_since,
+        permissions=rules.permissions,
     )
 
 

@@ -30,9 +30,14 @@ from quarkparsec.chain.fees import next_base_fee
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import Log, bloom, union
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import Permissions, RuleChange
 from quarkparsec.chain.signer import encode_without_signature
-from quarkparsec.chain.transaction import InitcodeTooLarge, Transaction, decode_transaction
+from quarkparsec.chain.transaction import (
+    InitcodeTooLarge,
+    Transaction,
+    check_permitted,
+    decode_transaction,
+)
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
@@ -282,7 +287,9 @@ class _Simulation:
             call.unsigned(), chain_id=chain_id, nonce=expected if nonce is None else nonce
         )
         raw = encode_without_signature(unsigned)
-        transaction = decode_transaction(raw, call.sender, is_signed=False)
+        transaction = decode_transaction(raw, call.sender, is_signed=False, cluster=block.chain_id)
+        sizes = Permissions(block.permissions.code_size_limit)
+        check_permitted(transaction, block.permissions if self._query.validates else sizes)
         if self._query.validates:
             check_nonce(transaction, expected)
         if self._query.validates or call.max_fee_per_gas or call.max_priority_fee_per_gas:

@@ -1,11 +1,11 @@
 """Chain ids: one for the cluster, and one for each shard key as a network of its own.
 
-The genesis file gives the cluster a chain id C below 2^20. A transaction that is signed for C leaves it to the
-cluster where accounts live. A transaction that is signed for `C · 2^32 + k` uses the accounts of sender and target
-under the shard key k. These ids are below 2^52, so wallets accept them (MetaMask's highest is 2^52 - 20).
+The genesis file gives the cluster a chain id C. A transaction that is signed for C leaves it to the cluster where
+accounts live. If C is below 2^20, a transaction that is signed for `C · 2^32 + k` uses the accounts of sender and
+target under the shard key k. These ids are below 2^52, so wallets accept them (MetaMask's highest is 2^52 - 20).
 
-No two pairs (C, k) have the same id, and no pair has the id of a cluster. So a signature is valid on only one network
-(EIP-155).
+No two pairs (C, k) have the same id. So a signature is valid on only one network (EIP-155). A cluster with a larger
+id has no such networks, and its id stands for no key, even if it looks like that of a pair.
 """
 
 from __future__ import annotations
@@ -16,13 +16,16 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import SHARD_KEY_MAX, ShardKey
 
 CLUSTER_BITS: Final = 20
-"""The size of a cluster's chain id."""
+"""The size of a chain id that leaves room for shard keys."""
+
+CHAIN_ID_MAX: Final = 2**52 - 20
+"""The highest id that MetaMask accepts."""
 
 _KEY_BITS: Final = 32
 
 
 def is_cluster_chain_id(chain_id: int) -> bool:
-    """Whether a cluster may have this chain id."""
+    """Whether the shard keys of a cluster with this id have chain ids, too."""
     return 0 < chain_id < 1 << CLUSTER_BITS
 
 
@@ -30,19 +33,21 @@ def key_chain_id(cluster: int, key: ShardKey) -> int:
     """The chain id of a shard key in a cluster. Raises InvalidInput if either is out of range."""
     if not is_cluster_chain_id(cluster):
         raise InvalidInput(
-            f"a cluster's chain id is between 1 and 2^{CLUSTER_BITS} - 1, not {cluster}"
+            f"shard keys have networks of their own only if the chain id is between 1 and 2^{CLUSTER_BITS} - 1, "
+            f"not {cluster}"
         )
     if not 0 <= key <= SHARD_KEY_MAX:
         raise InvalidInput(f"a shard key has {_KEY_BITS} bits, not {key}")
     return cluster << _KEY_BITS | key
 
 
-def split_chain_id(chain_id: int) -> tuple[int, ShardKey | None]:
+def split_chain_id(chain_id: int, own: int | None = None) -> tuple[int, ShardKey | None]:
     """The cluster and the shard key that a chain id stands for.
 
-    The id of a cluster or of another chain stands for no shard key. It is returned unchanged, with None.
+    The id of a cluster or of another chain stands for no shard key. It is returned unchanged, with None. `own` is
+    the id of the cluster that asks.
     """
     cluster = chain_id >> _KEY_BITS
-    if cluster and is_cluster_chain_id(cluster):
+    if cluster and chain_id != own and is_cluster_chain_id(cluster):
         return cluster, ShardKey(chain_id & SHARD_KEY_MAX)
     return chain_id, None

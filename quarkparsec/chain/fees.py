@@ -82,11 +82,20 @@ def base_fee_after(block: RootBlock | Header) -> Wei:
     if isinstance(block, Header):
         return next_base_fee(block.base_fee, block.gas_used, block.gas_limit)
     base_fee, gas_limit = block.header.base_fee, block.header.gas_limit
-    if not base_fee:
-        return Wei(0)
     gas_used = block.gas_as_fullest
     if block.demand == Demand.UNMET:
         gas_used = gas_limit
     elif block.demand == Demand.PUT_OFF:
         gas_used = Gas(max(gas_used, gas_limit // _ELASTICITY))
+    return _with_floor(base_fee, gas_used, gas_limit)
+
+
+def base_fee_after_empty(base_fee: Wei, gas_limit: Gas) -> Wei:
+    """The same after a root block in which no shard took part."""
+    return _with_floor(base_fee, Gas(0), gas_limit)
+
+
+def _with_floor(base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:
+    if not base_fee:
+        return Wei(0)
     return Wei(max(next_base_fee(base_fee, gas_used, gas_limit), min(base_fee, BASE_FEE_MIN)))

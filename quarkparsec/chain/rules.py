@@ -1,4 +1,4 @@
-"""The rules of a chain that can change at a block: its fork, its gas limits and its coinbase.
+"""The rules of a chain that can change at a block: its fork, its limits, its coinbase and its permissions.
 
 The genesis file gives the first rules. A root block *records* a change, together with the later block from which it
 holds. Every root block lists the changes that are still to come, so the rules of a block follow from its parent
@@ -18,7 +18,12 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.chain.fork import FORKS, Fork
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.limits import BLOCK_GAS_MAX, OSAKA_BLOCK_GAS_MAX, OSAKA_TRANSACTION_GAS_MAX
+from quarkparsec.limits import (
+    BLOCK_GAS_MAX,
+    CODE_BYTES_MAX,
+    OSAKA_BLOCK_GAS_MAX,
+    OSAKA_TRANSACTION_GAS_MAX,
+)
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 
 UPCOMING_CHANGES_MAX: Final = 16
@@ -26,6 +31,40 @@ UPCOMING_CHANGES_MAX: Final = 16
 
 TRANSACTION_GAS_MIN: Final = 21_000
 """The lowest limit that still lets a payment through."""
+
+CODE_SIZE_LIMIT_MAX: Final = 122_880
+"""The highest limit for a contract's code. With a constructor, so much still fits into a transaction."""
+
+ALLOWED_MAX: Final = 1_000
+"""Accounts in an allow-list. The rules travel with every block and every call."""
+
+AllowList = frozenset[Recipient]
+"""The accounts that may do something. An empty list allows everybody."""
+
+_NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
+"""The sender of calls that name none. No transaction comes from it."""
+
+
+class Permissions(NamedTuple):
+    """Who may send transactions and create contracts, and how large those may be."""
+
+    code_size_limit: int = CODE_BYTES_MAX
+    senders: AllowList = frozenset()
+    deployers: AllowList = frozenset()
+
+    @property
+    def initcode_size_limit(self) -> int:
+        """As in EIP-3860."""
+        return 2 * self.code_size_limit
+
+    def may_create(self, origin: Recipient, creator: Recipient) -> bool:
+        """Whether `creator` may create a contract in a transaction or a call of `origin`."""
+        allowed = self.deployers
+        return not allowed or origin in allowed or creator in allowed or origin == _NOBODY
+
+
+USUAL_PERMISSIONS: Final = Permissions()
+"""Ethereum's."""
 
 
 class ChainRules(NamedTuple):
@@ -42,6 +81,15 @@ class ChainRules(NamedTuple):
     coinbase: Recipient
     history_since: Epoch = Epoch(0)
     """The first block that has the history contract (EIP-2935); 0 if none has it yet."""
+
+    code_size_limit: int = CODE_BYTES_MAX
+    senders: AllowList = frozenset()
+    deployers: AllowList = frozenset()
+
+    @property
+    def permissions(self) -> Permissions:
+        """The last three, which transactions are checked against."""
+        return Permissions(self.code_size_limit, self.senders, self.deployers)
 
     def changed(self, change: RuleChange) -> ChainRules:
         """The rules from the block of a change on."""
@@ -66,22 +114,32 @@ class ChainRules(NamedTuple):
         if is_osaka and self.transaction_gas_limit > OSAKA_TRANSACTION_GAS_MAX:
             most = OSAKA_TRANSACTION_GAS_MAX
             return f"transaction_gas_limit must be at most {most} under osaka (EIP-7825)"
+        if not CODE_BYTES_MAX <= self.code_size_limit <= CODE_SIZE_LIMIT_MAX:
+            return f"code_size_limit must be between {CODE_BYTES_MAX} and {CODE_SIZE_LIMIT_MAX}"
+        if max(len(self.senders), len(self.deployers)) > ALLOWED_MAX:
+            return f"senders and deployers may list at most {ALLOWED_MAX} accounts each"
         return ""
 
     def encode(self) -> bytes:
-        """rlp([since, fork, gas limit, transaction gas limit, coinbase, history since])."""
-        return rlp.wrap_list(_encode_fields(*self[:5]) + rlp.encode_scalar(self.history_since))
+        """rlp([since, fork, gas limit, transaction gas limit, coinbase, history since]).
+
+        Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow.
+        """
+        return _encode_rules(self)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
         """Read decoded rules. Raises InvalidInput."""
-        if not isinstance(item, list) or len(item) != len(cls._fields):
-            raise InvalidInput("the rules of a block have six fields")
-        since, fork, gas_limit, transaction_gas_limit, coinbase = RuleChange.from_item(item[:5])
-        if not (fork and gas_limit and transaction_gas_limit and coinbase):
+        if not isinstance(item, list) or len(item) not in (6, 9):
+            raise InvalidInput("the rules of a block have six or nine fields")
+        change = RuleChange.from_item(item[:5] + item[6:])
+        if len(change.values) != len(item) - 2:
             raise InvalidInput("the rules of a block lack a value")
         history_since = Epoch(rlp.scalar(item[5], bits=64))
-        return cls(since, fork, gas_limit, transaction_gas_limit, coinbase, history_since)
+        rules = cls(change.block, history_since=history_since, **change.values)
+        if len(item) == 9 and rules.permissions == USUAL_PERMISSIONS:
+            raise InvalidInput("the rules of a block are Ethereum's, and say so")
+        return rules
 
 
 class RuleChange(NamedTuple):
@@ -94,6 +152,9 @@ class RuleChange(NamedTuple):
     gas_limit: Gas | None = None
     transaction_gas_limit: Gas | None = None
     coinbase: Recipient | None = None
+    code_size_limit: int | None = None
+    senders: AllowList | None = None
+    deployers: AllowList | None = None
 
     @property
     def values(self) -> dict[str, Any]:
@@ -102,15 +163,20 @@ class RuleChange(NamedTuple):
         return {name: value for name, value in named if value is not None}
 
     def encode(self) -> bytes:
-        """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is empty."""
-        return rlp.wrap_list(_encode_fields(*self))
+        """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
+
+        If one of them changes, the code size limit, [sender …] and [deployer …] follow.
+        """
+        rest = b"" if self[5:] == (None, None, None) else _encode_rest(*self[5:])
+        return rlp.wrap_list(_encode_fields(*self[:5]) + rest)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
         """Read a decoded change. Raises InvalidInput."""
-        if not isinstance(item, list) or len(item) != len(cls._fields):
-            raise InvalidInput("a change of rules has five fields")
-        block, name, gas_limit, transaction_gas_limit, coinbase = item
+        if not isinstance(item, list) or len(item) not in (5, 8) or item[5:] == [b""] * 3:
+            raise InvalidInput("a change of rules has five or eight fields")
+        block, name, gas_limit, transaction_gas_limit, coinbase = item[:5]
+        code_size_limit, senders, deployers = item[5:] or [b""] * 3
         fork = next((fork for fork in FORKS if fork.encode() == name), None)
         if fork is None and name != b"":
             raise InvalidInput("the rules name an unknown fork")
@@ -122,6 +188,9 @@ class RuleChange(NamedTuple):
             Gas(rlp.scalar(gas_limit, bits=64)) or None,
             Gas(rlp.scalar(transaction_gas_limit, bits=64)) or None,
             Recipient(coinbase) or None,
+            rlp.scalar(code_size_limit, bits=64) or None,
+            _decode_allowed(senders),
+            _decode_allowed(deployers),
         )
 
 
@@ -167,11 +236,40 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
             f"block {change.block} can't go back from {rules.fork} to {after.fork}: "
             "accounts and contracts may rely on the later fork by then"
         )
-    if fault := after.fault():
-        raise Rejected(
-            f"{fault}, but block {change.block} would have gas_limit {after.gas_limit} "
+    if "gas_limit" in (fault := after.fault()):
+        fault += (
+            f", but block {change.block} would have gas_limit {after.gas_limit} "
             f"and transaction_gas_limit {after.transaction_gas_limit}"
         )
+    if fault:
+        raise Rejected(fault)
+
+
+@lru_cache(maxsize=UPCOMING_CHANGES_MAX)
+def _encode_rules(rules: ChainRules) -> bytes:
+    """Cached, because allow-lists can be long."""
+    rest = b"" if rules.permissions == USUAL_PERMISSIONS else _encode_rest(*rules.permissions)
+    return rlp.wrap_list(
+        _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
+    )
+
+
+def _encode_rest(
+    code_size_limit: int | None, senders: AllowList | None, deployers: AllowList | None
+) -> bytes:
+    lists: Iterable[rlp.Item] = (
+        b"" if each is None else [*sorted(each)] for each in (senders, deployers)
+    )
+    return rlp.encode_scalar(code_size_limit or 0) + b"".join(map(rlp.encode, lists))
+
+
+def _decode_allowed(item: rlp.Item) -> AllowList | None:
+    if item == b"":
+        return None
+    accounts = [each for each in item if isinstance(each, bytes) and len(each) == RECIPIENT_BYTES]
+    if sorted(set(accounts)) != item:
+        raise InvalidInput("an allow-list has accounts of 20 bytes, in ascending order")
+    return frozenset(map(Recipient, accounts))
 
 
 def _encode_fields(

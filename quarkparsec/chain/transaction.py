@@ -1,6 +1,6 @@
 """Signed transactions: their encoding, and the rules that need no state.
 
-    type 0   rlp([nonce, gas price, gas limit, to, value, data, v, r, s])            EIP-155 only
+    type 0   rlp([nonce, gas price, gas limit, to, value, data, v, r, s])            EIP-155, or unprotected
     type 1   01 ‖ rlp([chain id, nonce, gas price, …, access list, parity, r, s])    EIP-2930
     type 2   02 ‖ rlp([chain id, nonce, tip, fee cap, …, access list, parity, r, s]) EIP-1559
     type 4   04 ‖ the same with an authorization list before the signature           EIP-7702
@@ -14,8 +14,11 @@ Blob transactions (type 3) are refused, because there is no data availability la
 
 `decode_transaction` is the only way in. A decoded transaction has exactly one encoding, one signature and one hash,
 and passes all rules that need no state: the size of numbers (EIP-1559, EIP-2681), a `to` of 0 or 20 bytes, tip ≤ fee
-cap, low s (EIP-2), replay protection (EIP-155), the size of init code (EIP-3860), and gas × price + value below
-2^256. Other modules check the chain id, the gas and the sender's balance.
+cap, low s (EIP-2), and gas × price + value below 2^256. Other modules check what depends on the chain: its id, the
+gas, the size of init code (EIP-3860), the permissions and the sender's balance.
+
+An *unprotected* transaction is of type 0 and names no chain, as before EIP-155. It spends its sender's home account
+like one that is signed for the cluster, so that account's nonce keeps it from running twice.
 
 Malformed bytes are InvalidInput. Well-formed transactions that break a rule are Rejected, with geth's messages if it
 has the same rule, because wallets look for them.
@@ -30,11 +33,12 @@ from msgspec import Struct
 
 from quarkparsec.chain.chain_ids import is_cluster_chain_id, split_chain_id
 from quarkparsec.chain.impersonation import impersonated_in, impersonated_key
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, Permissions
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import check_signature, recover
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.limits import INITCODE_BYTES_MAX, NONCE_MAX, TRANSACTION_BYTES_MAX
+from quarkparsec.limits import NONCE_MAX, TRANSACTION_BYTES_MAX
 from quarkparsec.types import RECIPIENT_BYTES, Address, Hash32, Recipient, ShardKey, Slot, home_key
 
 LEGACY: Final = 0
@@ -43,6 +47,8 @@ DYNAMIC_FEE: Final = 2
 BLOB: Final = 3
 SET_CODE: Final = 4
 NATIVE: Final = 0x51
+
+UNPROTECTED: Final = "only replay-protected (EIP-155) transactions allowed over RPC"
 
 _LEGACY_FIELDS: Final = 9
 _TYPED_FIELDS: Final = {ACCESS_LIST: 11, DYNAMIC_FEE: 12, SET_CODE: 13, NATIVE: 14}
@@ -170,6 +176,11 @@ class Transaction(Struct, frozen=True, gc=False):
     """The shard key of the target or of the new contract; None leaves it to the cluster."""
 
     @property
+    def is_protected(self) -> bool:
+        """Whether it is signed for one chain (EIP-155). Otherwise, `chain_id` is 0."""
+        return self.type != LEGACY or self.chain_id != 0
+
+    @property
     def origin_key(self) -> ShardKey:
         """The shard key of the account that pays."""
         return home_key(self.sender) if self.from_key is None else self.from_key
@@ -202,10 +213,18 @@ class InitcodeTooLarge(Rejected):
 
 
 def decode_transaction(
-    raw: bytes, sender: Recipient | None = None, *, is_signed: bool = True
+    raw: bytes,
+    sender: Recipient | None = None,
+    *,
+    is_signed: bool = True,
+    cluster: int | None = None,
 ) -> Transaction:
     """Read a signed transaction. Its signer is recovered, unless a trusted peer has already done so and passes
     `sender`. `is_signed` is False for simulated transactions: they have zeros in place of a signature.
+
+    `cluster` is the id of the chain that reads it, without which the shard keys may be wrong (`chain_ids`). With
+    neither that nor a sender, it also refuses what Ethereum's nodes do: unprotected transactions, and large init
+    code.
 
     Raises InvalidInput or Rejected, and nothing else.
     """
@@ -219,16 +238,45 @@ def decode_transaction(
         )
     kind = raw[0]
     if kind >= 0xC0:
-        transaction = _decode_legacy(raw, sender)
+        transaction = _decode_legacy(raw, sender, cluster)
     elif kind in _TYPED_FIELDS:
-        transaction = _decode_typed(kind, raw, sender, is_signed)
+        transaction = _decode_typed(kind, raw, sender, is_signed, cluster)
     else:
         raise UnsupportedType("transaction type not supported")
     _check_rules(transaction)
+    if sender is None and cluster is None:
+        _check_usual(transaction)
     return transaction
 
 
-def _decode_legacy(raw: bytes, sender: Recipient | None) -> Transaction:
+def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
+    """Raise Rejected if a chain with these permissions doesn't let the sender send this."""
+    sender, limit = transaction.sender, permissions.initcode_size_limit
+    if permissions.senders and sender not in permissions.senders:
+        raise Rejected(
+            f"sender not authorized: 0x{sender.hex()} is not among the senders that this chain allows"
+        )
+    if transaction.to is not None:
+        return
+    if permissions.deployers and sender not in permissions.deployers:
+        raise Rejected(
+            f"deployer not authorized: 0x{sender.hex()} is not among the deployers that this chain allows"
+        )
+    if len(transaction.data) > limit:
+        raise InitcodeTooLarge(
+            f"max initcode size exceeded: code size {len(transaction.data)} limit {limit}"
+        )
+
+
+def _check_usual(transaction: Transaction) -> None:
+    if not transaction.is_protected:
+        raise Rejected(UNPROTECTED)
+    if transaction.type == NATIVE and not is_cluster_chain_id(transaction.chain_id):
+        raise Rejected(f"invalid chain id for signer: {transaction.chain_id} is not a cluster's")
+    check_permitted(transaction, USUAL_PERMISSIONS)
+
+
+def _decode_legacy(raw: bytes, sender: Recipient | None, cluster: int | None) -> Transaction:
     fields = rlp.decode_list(raw)
     if len(fields) != _LEGACY_FIELDS:
         raise InvalidInput("rlp: a legacy transaction has nine fields")
@@ -239,7 +287,7 @@ def _decode_legacy(raw: bytes, sender: Recipient | None) -> Transaction:
     if sender is None:
         sender = recover(legacy_signing_hash(raw, chain_id, parity, r, s), parity, r, s)
     price = rlp.scalar(price_item)
-    _, key = split_chain_id(chain_id)
+    _, key = split_chain_id(chain_id, cluster)
     return Transaction(
         LEGACY,
         chain_id,
@@ -263,7 +311,9 @@ def _decode_legacy(raw: bytes, sender: Recipient | None) -> Transaction:
     )
 
 
-def _decode_typed(kind: int, raw: bytes, sender: Recipient | None, is_signed: bool) -> Transaction:
+def _decode_typed(
+    kind: int, raw: bytes, sender: Recipient | None, is_signed: bool, cluster: int | None
+) -> Transaction:
     fields = rlp.decode_list(raw, 1)
     if len(fields) != _TYPED_FIELDS[kind]:
         raise InvalidInput(f"rlp: a type {kind} transaction has {_TYPED_FIELDS[kind]} fields")
@@ -271,7 +321,7 @@ def _decode_typed(kind: int, raw: bytes, sender: Recipient | None, is_signed: bo
         fields.insert(2, fields[2])  # the gas price is both tip and fee cap
     authorizations = decode_authorizations(fields.pop(9)) if kind == SET_CODE else ()
     chain_id = rlp.scalar(fields.pop(0), bits=64)
-    from_key, to_key = _read_keys(kind, chain_id, fields)
+    from_key, to_key = _read_keys(kind, chain_id, cluster, fields)
     nonce, tip, fee_cap, gas_limit, to, value, data, accessed, *signature = fields
     parity = rlp.scalar(signature[0], bits=8)
     r, s = rlp.scalar(signature[1]), rlp.scalar(signature[2])
@@ -305,14 +355,12 @@ def _decode_typed(kind: int, raw: bytes, sender: Recipient | None, is_signed: bo
 
 
 def _read_keys(
-    kind: int, chain_id: int, fields: list[rlp.Item]
+    kind: int, chain_id: int, cluster: int | None, fields: list[rlp.Item]
 ) -> tuple[ShardKey | None, ShardKey | None]:
     """The signed shard keys of sender and target, if any. Those of a native transaction are removed from `fields`."""
     if kind != NATIVE:
-        _, key = split_chain_id(chain_id)
+        _, key = split_chain_id(chain_id, cluster)
         return key, key
-    if not is_cluster_chain_id(chain_id):
-        raise Rejected(f"invalid chain id for signer: {chain_id} is not a cluster's")
     from_key, to_key = fields.pop(4), fields.pop(4)
     return ShardKey(rlp.scalar(from_key, bits=32)), ShardKey(rlp.scalar(to_key, bits=32))
 
@@ -320,9 +368,9 @@ def _read_keys(
 def _read_v(item: rlp.Item) -> tuple[int, int]:
     """Chain id and parity of a legacy signature."""
     v = rlp.scalar(item, bits=72)
-    if v in (27, 28):
-        raise Rejected("only replay-protected (EIP-155) transactions allowed over RPC")
-    if v < 35:
+    if v - _UNPROTECTED_OFFSET in (0, 1):
+        return 0, v - _UNPROTECTED_OFFSET
+    if v < legacy_v(1, 0):
         raise InvalidInput("invalid transaction v, r, s values")
     return split_legacy_v(v)
 
@@ -353,34 +401,25 @@ def _check_rules(transaction: Transaction) -> None:
         raise Rejected(
             "insufficient funds for gas * price + value: required balance exceeds 256 bits"
         )
-    if transaction.to is None:
-        _check_creation(transaction)
+    if transaction.type == SET_CODE and transaction.to is None:
+        raise Rejected("EIP-7702 transaction cannot be used to create contract")
     if transaction.type == SET_CODE and not transaction.authorizations:
         raise Rejected("EIP-7702 transaction with empty auth list")
-
-
-def _check_creation(transaction: Transaction) -> None:
-    if transaction.type == SET_CODE:
-        raise Rejected("EIP-7702 transaction cannot be used to create contract")
-    if len(transaction.data) > INITCODE_BYTES_MAX:
-        raise InitcodeTooLarge(
-            "max initcode size exceeded: "
-            f"code size {len(transaction.data)} limit {INITCODE_BYTES_MAX}"
-        )
 
 
 # --- the signed hash
 #
 # The signature comes last in a transaction's list, and everything before it is signed as it is. So the signed hash
 # needs no second encoding: the signature is cut off, and the list gets a new prefix. In a legacy transaction, `v` is
-# part of the signature, and `chain id, 0, 0` is signed in its place (EIP-155).
+# part of the signature, and `chain id, 0, 0` is signed in its place (EIP-155). Unprotected ones sign nothing there.
 
 _EIP155_OFFSET = 35
+_UNPROTECTED_OFFSET = 27
 
 
 def legacy_v(chain_id: int, parity: int) -> int:
-    """The `v` of a replay-protected legacy signature (EIP-155)."""
-    return _EIP155_OFFSET + 2 * chain_id + parity
+    """The `v` of a legacy signature (EIP-155). Chain id 0 stands for an unprotected one."""
+    return (_EIP155_OFFSET + 2 * chain_id if chain_id else _UNPROTECTED_OFFSET) + parity
 
 
 def split_legacy_v(v: int) -> tuple[int, int]:
@@ -392,7 +431,8 @@ def legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) 
     """The hash that was signed in `raw`, a well-formed legacy transaction."""
     signature_bytes = _size(legacy_v(chain_id, parity)) + _size(r) + _size(s)
     signed = raw[rlp.list_payload_offset(raw) : -signature_bytes]
-    return keccak(rlp.wrap_list(signed + rlp.encode_scalar(chain_id) + b"\x80\x80"))
+    chain = rlp.encode_scalar(chain_id) + b"\x80\x80" if chain_id else b""
+    return keccak(rlp.wrap_list(signed + chain))
 
 
 def typed_signing_hash(raw: bytes, parity: int, r: int, s: int) -> Hash32:

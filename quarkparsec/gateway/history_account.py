@@ -21,12 +21,12 @@ from quarkparsec.state.history_contract import (
     HISTORY_NONCE,
     block_in_slot,
 )
-from quarkparsec.types import Epoch, Wei, home_key
+from quarkparsec.types import Epoch, Hash32, Wei, home_key
 
 Result = TypeVar("Result")
 
-ReadRoot = Callable[[Epoch], Awaitable[RootBlock]]
-"""Reads a root block. Raises Unavailable."""
+ReadHash = Callable[[Epoch], Awaitable[Hash32]]
+"""Reads the hash of a root block. Raises Unavailable."""
 
 
 async def with_history(
@@ -34,7 +34,7 @@ async def with_history(
     stored: Result,
     head: RootBlock,
     next_rules: ChainRules | None,
-    read_root: ReadRoot,
+    read_hash: ReadHash,
 ) -> Result:
     """The result of a query, given the shard's. Raises Unavailable."""
     if not isinstance(query, KeyQuery) or query.recipient != HISTORY_ADDRESS:
@@ -43,10 +43,10 @@ async def with_history(
     epoch = head.number if query.as_of is None else query.as_of
     if not 0 < since <= epoch + 1:
         return stored
-    return cast("Result", await _shown(query, stored, since, read_root))
+    return cast("Result", await _shown(query, stored, since, read_hash))
 
 
-async def _shown(query: KeyQuery[Any, Any], stored: Any, since: int, read_root: ReadRoot) -> Any:
+async def _shown(query: KeyQuery[Any, Any], stored: Any, since: int, read_hash: ReadHash) -> Any:
     match query:
         case ReadAccount():
             balance, key = Wei(stored.balance if stored else 0), home_key(HISTORY_ADDRESS)
@@ -57,9 +57,9 @@ async def _shown(query: KeyQuery[Any, Any], stored: Any, since: int, read_root: 
             return HISTORY_CODE
         case ReadStorage():
             numbers = [block_in_slot(since, query.epoch, slot) for slot in query.slots]
-            return [await _word(number, read_root) for number in numbers]
+            return [await _word(number, read_hash) for number in numbers]
     return stored
 
 
-async def _word(number: int | None, read_root: ReadRoot) -> int:
-    return 0 if number is None else int.from_bytes((await read_root(Epoch(number))).hash, "big")
+async def _word(number: int | None, read_hash: ReadHash) -> int:
+    return 0 if number is None else int.from_bytes(await read_hash(Epoch(number)), "big")

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from quarkparsec.limits import INITCODE_BYTES_MAX, MENTIONS_MAX
+from quarkparsec.limits import MENTIONS_MAX, TRANSACTION_BYTES_MAX
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 _WORD_BYTES: Final = 32
@@ -40,7 +40,7 @@ def mentions(init_code: bytes) -> list[Recipient]:
     Both are in the order of the data. Of too many, the last words count, and the first pushes. But words that are
     more likely amounts never displace others.
     """
-    if len(init_code) > INITCODE_BYTES_MAX:
+    if len(init_code) > TRANSACTION_BYTES_MAX:
         return []
     starts = range(len(init_code) % _WORD_BYTES, len(init_code), _WORD_BYTES)
     words = _distinct(

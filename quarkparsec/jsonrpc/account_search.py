@@ -95,7 +95,10 @@ class AccountSearch:
         def is_wanted(mined: MinedTransaction) -> bool:
             if mined.entry.sender != self._recipient:
                 return False
-            transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
+            entry = mined.entry
+            transaction = decode_transaction(
+                entry.raw, entry.sender, cluster=self._node.cluster_id
+            )
             return (transaction.nonce, transaction.origin_key) == (nonce, self._key)
 
         epoch = await self._epoch_of(min(nonce, _NONCE_MAX))
@@ -123,7 +126,7 @@ class AccountSearch:
     @property
     def _key(self) -> ShardKey:
         """The key of the URL, or else the home key."""
-        _, key = split_chain_id(self._node.chain_id)
+        _, key = split_chain_id(self._node.chain_id, self._node.cluster_id)
         return home_key(self._recipient) if key is None else key
 
     @property

@@ -60,12 +60,10 @@ class KeyNode:
     """The cache knows nothing of keys."""
 
     def __init__(self, cluster: Node, key: ShardKey) -> None:
+        """Raises InvalidInput if the cluster's chain id is too large for such networks."""
         self._cluster: Final = cluster
         self._key: Final = key
-
-    @property
-    def chain_id(self) -> int:
-        return key_chain_id(self._cluster.chain_id, self._key)
+        self.chain_id: Final = key_chain_id(cluster.chain_id, key)
 
     def __getattr__(self, name: str) -> Any:
         """Whatever doesn't depend on the key is the cluster's: blocks, receipts, logs, filters."""

@@ -251,12 +251,20 @@ class Node(Protocol):
         """The chain id to sign for: that of the cluster or of a shard key."""
 
     @property
+    def cluster_id(self) -> int:
+        """The chain id of the cluster, under every shard key."""
+
+    @property
     def client_version(self) -> str:
         """Name/version/platform/language, in geth's format."""
 
     @property
     def first_rules(self) -> ChainRules:
         """The rules of the genesis file. They are those of every block that names none."""
+
+    @property
+    def first_kept(self) -> Epoch:
+        """The first block that isn't pruned; 0 if none is. Block 0 itself always stays."""
 
     @property
     def filter_positions(self) -> FilterPositions:

@@ -128,7 +128,7 @@ def _roots_if_split(node: Node, block: RootBlock) -> tuple[Hash32, ...]:
 
 def _shard_of(node: Node, block: RootBlock, recipient: Recipient, proof: Proof) -> ShardId:
     """The shard that has made a proof: that of the key in the URL or the home, unless it is about a contract."""
-    (_, key), account = split_chain_id(node.chain_id), proof.account
+    (_, key), account = split_chain_id(node.chain_id, node.cluster_id), proof.account
     asked = shard_of(home_key(recipient) if key is None else key, block.shard_count)
     if account is None:
         return asked

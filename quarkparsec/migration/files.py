@@ -38,6 +38,14 @@ EARLIER_RULES: Final[tuple[dict[str, Any], ...]] = (
 )
 """How earlier versions of the included genesis files differ from today's, as fields of `Genesis`."""
 
+ADDED_CONTRACTS: Final = frozenset(
+    map(
+        bytes.fromhex,
+        ("ba5ed099633d3b313e4d5f7bdc1305d3c28ba5ed", "1820a4b7618bde71dce8cdc73aab6c95905fad24"),
+    )
+)
+"""The well-known contracts that all those versions lack: CreateX and the ERC-1820 registry."""
+
 
 def _fields(text: bytes) -> dict[str, msgspec.Raw]:
     """The members of a JSON object, still encoded. Anything else has none, and its parser will say why."""

@@ -1,9 +1,9 @@
 """The directory: where contracts live, as a map from recipient to shard key.
 
-It is fed by the creations in committed root blocks, so it can always be rebuilt from the root chain. A recipient that
-isn't in the directory lives under its home key. The first registration wins: an address is created only once in the
-cluster, unless the contract destroyed itself while it was being created. Accounts at home that delegate to code
-(EIP-7702) are registered, too, because paying them is a call.
+It is fed by the creations in committed root blocks, so it can always be rebuilt from the root chain, even a pruned
+one. A recipient that isn't in the directory lives under its home key. The first registration wins: an address is
+created only once in the cluster, unless the contract destroyed itself while it was being created. Accounts at home
+that delegate to code (EIP-7702) are registered, too, because paying them is a call.
 """
 
 from __future__ import annotations
@@ -48,11 +48,12 @@ class Directory:
         return Location(allocated, True)
 
     def missing(self, chain: RootStore) -> Iterator[RootBlock]:
-        """The root blocks that haven't been applied, in order."""
-        for number in range(self.head() + 1, chain.head().number + 1):
-            block = chain.block(Epoch(number))
-            if block is not None:
-                yield block
+        """The root blocks that haven't been applied and may create contracts, in order, and the last one."""
+        first, head = self.head() + 1, chain.head_number()
+        if first < head:
+            yield from (block for block in chain.landmarks(first) if block.number < head)
+        if first <= head:
+            yield chain.require(head)
 
     def take(self, block: RootBlock) -> Batch:
         """The rows to write when a root block is applied."""

@@ -11,8 +11,8 @@ epoch.
 
 *Rules.* The parent says what they are (chain/rules.py).
 
-*Participants.* The joined shards that have work, and the coinbase's home, which receives the epoch's tips or
-says which shard does. Other shards join in after lane 1 if money, tips or tickets reach them.
+*Participants.* The joined shards that have work, and with them the coinbase's home, which receives the epoch's tips
+or says which shard does. Other shards join in after lane 1 if money, tips or tickets reach them.
 
 *Tickets.* The broker of each joined shard gets numbers for one attempt at the epoch.
 
@@ -87,12 +87,17 @@ def plan_epoch(
         epoch_round,
         max(clock_ms // 1_000, parent.header.timestamp),
         base_fee_after(parent),
-        keccak(_SEED_DOMAIN + parent.hash),
+        seed_after(parent.hash),
         participants,
         tickets,
         takes_heavy,
         rules=parent.next_rules,
     )
+
+
+def seed_after(parent_hash: Hash32) -> Hash32:
+    """The seed of the epoch after a root block."""
+    return keccak(_SEED_DOMAIN + parent_hash)
 
 
 def next_lane(lane: int, ended: Iterable[LaneEnded]) -> int | None:

@@ -11,9 +11,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final, Protocol
 
-from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt
+from quarkparsec.chain.header import Header
+from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.root.block_rows import header_in
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.master_failover import (
     BeginLog,
@@ -26,7 +27,7 @@ from quarkparsec.root.failover.master_failover import (
     next_step,
 )
 from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
-from quarkparsec.root.store import POSITION_ROW, RootStore, block_batch, state_rows
+from quarkparsec.root.store import POSITION_ROW, RootStore, copied_batch, pruned_hashes, state_rows
 from quarkparsec.store import Batch, MemoryStore, Reader, Store
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.root_queries import RootChain
@@ -59,7 +60,7 @@ class LogFollower:
     @property
     def epoch(self) -> Epoch:
         """The last root block of this copy."""
-        return self._chain.head().number
+        return self._chain.head_number()
 
     def follow(self) -> tuple[LogState, Step]:
         """Apply the entries that are there. Returns the state of the log, and what is left to do. Raises Corrupt."""
@@ -87,15 +88,14 @@ class LogFollower:
 
     def take(self, part: RootChain) -> bool:
         """Add a part of the leading master's chain. Returns whether more follow. Raises Corrupt."""
-        head = self._chain.head().hash
-        for encoded in part.blocks:
-            block = RootBlock.decode(encoded)
-            self._check_fits(block.header.parent_hash, head)
-            self._database.write(block_batch(block) | position_batch(COPYING), sync=False)
-            head = block.hash
+        number = self._chain.head_number()
+        if part.blocks:
+            self._check_follows(part.blocks[0], number)
+            batch = copied_batch(part.blocks, number)
+            self._database.write(batch | position_batch(COPYING), sync=False)
         if not part.rows:
             return True
-        self._check_fits(RootStore(MemoryStore(part.rows)).head().hash, head)
+        self._check_fits(RootStore(MemoryStore(part.rows)).head().hash, self._chain.head().hash)
         self._database.write({**part.rows, POSITION_ROW: part.position}, sync=True)
         self._fill_directory()
         return False
@@ -113,6 +113,15 @@ class LogFollower:
         for block in self._directory.missing(self._chain):
             self._database.write(self._directory.take(block), sync=False)
 
+    def _check_follows(self, row: bytes, number: Epoch) -> None:
+        """After pruned blocks, nothing connects the two chains any more. The root log vouches for the new one."""
+        try:
+            header = Header.decode(header_in(row))
+        except InvalidInput as error:
+            raise Corrupt(f"the root block after {number}: {error}") from error
+        if header.number == number + 1:
+            self._check_fits(header.parent_hash, self._chain.head().hash)
+
     def _check_fits(self, theirs: Hash32, ours: Hash32) -> None:
         if theirs != ours:
             raise Corrupt(
@@ -123,7 +132,12 @@ class LogFollower:
 
 def chain_after(now: Reader, epoch: int, bytes_max: int) -> RootChain:
     """What the leading master, with `now` in its database, sends to a copy that ends with root block `epoch`."""
-    blocks = RootStore(now).encoded_after(epoch, bytes_max)
-    if epoch + len(blocks) < RootStore(now).head().number:
-        return RootChain(blocks, {}, b"")
-    return RootChain(blocks, state_rows(now), now.get(POSITION_ROW) or b"")
+    blocks: list[bytes] = []
+    size_bytes = 0
+    for _, row in RootStore(now).kept_rows(epoch + 1):
+        if size_bytes > bytes_max:
+            return RootChain(blocks, {}, b"")
+        blocks.append(row)
+        size_bytes += len(row)
+    hashes = pruned_hashes(now) if epoch <= RootStore(now).head_number() else {}
+    return RootChain(blocks, state_rows(now) | hashes, now.get(POSITION_ROW) or b"")

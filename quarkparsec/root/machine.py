@@ -49,6 +49,7 @@ from quarkparsec.root.orders import (
 )
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.recent_hashes import RecentHashes
+from quarkparsec.root.retention.window import Retention, Window
 from quarkparsec.root.rule_changes import Outlook, RuleChanges
 from quarkparsec.root.schedule import Schedule, TicketSupply
 from quarkparsec.root.states import (
@@ -87,8 +88,9 @@ from quarkparsec.wire.replication import ReplicaState
 class RootMachine:
     """Runs the epochs, and holds the head of the root chain."""
 
-    def __init__(self, genesis: Genesis, store: Store) -> None:
+    def __init__(self, genesis: Genesis, store: Store, retention: Retention | None = None) -> None:
         self._genesis: Final = genesis
+        self._window: Final = Window(genesis, store, retention)
         self._store: Final = store
         self._effects: Final = Effects[Told]()
         self._miner: Final = (
@@ -491,7 +493,9 @@ class RootMachine:
         return WritingRootBlock(block, self._write(block, splits=splits))
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
-        batch = rows.block_batch(block)
+        batch = rows.block_batch(block) | self._window.batch(
+            block, is_whole=not self._members.away
+        )
         if self._miner is not None:
             batch |= self._miner.batch(self._clock_ms)
         if splits:
@@ -507,8 +511,9 @@ class RootMachine:
         if self._miner is not None:
             self._miner.committed()
         self._hashes.follow(self._head)
+        first_kept = RootStore(self._store).first_kept()
         for shard_id in self._members.present:
-            self._ask(commit_order(self._head, self._term, shard_id))
+            self._ask(commit_order(self._head, self._term, shard_id, first_kept))
         self._members.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
         return Between()

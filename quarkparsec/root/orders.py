@@ -44,7 +44,9 @@ def seal_order(awaiting: AwaitingSeals, shard_id: ShardId) -> wire.Seal:
     return wire.Seal(shard_id, awaiting.plan.round, to_amount(fees), outlines)
 
 
-def commit_order(head: RootBlock, term: int, shard_id: ShardId) -> wire.Commit:
+def commit_order(
+    head: RootBlock, term: int, shard_id: ShardId, first_kept: int = 0
+) -> wire.Commit:
     """`head` is durable."""
     return wire.Commit(
         shard_id,
@@ -55,6 +57,7 @@ def commit_order(head: RootBlock, term: int, shard_id: ShardId) -> wire.Commit:
         to_amount(base_fee_after(head)),
         head.shard_count,
         encode_rules(head.next_rules),
+        first_kept,
     )
 
 

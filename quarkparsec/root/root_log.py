@@ -41,7 +41,7 @@ from quarkparsec.root.store import (
     state_rows,
 )
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, MemoryStore, Reader
+from quarkparsec.store import Batch, Overlay, Reader
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
@@ -219,8 +219,7 @@ def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:
     changes_all = TOPOLOGY_ROW in batch or TERM_ROW in batch
     if HEAD_ROW not in batch and not changes_all:
         return {}
-    written = {key: value for key, value in batch.items() if value is not None}
-    chain = RootStore(MemoryStore(state_rows(reader) | written))
+    chain = RootStore(Overlay(reader, batch))
     head, topology = chain.head(), chain.topology()
     shards = range(head.shard_count) if changes_all else head.participants
     first = head.number * LOG_LINES_MAX % max(1, len(shards))

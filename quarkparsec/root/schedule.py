@@ -7,6 +7,9 @@ nearly full. After a block with transactions, the next few come sooner, because 
 requested split or change of rules opens an epoch, too. None opens while a joined shard hasn't applied the head. On a
 development chain, the owner can change all this (`development.miner`).
 
+If no shard has work and nothing else is pending, none takes part: the root block is all that is stored. On a
+development chain, the coinbase's home always does, because an order to mine may overtake the news of a transaction.
+
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
 unless there are dozens of them.
@@ -214,9 +217,14 @@ class Schedule:
         self.clock_ahead_ms = 0
         """The wall clock's time minus the machine's own."""
 
+    @property
+    def _is_awaited(self) -> bool:
+        """Whether an operator waits for the next block."""
+        return self._rearrangement.splits or self._rule_changes.wanted is not None
+
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
-        is_awaited = self._rearrangement.splits or self._rule_changes.wanted is not None
+        is_awaited = self._is_awaited
         miner = self._miner
         if miner is None:
             heartbeat_ms = None if self.has_room else 0
@@ -244,7 +252,11 @@ class Schedule:
             return None
         self._pace.opened(now_ms)
         epoch_round = Round(Epoch(head.number + 1), self._term, self._attempt)
+        rules = self._rule_changes.rules_after(head)
         taking_part = participants(self._members, coinbase_home(head))
+        is_idle = not (head.fees_pending or any(member.is_ready for member in self._members))
+        if is_idle and not self._is_awaited and rules is not None and self._miner is None:
+            taking_part = ()
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
         takes_heavy = self._pace.takes_heavy(now_ms, self._members.present, topology)
         options = BlockOptions(0, clock_ms)
@@ -252,7 +264,7 @@ class Schedule:
             options = self._miner.plan(clock_ms, head, is_empty=bool(self._rule_changes.wanted))
         taking_part = taking_part if options.changes is None else tuple(options.changes)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, options.time_ms, takes_heavy)
-        return plan._replace(changes=options.changes, rules=self._rule_changes.rules_after(head))
+        return plan._replace(changes=options.changes, rules=rules)
 
     def aborted(self) -> None:
         """The attempt has failed."""

@@ -1,7 +1,9 @@
 """The root chain on disk.
 
-    BLOCK   epoch  → the encoded root block
+    BLOCK   epoch  → the root block (block_rows.py)
     NUMBER  hash   → epoch
+    HASH    epoch  → the hash of a pruned block
+    KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
     TICKETS        → tickets below this number may have been given out
@@ -17,21 +19,26 @@ splits the shards, the batch contains the new topology, too.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.header import Header
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.limits import HISTORY_WINDOW
+from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
+from quarkparsec.root import block_rows
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, MemoryStore, Reader, prefix_stop
+from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 
 _BLOCK: Final = b"rb"
 _NUMBER: Final = b"rn"
+_HASH: Final = b"ro"
+KEPT_ROW: Final = b"rf"
 HEAD_ROW: Final = b"rh"
 TERM_ROW: Final = b"rt"
 _TICKETS: Final = b"rk"
@@ -39,9 +46,12 @@ TOPOLOGY_ROW: Final = b"rp"
 POSITION_ROW: Final = b"rl"
 DEVELOPMENT_ROW: Final = b"rd"
 
-_PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW)
+_PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW, KEPT_ROW)
 
 _NUMBER_BYTES: Final = 8
+
+_PLAIN_FIELDS: Final = 7
+"""Of a root block that isn't a true one."""
 
 
 class RootStore:
@@ -54,22 +64,36 @@ class RootStore:
         """Whether there is a root block at all."""
         return self._reader.get(HEAD_ROW) is not None
 
-    def head(self) -> RootBlock:
-        """The last root block. Raises Corrupt if there is none, not even genesis."""
+    def head_number(self) -> Epoch:
+        """The number of the last root block. Raises Corrupt if there is none, not even genesis."""
         head = self._reader.get(HEAD_ROW)
-        block = self.block(Epoch(int.from_bytes(head, "big"))) if head is not None else None
+        if head is None:
+            raise Corrupt("the root chain has no head")
+        return _decode(head)
+
+    def head(self) -> RootBlock:
+        """The last root block. Raises Corrupt."""
+        block = self.block(self.head_number())
         if block is None:
             raise Corrupt("the root chain has no head")
         return block
 
+    def first_kept(self) -> Epoch:
+        """The first block whose transactions are kept; 0 if nothing is pruned."""
+        return _decode(self._reader.get(KEPT_ROW) or b"")
+
+    def oldest(self) -> Epoch:
+        """The root block from which all are kept: the parent of the first kept one."""
+        return Epoch(max(0, self.first_kept() - 1))
+
     def block(self, epoch: Epoch) -> RootBlock | None:
-        """Root block `epoch`."""
-        encoded = self._reader.get(_BLOCK + _encode(epoch))
-        if encoded is None:
-            return None
+        """Root block `epoch`; None if it is later than the head, or pruned."""
+        row = self._row(epoch)
         try:
-            return RootBlock.decode(encoded)
+            return None if row is None else block_rows.decode_row(row, self._row)
         except InvalidInput as error:
+            if row is not None and row[:1] == block_rows.EMPTY and epoch < self.oldest():
+                return None  # its base has been deleted before it
             raise Corrupt(f"root block {epoch}: {error}") from error
 
     def require(self, epoch: int) -> RootBlock:
@@ -79,24 +103,49 @@ class RootStore:
             raise Corrupt(f"root block {epoch} is missing")
         return block
 
+    def header(self, epoch: int) -> Header:
+        """Only the header of a block. Raises Corrupt if it is missing."""
+        try:
+            return Header.decode(block_rows.header_in(self._row(epoch) or b""))
+        except InvalidInput as error:
+            raise Corrupt(f"root block {epoch} is missing or malformed: {error}") from error
+
+    def base_of(self, epoch: int) -> Epoch | None:
+        """The block whose summaries an empty one repeats; None for any other. Raises Corrupt."""
+        try:
+            return block_rows.base_of(self._row(epoch) or b"")
+        except InvalidInput as error:
+            raise Corrupt(f"root block {epoch}: {error}") from error
+
+    def rows(self, first: int, stop: int) -> Iterator[tuple[Epoch, bytes]]:
+        """The stored blocks from `first` to before `stop`, with their numbers."""
+        found = self._reader.scan(_BLOCK + _encode(first), _BLOCK + _encode(max(first, stop)))
+        return ((_decode(key[len(_BLOCK) :]), row) for key, row in found)
+
+    def kept_rows(self, first: int) -> Iterator[tuple[Epoch, bytes]]:
+        """The same up to the head, without those that only wait for the pruner. Raises Corrupt."""
+        oldest = self.oldest()
+        base = self.base_of(oldest)
+        for number, row in self.rows(first, self.head_number() + 1):
+            if number >= oldest or number == base or _is_landmark(number, row):
+                yield number, row
+
+    def landmarks(self, first: int) -> Iterator[RootBlock]:
+        """The blocks from `first` on that create contracts, split the shards or change the rules. Raises Corrupt."""
+        for number, row in self.rows(first, self.head_number() + 1):
+            if _is_landmark(number, row):
+                yield self.require(number)
+
     def birth_of(self, shard_id: ShardId) -> Epoch:
         """The first root block that has a shard. Raises Corrupt."""
-        epochs = range(self.head().number)
-        return Epoch(
-            bisect_right(epochs, int(shard_id), key=lambda each: self.require(each).shard_count)
-        )
 
-    def encoded_after(self, epoch: int, bytes_max: int) -> list[bytes]:
-        """The encoded root blocks after `epoch`, in order. It stops once they have more than `bytes_max`."""
-        found: list[bytes] = []
-        size_bytes = 0
-        while size_bytes <= bytes_max:
-            encoded = self._reader.get(_BLOCK + _encode(epoch + len(found) + 1))
-            if encoded is None:
-                break
-            found.append(encoded)
-            size_bytes += len(encoded)
-        return found
+        def next_kept(epoch: int) -> RootBlock:
+            return self.require(next(self.kept_rows(epoch), (epoch,))[0])
+
+        epochs = range(self.head_number())
+        return next_kept(
+            bisect_right(epochs, int(shard_id), key=lambda each: next_kept(each).shard_count)
+        ).number
 
     def epoch_of(self, root_hash: Hash32) -> Epoch | None:
         """The number of the root block with that hash."""
@@ -118,7 +167,7 @@ class RootStore:
 
     def last_hashes(self, count: int) -> list[Hash32]:
         """The hashes of the last `count` root blocks, in ascending order. Raises Corrupt if one is missing."""
-        head = self.head().number
+        head = self.head_number()
         return self.hashes(max(0, head - count + 1), head)
 
     def hashes_seen_after(self, epoch: int) -> list[Hash32]:
@@ -129,12 +178,20 @@ class RootStore:
         """The hashes of the root blocks from `first` to `last`. Raises Corrupt if one is missing."""
         hashes = []
         for epoch in range(first, last + 1):
-            encoded = self._reader.get(_BLOCK + _encode(epoch))
-            if encoded is None:
+            found = self.hash_of(epoch)
+            if found is None:
                 raise Corrupt(f"root block {epoch} is missing")
-            header, *_ = rlp.split_list(encoded)  # decoding hundreds of blocks would take long
-            hashes.append(keccak(header))
+            hashes.append(found)
         return hashes
+
+    def hash_of(self, epoch: int) -> Hash32 | None:
+        """The hash of a root block, even of a pruned one if contracts of kept blocks can ask for it. Raises
+        Corrupt."""
+        row = self._row(epoch)
+        if row is not None:
+            return _hash_in(epoch, row)
+        found = self._reader.get(_HASH + _encode(epoch))
+        return None if found is None else Hash32(found)
 
     def tickets_bound(self) -> int:
         """Where the ticket machine continues: all smaller numbers may have been given out."""
@@ -147,11 +204,18 @@ class RootStore:
             raise Corrupt("the root chain has no topology")
         return Topology.decode(encoded)
 
+    def _row(self, epoch: int) -> bytes | None:
+        return self._reader.get(_BLOCK + _encode(epoch))
+
 
 def block_batch(block: RootBlock) -> Batch:
     """The rows that make `block` the head."""
     number = _encode(block.number)
-    rows: Batch = {_BLOCK + number: block.encode(), _NUMBER + block.hash: number, HEAD_ROW: number}
+    rows: Batch = {
+        _BLOCK + number: block_rows.encode_row(block),
+        _NUMBER + block.hash: number,
+        HEAD_ROW: number,
+    }
     has_new_rules = block.rules is not None and block.rules.since == block.number
     return rows | upgrade_batch() if has_new_rules else rows
 
@@ -164,6 +228,25 @@ def upgrade_batch() -> Batch:
 def forget_batch(block: RootBlock) -> Batch:
     """The rows that delete a block. It must not be the head."""
     return {_BLOCK + _encode(block.number): None, _NUMBER + block.hash: None}
+
+
+def kept_batch(first_kept: Epoch) -> Batch:
+    """The row that lets everything before a block be pruned."""
+    return {KEPT_ROW: _encode(first_kept)}
+
+
+def prune_batch(epoch: Epoch, row: bytes, *, keeps_hash: bool) -> Batch:
+    """The rows that delete a stored block, except perhaps its hash. Raises Corrupt."""
+    number, block_hash = _encode(epoch), _hash_in(epoch, row)
+    batch: Batch = {_BLOCK + number: None, _NUMBER + block_hash: None}
+    return batch | {_HASH + number: block_hash} if keeps_hash else batch
+
+
+def expire_batch(reader: Reader, first: int, stop: int) -> tuple[Batch, int]:
+    """The rows that delete some hashes of pruned blocks from `first` to before `stop`, and where the rest begins."""
+    rows = reader.scan(_HASH + _encode(first), _HASH + _encode(max(first, stop)))
+    batch: Batch = {key: None for key, _ in islice(rows, PRUNED_ROWS_MAX)}
+    return batch, _decode(max(batch)[len(_HASH) :]) + 1 if batch else first
 
 
 def head_batch(epoch: Epoch) -> Batch:
@@ -187,34 +270,86 @@ def topology_batch(topology: Topology) -> Batch:
 
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
-    """The rows that, with the older root blocks, are the whole root chain."""
-    keys = [*_PORTABLE, TOPOLOGY_ROW, HEAD_ROW, _BLOCK + (reader.get(HEAD_ROW) or b"")]
-    found = {key: reader.get(key) for key in keys}
+    """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
+    found = {key: reader.get(key) for key in (*_PORTABLE, TOPOLOGY_ROW, HEAD_ROW)}
+    if (head := found[HEAD_ROW]) is not None:
+        found[_BLOCK + head] = RootStore(reader).head().encode()
     return {key: value for key, value in found.items() if value is not None}
+
+
+def pruned_hashes(reader: Reader) -> dict[bytes, bytes]:
+    """The rows with the hashes that a copy of a pruned chain needs beside the kept blocks. Raises Corrupt."""
+    chain = RootStore(reader)
+    numbers = range(max(0, chain.oldest() - HISTORY_WINDOW), chain.oldest())
+    hashes = chain.hashes(numbers.start, numbers.stop - 1)
+    return {_HASH + _encode(number): each for number, each in zip(numbers, hashes, strict=True)}
+
+
+def pruning_rows(rows: Mapping[bytes, bytes]) -> dict[bytes, bytes]:
+    """Those of some rows that say where a pruned chain begins."""
+    return {key: value for key, value in rows.items() if key == KEPT_ROW or key.startswith(_HASH)}
+
+
+def copied_batch(rows: Iterable[bytes], head: int) -> Batch:
+    """What the rows of blocks from another database add to a chain that ends with `head`.
+
+    Raises Corrupt unless they come in order.
+    """
+    batch: Batch = {}
+    for row in rows:
+        try:
+            header = block_rows.header_in(row)
+            number = block_rows.number_in(header)
+        except InvalidInput as error:
+            raise Corrupt(f"the root block after {head}: {error}") from error
+        if number <= head:
+            raise Corrupt(f"something else is in the place of root block {head + 1}")
+        key, head = _encode(number), number
+        batch[_BLOCK + key], batch[_NUMBER + keccak(header)], batch[HEAD_ROW] = row, key, key
+        if row[0] < 0xC0 or len(rlp.split_list(row)) > _PLAIN_FIELDS:
+            batch[FORMAT_ROW] = FORMAT_MARK
+    return batch
 
 
 def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
     """What another cluster needs to continue the chain: nothing about processes, and nothing that can be derived."""
-    yield from reader.scan(_BLOCK, prefix_stop(_BLOCK))
+    yield from ((_BLOCK + _encode(number), row) for number, row in RootStore(reader).kept_rows(0))
     yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
+    yield from pruned_hashes(reader).items()
 
 
-def portable_batch(reader: Reader, rows: Iterable[tuple[bytes, bytes]]) -> Batch:
-    """What the next of these rows add to a chain. Raises Corrupt for any others, and for blocks out of order."""
+def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Batch:
+    """What the next of these rows add to a chain. Raises Corrupt for any others, and for blocks out of order.
+
+    The audit finds blocks that are missing.
+    """
     chain = RootStore(reader)
-    due = chain.head().number + 1 if chain.is_begun() else 0
-    batch: Batch = {}
-    for key, value in rows:
-        if key in _PORTABLE:
-            batch[key] = value
-            continue
-        block = RootStore(MemoryStore({key: value})).block(Epoch(due))
-        if block is None or block.number != due:
-            raise Corrupt(f"something else is in the place of root block {due}")
-        batch |= block_batch(block)
-        due += 1
-    return batch
+    others = {key: value for key, value in rows if key in _PORTABLE or key.startswith(_HASH)}
+    blocks = {key: value for key, value in rows if key not in others}
+    head = chain.head_number() if chain.is_begun() else -1
+    batch = copied_batch((value for key, value in rows if key in blocks), head)
+    if not blocks.items() <= batch.items():
+        raise Corrupt(f"something else is in the place of a root block after {head}")
+    return batch | others
+
+
+def _is_landmark(epoch: int, row: bytes) -> bool:
+    try:
+        return block_rows.is_landmark(row)
+    except InvalidInput as error:
+        raise Corrupt(f"root block {epoch}: {error}") from error
+
+
+def _hash_in(epoch: int, row: bytes) -> Hash32:
+    try:
+        return keccak(block_rows.header_in(row))
+    except InvalidInput as error:
+        raise Corrupt(f"root block {epoch}: {error}") from error
 
 
 def _encode(number: int) -> bytes:
     return number.to_bytes(_NUMBER_BYTES, "big")
+
+
+def _decode(encoded: bytes) -> Epoch:
+    return Epoch(int.from_bytes(encoded, "big"))

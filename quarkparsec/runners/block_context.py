@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, Permissions
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.history_contract import HistoryContract
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
@@ -49,6 +50,8 @@ class BlockContext(NamedTuple):
 
     history_since: int = 0
     """The first block that has the history contract (EIP-2935); 0 if none has it yet."""
+
+    permissions: Permissions = USUAL_PERMISSIONS
 
     @property
     def header_gas_limit(self) -> Gas:

@@ -1,9 +1,9 @@
 """Whether a block may include a transaction, decided before it changes anything.
 
-`decode_transaction` has checked every rule that needs no state: signature, field widths, the highest nonce, fee cap
-≥ tip, and the size of init code. The other rules are here, in geth's order and with its messages: nonce, sender, fee
-cap, funds, room in the block, intrinsic gas, and the floor of EIP-7623. After that, a transaction can only fail
-inside its frames, and then it pays for them.
+`decode_transaction` has checked every rule that needs no state: signature, field widths, the highest nonce, and fee
+cap ≥ tip. The other rules are here, in geth's order and with its messages: nonce, sender, fee cap, funds, room in the
+block, permissions, the size of init code, intrinsic gas, and the floor of EIP-7623. After that, a transaction can
+only fail inside its frames, and then it pays for them.
 
 *Shard keys.* A shard has one entry per recipient, with one shard key. A transaction that is signed for an explicit
 key can only spend an account with that key. If the entry has another one, its balance counts as 0. Such a
@@ -18,7 +18,7 @@ from msgspec import Struct
 from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
 from quarkparsec.chain.fork import PRECOMPILES, Fork
 from quarkparsec.chain.impersonation import impersonated_in
-from quarkparsec.chain.transaction import SET_CODE, Transaction, UnsupportedType
+from quarkparsec.chain.transaction import SET_CODE, Transaction, UnsupportedType, check_permitted
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.state.account import delegate_of
@@ -144,6 +144,7 @@ def check_type(transaction: Transaction, fork: Fork) -> None:
 def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
     """What a transaction has to pay, whatever the state. Raises Rejected."""
     check_type(transaction, block.fork)
+    check_permitted(transaction, block.permissions)
     intrinsic = intrinsic_gas(transaction, block.fork)
     if transaction.gas_limit < intrinsic:
         raise Rejected(f"intrinsic gas too low: have {transaction.gas_limit}, want {intrinsic}")

@@ -19,7 +19,13 @@ from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.rewinding import last_common, rewind_blocks
-from quarkparsec.shard.blocks.rows import block_batch, born_batch, root_batch, rules_batch
+from quarkparsec.shard.blocks.rows import (
+    block_batch,
+    born_batch,
+    kept_batch,
+    root_batch,
+    rules_batch,
+)
 from quarkparsec.shard.blocks.splitting import parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.hints import Hints
@@ -51,6 +57,9 @@ class RootHead(NamedTuple):
     rules: ChainRules | None = None
     """Those of the next epoch; None before the first true block."""
 
+    first_kept: int = 0
+    """Earlier blocks may be pruned. 0 says nothing."""
+
     @property
     def next_epoch(self) -> Epoch:
         """The first epoch that can include a transaction that arrives now."""
@@ -61,7 +70,16 @@ class RootHead(NamedTuple):
         """Read the head from the master's message."""
         root_hash = message.root_hash if isinstance(message, Commit) else message.root_hashes[-1]
         base_fee, rules = from_amount(message.base_fee), decode_rules(message.rules)
-        return cls(message.epoch, Hash32(root_hash), base_fee, message.shard_count, None, rules)
+        first_kept = message.first_kept if isinstance(message, Commit) else 0
+        return cls(
+            message.epoch,
+            Hash32(root_hash),
+            base_fee,
+            message.shard_count,
+            None,
+            rules,
+            first_kept,
+        )
 
 
 class ShardChain:
@@ -177,6 +195,7 @@ class ShardChain:
     ) -> Batch:
         """The writes for the root blocks up to `head`. `built` is this shard's block of that epoch."""
         batch = commit_batch(self._store, head.epoch, root_hashes, built)
+        batch |= kept_batch(self._store, head.first_kept)
         return batch if head.rules == self.root_head.rules else batch | rules_batch(head.rules)
 
     def follow(self, head: RootHead, built: BuiltBlock | None) -> None:

@@ -48,7 +48,7 @@ class WorkReport:
         state = self._chain.state
         if state.sweep != SWEPT:
             return Work.READY
-        garbage = Work.PATIENT if state.has_garbage else Work.NONE
+        garbage = Work.STUCK if state.has_garbage else Work.NONE
         return max(garbage, self._pool.work(self._chain.root_head.base_fee))
 
     def _say(self, now_ms: int, term: int, work: Work) -> None:

@@ -60,7 +60,8 @@ def last_changes(reader: Reader, key: bytes, epochs: range, count: int) -> list[
 
 
 def table_as_of(reader: Reader, table: bytes, epoch: Epoch) -> Iterator[tuple[bytes, bytes]]:
-    """All rows of a flat table after `epoch`, which must still be kept, in the order of keys."""
+    """All rows of a flat table, or of a prefix in it, after `epoch`, which must still be kept, in the order of
+    keys."""
     then = {key: value_as_of(reader, key, epoch) for key in _changed_after(reader, table, epoch)}
     gone = sorted((key, value) for key, value in then.items() if value is not None)
     same = (row for row in reader.scan(table, prefix_stop(table)) if row[0] not in then)

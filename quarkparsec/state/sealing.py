@@ -13,7 +13,7 @@ proofs of earlier states need, but not its storage: the shard that owns it has t
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from itertools import islice
 from types import MappingProxyType
 from typing import Final
@@ -33,7 +33,7 @@ from quarkparsec.state.tables import (
     storage_node_prefix,
     storage_prefix,
 )
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Batch, MemoryStore, Overlay, Reader, prefix_stop
 from quarkparsec.trie.nodes import NodeCache, Read
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import Hash32, Recipient, Slot
@@ -136,31 +136,18 @@ def seal_first_state(
     accounts: Mapping[Recipient, GenesisEntry], stage: str, track: Track
 ) -> tuple[Hash32, Batch]:
     """The root and the rows of a state that has only these accounts."""
-    root, rows = EMPTY_TRIE_ROOT, _Unwritten()
+    root = EMPTY_TRIE_ROOT
+    rows: Batch = {}
     # In the order of the trie, each part changes only one path of the earlier ones.
     left = iter(track_if_many(track, stage, sorted(accounts, key=keccak)))
     while changes := {each: accounts[each].change() for each in islice(left, _ACCOUNTS_AT_ONCE)}:
-        sealing = Sealing(rows, NodeCache())
+        sealing = Sealing(Overlay(MemoryStore(), rows), NodeCache())
         root, _ = sealing.run(root, changes)
-        rows.batch.update(sealing.batch)
+        rows.update(sealing.batch)
         for recipient, change in changes.items():
             if change.account and change.account.has_code:
-                rows.batch[code_key(change.account.code_hash)] = accounts[recipient].code
-    return root, rows.batch
-
-
-class _Unwritten:
-    """A `Reader` of a batch."""
-
-    def __init__(self) -> None:
-        self.batch: Final[Batch] = {}
-
-    def get(self, key: bytes) -> bytes | None:
-        return self.batch.get(key)
-
-    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        rows = self.batch.items()
-        return iter(sorted((k, v) for k, v in rows if v is not None and start <= k < stop))
+                rows[code_key(change.account.code_hash)] = accounts[recipient].code
+    return root, rows
 
 
 def _encoded(account: Account | None) -> bytes | None:

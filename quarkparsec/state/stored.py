@@ -13,6 +13,7 @@ from quarkparsec.state.tables import (
     GENESIS_KEY,
     HEAD_KEY,
     JOINED_KEY,
+    KEPT_KEY,
     OLDEST_KEY,
     PLACE_KEY,
     SWEEP_KEY,
@@ -72,7 +73,12 @@ def read_oldest(reader: Reader) -> Epoch:
     encoded = reader.get(OLDEST_KEY)
     if encoded is None or len(encoded) != EPOCH_BYTES:
         raise Corrupt("the record of the oldest epoch is missing or malformed")
-    return decode_epoch(encoded)
+    return Epoch(max(decode_epoch(encoded), read_first_kept(reader) - 1))
+
+
+def read_first_kept(reader: Reader) -> Epoch:
+    """The first block that isn't pruned; 0 if none is."""
+    return decode_epoch(reader.get(KEPT_KEY) or b"")
 
 
 def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:

@@ -1,7 +1,7 @@
 """The layout of a shard's database: every key that is ever written.
 
     table  rest of the key              value
-    m      name                         data format, genesis hash, place, head, oldest epoch, sweep, joined
+    m      name                         data format, genesis hash, place, head, oldest and kept epoch, sweep, joined
     a      recipient                    account, RLP
     s      recipient ‖ slot             storage word, big endian without leading zeros, never 0
     c      code hash                    code
@@ -40,6 +40,8 @@ HEAD_KEY: Final = b"m:head"
 """epoch (8 bytes) ‖ state root."""
 OLDEST_KEY: Final = b"m:oldest"
 """The oldest epoch whose state can be read, 8 bytes."""
+KEPT_KEY: Final = b"m:kept"
+"""The first block that is kept, 8 bytes; missing if all are. Earlier blocks and their diffs are being deleted."""
 
 PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""

@@ -66,9 +66,9 @@ class Work(IntEnum):
 
     NONE = 0
     PATIENT = 1
-    """Transactions with a fee cap below the next base fee, or garbage of a split."""
+    """Transactions with a fee cap below the next base fee."""
     STUCK = 2
-    """Transactions that need a shard that is away. They are worth another try now and then."""
+    """Transactions that need a shard that is away, or garbage of a split. They are worth a block now and then."""
     HEAVY = 3
     """Heavy transactions, which wait for an epoch that takes them."""
     READY = 4
@@ -255,6 +255,9 @@ class Commit(Struct, frozen=True, tag=True):
 
     rules: bytes = b""
     """Those of the next epoch, encoded; b"" before the first true block."""
+
+    first_kept: CountField = 0
+    """Earlier blocks may be pruned. 0 says nothing."""
 
 
 class Abort(Struct, frozen=True, tag=True):

@@ -35,6 +35,8 @@ class RootCommitted(BusMessage, frozen=True):
     """A root block was committed."""
 
     block: bytes
+    first_kept: int = 0
+    """Earlier blocks are pruned."""
 
 
 class WentBack(BusMessage, frozen=True):
@@ -95,11 +97,13 @@ class ReadRootChain(BusMessage, frozen=True):
 
 
 class RootChain(BusMessage, frozen=True):
-    """Root blocks in order. If they are all, the other rows of the root chain follow."""
+    """Root blocks in order, as they are stored; pruned ones are left out. If they are all, the other rows of the root
+    chain follow."""
 
     blocks: list[bytes]
     rows: dict[bytes, bytes]
-    """The head, the term, the tickets and the topology; empty if blocks are missing."""
+    """The head, the term, the tickets, the topology and what is left of pruned blocks; empty if blocks are
+    missing."""
     position: bytes
     """The position in the root log that belongs to them."""
 

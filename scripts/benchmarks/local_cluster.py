@@ -27,7 +27,7 @@ from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.commands.loadtest.workload import Workload
-from cluster.local.layout import DEVNET
+from cluster.genesis_file import DEVNET
 from cluster.local.ports import PortReservations
 from cluster.local.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.local.watchdog import STOP_TIMEOUT_MS

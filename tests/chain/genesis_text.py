@@ -47,3 +47,36 @@ def fields(**changes: Any) -> dict[str, Any]:
 def text(**changes: Any) -> bytes:
     """A genesis file, with `changes`."""
     return json.dumps(fields(**changes)).encode()
+
+
+OPERATOR = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266"
+"""The first account of the test mnemonic."""
+ANSWERS = "0x" + "c0de1".zfill(40)
+"""A contract that returns its slot 0."""
+
+BESU = {
+    "config": {
+        "chainId": 3_151_908,
+        "londonBlock": 0,
+        "zeroBaseFee": True,
+        "contractSizeLimit": 98_304,
+        "qbft": {"blockperiodseconds": 2},
+    },
+    "gasLimit": "0x1fffffffffffff",
+    "difficulty": "0x1",
+    "extraData": "0x" + "f8" * 100,
+    "alloc": {
+        OPERATOR[2:]: {
+            "comment": "ours",
+            "privateKey": "ac09",
+            "balance": "1000000000000000000000",
+        },
+        USER[2:]: {"balance": "0xDE0B6B3A7640000", "nonce": 2},
+        ANSWERS[2:]: {
+            "balance": "0x0",
+            "code": "0x5f545f5260205ff3",
+            "storage": {"00" * 32: "2a".zfill(64)},
+        },
+    },
+}
+"""The genesis file of a Besu network with free gas."""

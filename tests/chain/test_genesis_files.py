@@ -23,8 +23,12 @@ MULTICALL = Recipient(bytes.fromhex("ca11bde05977b3631167028862be2a173976ca11"))
 PERMIT = Recipient(bytes.fromhex("000000000022d473030f116ddee9f6b43ac78ba3"))
 ENTRY_POINT = Recipient(bytes.fromhex("0000000071727de22e5e9d8baf0edac6f37da032"))
 SENDER_CREATOR = Recipient(bytes.fromhex("efc2c1444ebcc4db75e7613d20c6a62ff67a167c"))
+CREATEX = Recipient(bytes.fromhex("ba5ed099633d3b313e4d5f7bdc1305d3c28ba5ed"))
+REGISTRY = Recipient(bytes.fromhex("1820a4b7618bde71dce8cdc73aab6c95905fad24"))
 
 CODE_HASHES = {
+    CREATEX: "bd8a7ea8cfca7b4e5f5041d7d4b17bc317c5ce42cfbc42066a00cf26b43eb53f",
+    REGISTRY: "f0aa940bb32e37c5f7268b53acc48c7cdd148cd0fc196f30faa00a4d66c0443a",
     DEPLOYMENT_PROXY: "2fa86add0aed31f33a762c9d88e807c475bd51d0f52bd0955754b2608f7e4989",
     SAFE_FACTORY: "2fa86add0aed31f33a762c9d88e807c475bd51d0f52bd0955754b2608f7e4989",
     MULTICALL: "d5c15df687b16f2ff992fc8d767b4216323184a2bbc6ee2f9c398c318e770891",
@@ -96,7 +100,7 @@ def test_exactly_the_contracts_that_never_use_storage_can_run_everywhere() -> No
         for recipient, entry in genesis.well_known.items()
         if {SLOAD, SSTORE} & set(instructions(entry.code))
     }
-    assert using == {PERMIT, ENTRY_POINT}
+    assert using == {PERMIT, ENTRY_POINT, REGISTRY}
     assert genesis.everywhere == genesis.well_known.keys() - using
 
 

@@ -78,3 +78,57 @@ def test_a_secret_that_other_users_can_read_is_refused(tmp_path: Path) -> None:
 def test_a_url_has_brackets_around_an_ipv6_address() -> None:
     assert Endpoint("10.0.0.1", 8545).url == "http://10.0.0.1:8545"
     assert Endpoint("fd00::1", 8545).url == "http://[fd00::1]:8545"
+
+
+def edited(tmp_path, change):
+    path = tmp_path / "cluster.json"
+    fields = msgspec.json.decode(msgspec.json.encode(CONFIG))
+    change(fields)
+    path.write_bytes(msgspec.json.encode(fields))
+    return path
+
+
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        (lambda f: f["slaves"][1].update(port=99_999), "slave-1 has port 99999"),
+        (
+            lambda f: f["gateways"][0]["admin"].update(port=-1),
+            "admin port of gateway-0 has port -1",
+        ),
+        (lambda f: f["slaves"][1].update(port=1), "master-0 and slave-1 both have port 1"),
+        (lambda f: f["slaves"][1].update(port=2, host="localhost"), "slave-0 and slave-1 both"),
+        (lambda f: f["gateways"][0].update(port=3, host="::"), "slave-1 and gateway-0 both"),
+        (
+            lambda f: f.update(replicas=3),
+            "replicas is 3, which needs as many slaves, but there are 2",
+        ),
+        (lambda f: f.update(keep_blocks=0), "keep_blocks is '0'"),
+        (lambda f: f.update(keep_block="30d"), "unknown field `keep_block`"),
+    ],
+)
+def test_what_cannot_run_is_refused_by_name(tmp_path, change, words):
+    with pytest.raises(InvalidInput, match=words):
+        load_config(edited(tmp_path, change))
+
+
+def test_hosts_may_have_the_same_ports_and_replace_their_slaves(tmp_path):
+    def spread(fields):
+        fields["replicas"] = 3
+        for number, slave in enumerate(fields["slaves"]):
+            slave.update(host=f"10.0.0.{number + 1}", port=2)
+
+    path = edited(tmp_path, spread)
+    with pytest.raises(InvalidInput, match="replicas is 3"):
+        load_config(path)
+    (tmp_path / "master-0").mkdir()
+    assert [slave.port for slave in load_config(path).slaves] == [2, 2]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
+def test_a_file_from_another_editor_says_the_same(tmp_path, encoding):
+    path = tmp_path / "cluster.json"
+    save_config(path, CONFIG)
+    text = path.read_text().replace('"port": 2', '"port": "2"').replace("{", "{ // ours", 1)
+    path.write_bytes(text.replace("\n", "\r\n").encode(encoding))
+    assert load_config(path) == CONFIG

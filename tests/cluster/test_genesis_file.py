@@ -8,8 +8,7 @@ import pytest
 
 from cluster import genesis_file
 from cluster.genesis_file import load_genesis
-from quarkparsec.chain import genesis as alloc
-from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.genesis import accounts, parse_genesis
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import ShardId
 from tests.chain.genesis_text import USER, text
@@ -28,7 +27,7 @@ def test_loading_a_file_again_does_not_parse_its_accounts(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     whole = parse_genesis(text())
-    monkeypatch.delattr(alloc, "_parse_entry")
+    monkeypatch.delattr(accounts, "read_long_address")
     again = load_genesis(path)
     assert (again.hash, again.supply) == (whole.hash, whole.supply)
     assert again.alloc.summary == whole.alloc.summary
@@ -70,5 +69,5 @@ def test_a_file_can_be_loaded_without_room_for_a_summary(
         raise OSError(28, "No space left on device")
 
     path.with_suffix(".summary").unlink()
-    monkeypatch.setattr(genesis_file, "_save_summary", refuse)
+    monkeypatch.setattr(genesis_file, "save_summary", refuse)
     assert load_genesis(path).supply == 101

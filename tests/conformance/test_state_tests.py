@@ -1,7 +1,5 @@
 """Ethereum's GeneralStateTests under Cancun: the same state root and the same logs, on one shard and on four.
 
-On one shard, all code is compiled at once. On four, it is interpreted until it is hot, as in a node.
-
 A sample runs by default, every case with QUARKPARSEC_CONFORMANCE=all.
 """
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.gateway.mentions import mentions
-from quarkparsec.limits import INITCODE_BYTES_MAX, MENTIONS_MAX
+from quarkparsec.limits import MENTIONS_MAX, TRANSACTION_BYTES_MAX
 
 ONE, TWO = b"\x11" * 20, b"\x0a" * 20
 PUSH20, PUSH32, PADDING = b"\x73", b"\x7f", bytes(12)
@@ -44,6 +44,6 @@ def test_amounts_do_not_displace_an_address() -> None:
 
 
 def test_data_that_is_too_long_for_a_creation_is_not_searched() -> None:
-    longest = (PUSH20 + ONE).rjust(INITCODE_BYTES_MAX, b"\x01")
+    longest = (PUSH20 + ONE).rjust(TRANSACTION_BYTES_MAX, b"\x01")
     assert mentions(longest) == [ONE]
     assert mentions(b"\x01" + longest) == []

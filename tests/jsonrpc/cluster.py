@@ -118,7 +118,8 @@ def transfer_log(amount: int = 7, token: Recipient = TOKEN) -> Log:
 class MemoryCluster:
     """A Node whose slaves are dicts."""
 
-    chain_id = CHAIN_ID
+    chain_id = cluster_id = CHAIN_ID
+    first_kept = 0
     client_version = "QuarkParsec/v0.1.0/test"
     first_rules = ChainRules(0, "prague", 30_000_000, 2**24, bytes(20))
     member_status = NOBODY

@@ -14,7 +14,7 @@ import orjson
 import pytest
 from web3 import HTTPProvider, Web3
 
-from cluster.local.layout import DEVNET
+from cluster.genesis_file import DEVNET
 from quarkparsec.progress import MANY_STEPS
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.running_cluster import ROOT

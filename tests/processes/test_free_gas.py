@@ -12,7 +12,7 @@ import orjson
 import pytest
 from eth_account import Account
 
-from cluster.local.layout import DEVNET
+from cluster.genesis_file import DEVNET
 from quarkparsec.crypto.keccak import keccak
 from tests.patience import PATIENCE_S
 from tests.processes.json_rpc import JsonRpc

@@ -16,7 +16,7 @@ from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
 from tests.processes.json_rpc import JsonRpc
 from tests.processes.operator import Operator
-from tests.processes.payers import sign
+from tests.processes.payers import pay, sign
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.processes.wallet import rich, somebody
 from tests.releases.stored import FOLDER
@@ -27,6 +27,8 @@ PORT = 19_420
 TRANSACTIONS = 30
 HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
 UPCOMING = {"gasLimit": hex(25_000_000), "coinbase": "0x" + "c6" * 20}
+LISTS = {"codeSizeLimit": hex(30_000), "deployers": ["0x" + "de" * 20]}
+"""They hold for the last few transactions."""
 BLOCKS_AHEAD = 30
 """More than the quick blocks that follow the last transaction, which are all that an idle chain makes here."""
 OF_A_TRANSACTION = (
@@ -54,6 +56,9 @@ def live(cluster):
         load.send(TRANSACTIONS, delegations=True)
         load.settle()
         operator.wait_until_swept()
+    operator.request("admin_changeRules", LISTS)
+    for shard in range(4):
+        pay(JsonRpc(cluster.url), rich(), somebody("paid under lists", shard).address, 1)
     upcoming = UPCOMING | {"atBlock": hex(int(cluster.rpc("eth_blockNumber"), 16) + BLOCKS_AHEAD)}
     operator.request("admin_changeRules", upcoming)
     return upcoming

@@ -45,7 +45,8 @@ CHANGE = {"gasLimit": hex(20_000_000)}
 PREPARE = """
 import sys
 from pathlib import Path
-from cluster.local.layout import DEVNET, DataDirectory, Options
+from cluster.genesis_file import DEVNET
+from cluster.local.layout import DataDirectory, Options
 port = int(sys.argv[2])
 DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
 """

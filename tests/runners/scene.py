@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, Permissions
 from quarkparsec.chain.transaction import DYNAMIC_FEE, Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.block_context import BlockContext
@@ -50,6 +51,7 @@ class Scene:
     any_key: bool = True
     everywhere: frozenset[Recipient] = frozenset()
     base_fee: int = BASE_FEE
+    permissions: Permissions = USUAL_PERMISSIONS
     state: DictState = field(default_factory=DictState)
 
     def __post_init__(self) -> None:
@@ -70,6 +72,7 @@ class Scene:
             self.fork,
             self.any_key,
             self.everywhere,
+            permissions=self.permissions,
         )
 
     def contract(self, at: Recipient, code: bytes, **rest: Any) -> Recipient:

@@ -32,7 +32,12 @@ _EPOCHS = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")
     help="Root block to verify, or a range such as 5-9.",
     show_default="the latest",
 )
-@click.option("--all", "everything", is_flag=True, help="Execute every block again, from genesis.")
+@click.option(
+    "--all",
+    "everything",
+    is_flag=True,
+    help="Execute every block again, from genesis or the first kept one.",
+)
 @click.option("--json", "is_json", is_flag=True, help="Print the result as JSON.")
 def main(data_dir: Path, epochs: str | None, everything: bool, is_json: bool) -> None:
     """Verify the databases of a cluster: every hash, every root, and the supply to the wei.

@@ -64,7 +64,14 @@ def _summary(auditor: Auditor) -> Table:
 
 def _unchecked(auditor: Auditor) -> Iterator[str]:
     """Replicas that weren't checked, or not up to the end, and blocks that can't be run again."""
-    if epochs := auditor.unreplayable:
+    if auditor.first_kept:
+        yield f"the blocks before {auditor.first_kept:,} are pruned, so the audit began there"
+    if (epochs := auditor.unreplayable) and auditor.first_kept:
+        yield (
+            f"the states before block {epochs[-1]:,} are no longer kept; the hashes and roots of blocks "
+            f"{epochs[0]:,} to {epochs[-1]:,} were checked, but they were not run again"
+        )
+    elif epochs:
         yield (
             f"blocks {epochs[0]:,} to {epochs[-1]:,} are from before the chain's migration ended; "
             "their hashes and roots were checked, but they were not run again"

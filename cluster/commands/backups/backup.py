@@ -16,16 +16,18 @@ import click
 
 from cluster.command import Command, NotTried
 from cluster.commands.backups.backup_file import (
+    SUMMARISED_BYTES_MIN,
     Description,
     cluster_mark,
     open_backup,
+    pieces_of,
     write_backup,
 )
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
 from cluster.commands.backups.workspace import interruptible
 from cluster.disk.durable import rename
-from cluster.genesis_file import read_genesis
+from cluster.genesis_file import load_summary
 from cluster.identity import Identity, load_identity
 from cluster.local.layout import DataDirectory
 from cluster.options import UserPath, data_dir_option
@@ -137,13 +139,15 @@ def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track
 
 
 def _write(identity: Identity, draft: Path, track: Track) -> None:
-    genesis = read_genesis(identity.folder / identity.config.genesis)
-    with fetched(identity, draft.parent, track) as (root, shards):
+    path = identity.folder / identity.config.genesis
+    with fetched(identity, draft.parent, track) as (root, shards), path.open("rb") as genesis:
         head = RootStore(root).head()
         description = describe(identity.genesis, head, cluster_mark(identity.secret))
         rows = [portable_rows(root), *(store.scan(b"", b"\xff") for store in shards.values())]
         databases = (rows[number] for number in track("writing", range(len(rows))))
-        write_backup(draft, description, genesis, databases)
+        has_summary = head.rules is not None and path.stat().st_size >= SUMMARISED_BYTES_MIN
+        summary = load_summary(path) if has_summary else None
+        write_backup(draft, description, pieces_of(genesis), databases, summary)
 
 
 def _verify(path: Path, folder: Path, track: Track) -> Description:

@@ -5,6 +5,9 @@
     sections                the genesis file, the rows of the root chain, and the rows of each shard
     checksum                SHA-256 of everything before it
 
+In version 2, the summary of the genesis file (cluster/genesis_file.py) follows that file as a further section. Only
+large genesis files have one, so that nobody has to hold all their accounts in memory.
+
 A section is a series of pieces, and ends with the length 0. A piece is its length in four bytes, then data compressed
 by zlib. The file names no paths, so it can't choose where anything is written. It has no files of LevelDB either,
 whose parser isn't made for hostile input.
@@ -16,11 +19,13 @@ the reader still limits every size, and the contents must still pass the audit.
 from __future__ import annotations
 
 import hashlib
+import io
 import os
 import re
 import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from typing import Annotated, BinaryIO, Final
@@ -29,6 +34,7 @@ import msgspec
 
 from cluster.commands.backups.workspace import leave_room
 from cluster.disk.durable import write_file
+from cluster.genesis_file import Summary
 from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput
 from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
@@ -39,9 +45,13 @@ BACKUP_LINE_BYTES_MAX: Final = 1_024
 """A line at the beginning of a backup. The description takes 200 bytes."""
 
 BACKUP_GENESIS_BYTES_MAX: Final = 512 * 2**20
-"""The genesis file in a backup, which is read as a whole. This is enough for five million accounts."""
+"""The genesis file in a backup, which an audit reads as a whole. This is enough for five million accounts."""
+
+SUMMARISED_BYTES_MIN: Final = 2**20
+"""A smaller genesis file is read in a moment."""
 
 FORMAT_VERSION: Final = 1
+SUMMARY_VERSION: Final = 2
 
 _TITLE: Final = b"QuarkParsec backup "
 _LENGTH_BYTES: Final = 4
@@ -72,10 +82,14 @@ def cluster_mark(secret: bytes) -> str:
 
 
 def write_backup(
-    path: Path, description: Description, genesis: bytes, databases: Iterable[Iterable[Row]]
+    path: Path,
+    description: Description,
+    genesis: Iterable[bytes],
+    databases: Iterable[Iterable[Row]],
+    summary: Summary | None = None,
 ) -> None:
     """Write a new file durably. Only its owner can read it. Raises OSError, DiskFull."""
-    parts = _with_checksum(_parts(description, genesis, databases), path.parent)
+    parts = _with_checksum(_parts(description, genesis, databases, summary), path.parent)
     write_file(path, parts, private=True, replace=False)
 
 
@@ -90,16 +104,28 @@ def _with_checksum(parts: Iterable[bytes], folder: Path) -> Iterator[bytes]:
 
 
 def _parts(
-    description: Description, genesis: bytes, databases: Iterable[Iterable[Row]]
+    description: Description,
+    genesis: Iterable[bytes],
+    databases: Iterable[Iterable[Row]],
+    summary: Summary | None,
 ) -> Iterator[bytes]:
-    yield b"%b%d\n%b\n" % (_TITLE, FORMAT_VERSION, msgspec.json.encode(description))
-    starts = range(0, len(genesis), COPIED_ROWS_BYTES)
-    text = (genesis[start : start + COPIED_ROWS_BYTES] for start in starts)
-    for section in chain([text], map(_packed, databases)):
+    version = FORMAT_VERSION if summary is None else SUMMARY_VERSION
+    yield b"%b%d\n%b\n" % (_TITLE, version, msgspec.json.encode(description))
+    texts = (
+        [genesis]
+        if summary is None
+        else [genesis, pieces_of(io.BytesIO(msgspec.json.encode(summary)))]
+    )
+    for section in chain(texts, map(_packed, databases)):
         for piece in section:
             compressed = zlib.compress(piece, _FASTEST)
             yield len(compressed).to_bytes(_LENGTH_BYTES, "big") + compressed
         yield bytes(_LENGTH_BYTES)
+
+
+def pieces_of(file: BinaryIO) -> Iterator[bytes]:
+    """The rest of a file."""
+    return iter(partial(file.read, COPIED_ROWS_BYTES), b"")
 
 
 def _packed(rows: Iterable[Row]) -> Iterator[bytes]:
@@ -129,12 +155,30 @@ class BackupReader:
     def __init__(self, file: BinaryIO) -> None:
         self._file: Final = file
         self._end: Final = os.fstat(file.fileno()).st_size - _CHECKSUM_BYTES
-        self._check_version()
+        version = self._read_version()
         self._check_sum()
         self.description: Final = self._read_description()
         check_format(file.name, b"%d" % self.description.data_format)
-        self.genesis: Final = self._read_genesis()
-        """The text of the genesis file."""
+        self._genesis_at: Final = file.tell()
+        self.skip_databases(1)
+        self.summary: Final = self._read_summary() if version == SUMMARY_VERSION else None
+        """That of a large genesis file."""
+
+    def genesis_pieces(self) -> Iterator[bytes]:
+        """The text of the genesis file. Nothing else may be read meanwhile."""
+        place, size_bytes = self._file.tell(), 0
+        self._file.seek(self._genesis_at)
+        for piece in self._section():
+            size_bytes += len(piece)
+            if size_bytes > BACKUP_GENESIS_BYTES_MAX:
+                raise self._damage("its genesis file is too large")
+            yield piece
+        self._file.seek(place)
+
+    @property
+    def genesis(self) -> bytes:
+        """The same as a whole."""
+        return b"".join(self.genesis_pieces())
 
     def next_database(self) -> Iterator[list[Row]]:
         """The rows of the next database, a piece at a time."""
@@ -155,16 +199,17 @@ class BackupReader:
         if self._file.tell() != self._end:
             raise self._damage("something follows the last shard")
 
-    def _check_version(self) -> None:
+    def _read_version(self) -> int:
         line = self._file.readline(BACKUP_LINE_BYTES_MAX)
         found = re.fullmatch(_TITLE + rb"([0-9]{1,9})\n", line)
         if found is None:
             raise Corrupt(f"{self._file.name} is not a QuarkParsec backup")
-        if int(found[1]) != FORMAT_VERSION:
+        if int(found[1]) not in (FORMAT_VERSION, SUMMARY_VERSION):
             raise Incompatible(
-                f"{self._file.name} has format {int(found[1])}, and this release reads format "
-                f"{FORMAT_VERSION}; use the release that made the backup"
+                f"{self._file.name} has format {int(found[1])}, and this release reads formats "
+                f"{FORMAT_VERSION} and {SUMMARY_VERSION}; use the release that made the backup"
             )
+        return int(found[1])
 
     def _check_sum(self) -> None:
         place, checksum = self._file.tell(), hashlib.sha256()
@@ -182,13 +227,21 @@ class BackupReader:
         except MALFORMED as error:
             raise self._damage("its description is malformed") from error
 
-    def _read_genesis(self) -> bytes:
-        text = bytearray()
+    def _read_summary(self) -> Summary:
+        text, checksum = bytearray(), hashlib.sha256()
         for piece in self._section():
             text += piece
             if len(text) > BACKUP_GENESIS_BYTES_MAX:
-                raise self._damage("its genesis file is too large")
-        return bytes(text)
+                raise self._damage("the summary of its genesis file is too large")
+        for piece in self.genesis_pieces():
+            checksum.update(piece)
+        try:
+            summary = msgspec.json.decode(text, type=Summary)
+        except MALFORMED as error:
+            raise self._damage("the summary of its genesis file is malformed") from error
+        if summary.sha256 != checksum.digest():
+            raise self._damage("the summary is of another genesis file")
+        return summary
 
     def _section(self) -> Iterator[bytes]:
         while length := self._read_length():

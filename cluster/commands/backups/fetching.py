@@ -37,11 +37,11 @@ from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
 from quarkparsec.audit.auditor import Databases
 from quarkparsec.audit.catching_up import catch_up
-from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.progress import Track
-from quarkparsec.root.store import RootStore, block_batch
+from quarkparsec.root.store import RootStore, copied_batch, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.store import MemoryStore, Reader
@@ -171,20 +171,26 @@ def _check_count(found: int, expected: int) -> None:
 
 
 def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[bytes, bytes]) -> None:
-    """Copy the root blocks up to the head in `rows`, and these rows. Raises Corrupt if they don't lead there."""
-    head = RootStore(MemoryStore(rows)).head()
-    last: RootBlock | None = None
-    while last is None or last.number < head.number:
-        after = -1 if last is None else last.number
-        blocks = client.root_chain_after(after).blocks[: head.number - after]
-        if not blocks:
-            raise Corrupt(f"the master has no root block {after + 1}")
-        for block in map(RootBlock.decode, blocks):
-            put(store, block_batch(block))
-            last = block
-    if last.hash != head.hash:
+    """Copy the root blocks up to the head in `rows`, and these rows. Raises Corrupt if they don't lead there.
+
+    The master may prune meanwhile. So the copy begins where the master's chain does at the end.
+    """
+    head, chain = RootStore(MemoryStore(rows)).head(), RootStore(store)
+    later: Mapping[bytes, bytes] = {}
+    while not later:
+        last = chain.head_number() if chain.is_begun() else -1
+        part = client.root_chain_after(last)
+        if not (part.blocks or part.rows):
+            raise Corrupt(f"the master has no root block {last + 1}")
+        put(store, copied_batch(part.blocks, last))
+        later = part.rows
+    if RootStore(MemoryStore(later)).first_kept() > head.number:
+        raise Unavailable(
+            "blocks were pruned faster than the shards were copied; keep more of them"
+        )
+    if chain.hash_of(head.number) != head.hash:
         raise Corrupt(f"the master has another root block {head.number} than before")
-    put(store, dict(rows))
+    put(store, {**rows, **pruning_rows(later)})
 
 
 def _blocks_after(client: BusClient, shard_id: ShardId, epoch: Epoch) -> Iterator[ShardBlock]:

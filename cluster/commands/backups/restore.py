@@ -26,10 +26,11 @@ from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.commands.backups.workspace import ROOT_FOLDER, interruptible, leave_room, put
 from cluster.config import ClusterConfig, load_config, save_config
 from cluster.data_lock import LOCK_FILE
-from cluster.disk.durable import copy_file, make_folder, rename, sync_folder, sync_tree
+from cluster.disk.durable import copy_file, make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
+from cluster.genesis_file import save_summary, summary_of
 from cluster.identity import load_identity
 from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
@@ -93,7 +94,8 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
     directory, shape = DataDirectory(data_dir), WantedShape(**options)
     with interruptible(), open_backup(path) as backup:
         if print_genesis:
-            click.echo(backup.genesis, nl=False)
+            for piece in backup.genesis_pieces():
+                click.echo(piece, nl=False)
             return
         with progress_bars() as track:
             genesis, is_host = genesis_of(backup, track), directory.config.exists()
@@ -131,7 +133,9 @@ def restore(
         _distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
         if not is_host:
-            draft.create(backup.genesis, genesis)
+            write_file(draft.genesis, backup.genesis_pieces())
+            save_summary(draft.genesis, backup.summary or summary_of(backup.genesis, genesis))
+            draft.create_secrets()
             save_config(draft.config, config)
 
 

@@ -13,7 +13,7 @@ from cluster.commands.backups.workspace import new_databases, put
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.progress import Track
 from quarkparsec.root.development.record import read_record
@@ -36,7 +36,10 @@ def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
 def genesis_of(backup: BackupReader, track: Track) -> Genesis:
     """The chain of a backup. Raises Corrupt."""
     try:
-        return parse_genesis(backup.genesis, track=track)
+        if backup.summary is None:
+            return parse_genesis(backup.genesis, track=track)
+        alloc = Alloc(backup.summary.alloc, lambda: parse_accounts(backup.genesis, track), track)
+        return parse_genesis(backup.summary.fields, alloc)
     except InvalidInput as error:
         raise Corrupt(f"the genesis file in the backup is invalid: {error}") from error
 
@@ -56,7 +59,12 @@ def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -
             _fill(backup, shards[ShardId(shard_id)], chain)
         backup.check_is_over()
         replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
-        _audit(Databases(genesis, root, replicas, (), True, lambda _: MemoryStore()), track)
+        auditor = Auditor(
+            Databases(genesis, root, replicas, (), True, lambda _: MemoryStore()), track
+        )
+        auditor.check_stored(builds_genesis=backup.summary is None)
+        if auditor.findings.count:
+            raise Corrupt(f"the backup fails the audit {auditor.findings.first()}")
 
 
 def unpack_shard(
@@ -68,6 +76,11 @@ def unpack_shard(
     """
     with open_backup(path) as backup, closing(LevelDBStore(folder)) as store:
         said = backup.description
+        if said.block < chain.oldest():
+            raise Rejected(
+                f"{path} ends with block {said.block}, but the blocks before {chain.first_kept()} are pruned; "
+                "use a later backup"
+            )
         root = chain.block(Epoch(said.block))
         if root is None or f"0x{root.hash.hex()}" != said.block_hash:
             raise Rejected(f"{path} ends with a block {said.block} that this chain doesn't have")
@@ -80,10 +93,3 @@ def _fill(backup: BackupReader, store: LevelDBStore, chain: RootStore) -> None:
     for rows in backup.next_database():
         put(store, dict(rows))
     detach(store, chain, Epoch(backup.description.block))
-
-
-def _audit(databases: Databases, track: Track) -> None:
-    auditor = Auditor(databases, track)
-    auditor.check_stored()
-    if auditor.findings.count:
-        raise Corrupt(f"the backup fails the audit {auditor.findings.first()}")

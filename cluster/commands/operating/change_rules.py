@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
 from cluster.command import Command
+from cluster.commands.allow_lists import Accounts, allow_option, edited, how_many
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.local.admin_port import admin_client
 from cluster.options import data_dir_option
@@ -26,6 +27,9 @@ _NAMES: Final = {
     "gasLimit": "gas limit of a shard",
     "transactionGasLimit": "gas limit of a transaction",
     "coinbase": "coinbase",
+    "codeSizeLimit": "code size limit",
+    "senders": "who may send",
+    "deployers": "who may deploy",
 }
 
 _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
@@ -58,6 +62,17 @@ class _Number(click.ParamType[int]):
     "--coinbase", type=AddressOrRecipient(), help="Account that receives the priority fees."
 )
 @click.option(
+    "--code-size-limit", type=_Number(), help="Bytes of code that a new contract may have."
+)
+@allow_option("sender", "send transactions")
+@click.option(
+    "--revoke-sender", type=Accounts(), multiple=True, help="Accounts that may no longer send."
+)
+@allow_option("deployer", "create contracts")
+@click.option(
+    "--revoke-deployer", type=Accounts(), multiple=True, help="Accounts that may no longer deploy."
+)
+@click.option(
     "--at-block",
     type=_Number(),
     help="First block with the new rules.",
@@ -66,30 +81,18 @@ class _Number(click.ParamType[int]):
 @click.option("--dry-run", is_flag=True, help="Only check and show the change.")
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
-def main(
-    gas_limit: int | None,
-    transaction_gas_limit: int | None,
-    fork: str | None,
-    coinbase: Destination | None,
-    at_block: int | None,
-    dry_run: bool,
-    yes: bool,
-    data_dir: Path,
-) -> None:
-    """Change the fork, the gas limits or the coinbase of a running chain.
+def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **options: Any) -> None:
+    """Change the fork, the limits, the coinbase or the permissions of a running chain.
 
     A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
     """
-    if coinbase is not None and coinbase.shard_key is not None:
-        raise click.UsageError("--coinbase takes 20 bytes, without a shard key")
-    payee = None if coinbase is None else data(coinbase.recipient)
-    values = dict(zip(_NAMES, (fork, gas_limit, transaction_gas_limit, payee), strict=True))
-    if not any(values.values()):
+    if not any(options.values()):
         raise click.UsageError(
-            "name a new --gas-limit, --transaction-gas-limit, --fork or --coinbase"
+            "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase or --code-size-limit, "
+            "or accounts to allow or revoke"
         )
-    wanted = {**values, "atBlock": at_block}
+    wanted = _wanted(data_dir, at_block, options)
     plan = _preview(data_dir, wanted)
     click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
     if dry_run:
@@ -98,22 +101,50 @@ def main(
     if sys.stdin.isatty() and not yes:
         if not click.confirm("Make this change?"):
             raise click.ClickException("nothing was changed")
-        if _preview(data_dir, wanted) != plan:
+        if _preview(data_dir, _wanted(data_dir, at_block, options)) != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
     try:
-        made = asyncio.run(_ask(data_dir, wanted))
+        made = asyncio.run(_ask(data_dir, "admin_changeRules", wanted))
     except Unavailable as error:
         words = "the change may have been recorded all the same, which `quarkparsec status` shows"
         raise Unavailable(f"{error}; {words}") from error
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
 
 
+def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:
+    """The argument of admin_changeRules. Raises InvalidInput, Unavailable."""
+    coinbase: Destination | None = options["coinbase"]
+    if coinbase is not None and coinbase.shard_key is not None:
+        raise click.UsageError("--coinbase takes 20 bytes, without a shard key")
+    wanted = {
+        "fork": options["fork"],
+        "gasLimit": options["gas_limit"],
+        "transactionGasLimit": options["transaction_gas_limit"],
+        "coinbase": None if coinbase is None else data(coinbase.recipient),
+        "codeSizeLimit": options["code_size_limit"],
+        "atBlock": at_block,
+    }
+    for role in ("sender", "deployer"):
+        allowed, revoked = options[f"allow_{role}"], options[f"revoke_{role}"]
+        if allowed or revoked:
+            listed = _rules_at(data_dir, at_block).get(f"{role}s", ())
+            wanted[f"{role}s"] = edited(listed, allowed, revoked)
+    return wanted
+
+
+def _rules_at(data_dir: Path, at_block: int | None) -> dict[str, Any]:
+    """The rules that the first block of a change would have without it."""
+    status = _ask_running(data_dir, "admin_status")
+    rules, block = dict(status.get("rules", {})), at_block or int(status["epoch"], 16) + 2
+    for change in rules.get("upcoming", ()):
+        rules |= change if int(change["atBlock"], 16) <= block else {}
+    return rules
+
+
 def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
     """What a change would do, in a line for each rule. Raises Rejected, Unavailable."""
     try:
-        plan = asyncio.run(_ask(data_dir, {**change, "dryRun": True}))
-    except Unavailable as error:
-        raise Unavailable(f"{error}; rules can only change while the cluster runs") from error
+        plan = _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
     except Rejected as error:
         if "admin_changeRules does not exist" not in str(error):
             raise
@@ -121,24 +152,39 @@ def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
             f"rules can change once every process runs release {RELEASE} or a later one, "
             "but the gateway is older; `quarkparsec status` shows who runs which"
         ) from error
-    return _differences(plan["before"], plan["after"])
+    return "\n".join(_differences(plan["before"], plan["after"]))
 
 
-async def _ask(data_dir: Path, change: Mapping[str, Any]) -> Any:
+def _ask_running(data_dir: Path, method: str, *params: object) -> Any:
+    try:
+        return asyncio.run(_ask(data_dir, method, *params))
+    except Unavailable as error:
+        raise Unavailable(f"{error}; rules can only change while the cluster runs") from error
+
+
+async def _ask(data_dir: Path, method: str, *params: object) -> Any:
     async with admin_client(data_dir) as admin:
-        return await admin.call("admin_changeRules", change)
+        return await admin.call(method, *params)
 
 
-def _differences(before: Mapping[str, str], after: Mapping[str, str]) -> str:
+def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
     width = max(map(len, _NAMES.values()))
-    return "\n".join(
-        f"  {words:{width}}  {_shown(name, before[name])} → {_shown(name, after[name])}"
-        for name, words in _NAMES.items()
-        if before[name] != after[name]
-    )
+    for name, words in _NAMES.items():
+        old, new = before[name], after[name]
+        if old != new:
+            yield f"  {words:{width}}  {_shown(name, old)} → {_shown(name, new)}"
+        if isinstance(new, list) and new:
+            yield from (f"    + {_address(each)}" for each in sorted({*new} - {*old}))
+            yield from (f"    - {_address(each)}" for each in sorted({*old} - {*new}))
 
 
-def _shown(name: str, value: str) -> str:
+def _shown(name: str, value: str | list[str]) -> str:
+    if isinstance(value, list):
+        return how_many(value)
     if name == "coinbase":
-        return f"0x{with_checksum(value[2:])}"
+        return _address(value)
     return value if name == "fork" else f"{int(value, 16):,}"
+
+
+def _address(text: str) -> str:
+    return f"0x{with_checksum(text[2:])}"

@@ -11,17 +11,20 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command
-from cluster.config import EtcdConfig, save_config
+from cluster.config import EtcdConfig, save_config, with_retention
 from cluster.disk.durable import make_folder, sync_tree, write_file
 from cluster.genesis_file import read_genesis
+from cluster.local.chosen_chain import new_chain
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import RpcPorts
 from cluster.options import GenesisPath, data_dir_option
 from cluster.progress import progress_bars
-from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.chain.genesis.file import raw_fields
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.progress import Track
 
 CERTIFICATE_DAYS: Final = 36_500
 """Nothing would warn of its end, and only these hosts trust it."""
@@ -55,6 +58,12 @@ CERTIFICATE_DAYS: Final = 36_500
     default=8546,
     help="Port of the admin JSON-RPC servers, which ask for a token.",
 )
+@click.option(
+    "--keep-blocks",
+    metavar="TIME|NUMBER",
+    help="Prune blocks that are older, such as 30d or 100000.",
+    show_default="all",
+)
 def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
 
@@ -66,13 +75,21 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
         raise InvalidInput(f"{directory.path} already exists; choose another --data-dir")
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
-    text = read_genesis(genesis)
+    config = with_retention(config, options["keep_blocks"])
     with progress_bars() as track:
-        directory.create(text, parse_genesis(text, track=track))
+        directory.create(*_chain(genesis, track), genesis)
     if config.etcd is not None:
         _write_etcd(directory.path, config.etcd)
     save_config(directory.config, config)
     click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
+
+
+def _chain(path: Path, track: Track) -> tuple[bytes, Genesis]:
+    """A migrated chain keeps the record of its migration, because a restore into the new cluster needs it."""
+    text = read_genesis(path)
+    if b'"migrated"' in text and "migrated" in raw_fields(text):
+        return text, parse_genesis(text, track=track)
+    return new_chain(path, None, dev=False, track=track)
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:

@@ -10,7 +10,11 @@ from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
 
+from cluster.commands.allow_lists import how_many
 from cluster.commands.operating.diagnosis import View, since
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, RuleChange
+from quarkparsec.jsonrpc.views.rules import values_view
+from quarkparsec.types import Epoch
 
 KINDS: Final = {"master": "masters", "etcd": "etcd", "slave": "slaves", "gateway": "gateways"}
 
@@ -19,6 +23,9 @@ _RULES: Final = {
     "gasLimit": "{:,} gas for a shard",
     "transactionGasLimit": "{:,} gas for a transaction",
     "coinbase": "tips to {}",
+    "codeSizeLimit": "{:,} bytes of code",
+    "senders": "{} may send",
+    "deployers": "{} may deploy",
 }
 
 
@@ -97,7 +104,8 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     rules = view.get("rules")
     if rules is None:
         return
-    yield "rules", _values(rules)
+    usual = values_view(RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict()))
+    yield "rules", _values({name: one for name, one in rules.items() if usual.get(name) != one})
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
     if not rules["trueBlocks"] and int(view["epoch"], 16):
@@ -107,12 +115,16 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
         )
 
 
-def _values(rules: Mapping[str, str]) -> str:
+def _values(rules: Mapping[str, Any]) -> str:
     return ", ".join(
-        words.format(rules[name] if name in ("fork", "coinbase") else int(rules[name], 16))
-        for name, words in _RULES.items()
-        if name in rules
+        words.format(_value(name, rules[name])) for name, words in _RULES.items() if name in rules
     )
+
+
+def _value(name: str, value: str | list[str]) -> str | int:
+    if isinstance(value, list):
+        return how_many(value)
+    return int(value, 16) if name.endswith("Limit") else value
 
 
 def _process(process: Mapping[str, Any], now_s: float) -> Text:

@@ -49,9 +49,10 @@ from quarkparsec.types import Epoch, ShardId
 def main(shard: int, backup: Path | None, data_dir: Path) -> None:
     """Rebuild the damaged or lost database of a shard.
 
-    Starts from a backup or from genesis, and executes every block since then, reading the blocks from the damaged
-    database. Each block must match the root chain; otherwise nothing is changed. The cluster can keep running: the
-    slave opens the repaired shard by itself. The damaged folder is renamed, not deleted.
+    Starts from a backup, from genesis or from the oldest state of a pruned chain, and executes every block since
+    then, reading the blocks from the damaged database. Each block must match the root chain; otherwise nothing is
+    changed. The cluster can keep running: the slave opens the repaired shard by itself. The damaged folder is
+    renamed, not deleted.
     """
     epoch, aside = repair(data_dir, ShardId(shard), backup)
     click.echo(f"Repaired shard {shard} up to root block {epoch}")

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from cluster.commands.sending.arguments import Destination
 from cluster.commands.sending.asking import ask_base_fee
 from cluster.local.rpc_client import RpcClient
-from quarkparsec.chain.chain_ids import is_cluster_chain_id, split_chain_id
+from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee, sign_native
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -46,24 +46,31 @@ class SignedOrder(NamedTuple):
 async def sign_order(client: RpcClient, order: Order, private_key: bytes) -> SignedOrder:
     """Sign the transaction. Raises Rejected, Unavailable."""
     chain_id = int(await client.call("eth_chainId"), 16)
+    key = await _key_of_url(client, chain_id)
     if order.from_key is None and order.to_key is None:
-        return await _ordinary(client, chain_id, order, private_key)
-    if not is_cluster_chain_id(chain_id):
+        return await _ordinary(client, chain_id, key, order, private_key)
+    if key is not None:
         raise Rejected(
             f"{client.url} serves a single shard key; to choose shard keys, use the URL of the whole cluster"
         )
     return await _native(client, chain_id, order, private_key)
 
 
+async def _key_of_url(client: RpcClient, chain_id: int) -> ShardKey | None:
+    """The shard key that a URL serves, if any. A cluster's own id may look like that of a key."""
+    _, key = split_chain_id(chain_id)
+    is_own = key is None or int((await client.call("qp_getCluster"))["chainId"], 16) == chain_id
+    return None if is_own else key
+
+
 async def _ordinary(
-    client: RpcClient, chain_id: int, order: Order, private_key: bytes
+    client: RpcClient, chain_id: int, key: ShardKey | None, order: Order, private_key: bytes
 ) -> SignedOrder:
     sender = recipient_of(private_key)
     nonce = await client.call("eth_getTransactionCount", data(sender), "pending")
     call = _call(sender, order, order.value)
     gas_limit = order.gas_limit or int(await client.call("eth_estimateGas", call), 16)
     unsigned = await _unsigned(client, chain_id, int(nonce, 16), gas_limit, order)
-    _, key = split_chain_id(chain_id)
     from_key = home_key(sender) if key is None else key
     to_key = await _place(client, order.to, from_key) if key is None else key
     return SignedOrder(sign_dynamic_fee(unsigned, private_key), from_key, to_key)

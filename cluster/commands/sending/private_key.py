@@ -9,6 +9,7 @@ from typing import Final
 import click
 
 from quarkparsec.codec.quantities import parse_data
+from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import InvalidInput
 
@@ -21,7 +22,7 @@ def read_private_key(file: Path | None, devnet_account: int | None) -> bytes:
     if devnet_account is not None:
         return derive_keys(TEST_MNEMONIC, devnet_account + 1)[devnet_account]
     if file is not None:
-        return _parse(file.read_text())
+        return _parse(as_utf8(file.read_bytes()).decode(errors="replace"))
     if VARIABLE in os.environ:
         return _parse(os.environ[VARIABLE])
     return _parse(click.prompt("Private key", hide_input=True))

@@ -15,6 +15,7 @@ from aiohttp import web
 
 from cluster.advice import as_typed
 from cluster.config import GatewayConfig
+from cluster.gateway.page.faucet import GIFT_WEI, load_faucet_key
 from cluster.gateway.page.playground import funded_test_keys, split_token
 from cluster.gateway.port.admin import SPLIT_PATH
 from cluster.identity import Identity
@@ -48,12 +49,14 @@ class PageFiles:
         for path in _FOLDER.rglob("*"):
             if path.suffix in _TYPES:
                 self._add(path.relative_to(_FOLDER), path.read_bytes())
+        faucet = load_faucet_key(identity, gateway)
         settings = {
             "chainId": identity.genesis.chain_id,
             "testAccounts": [
                 {"address": data(recipient_of(key)), "key": data(key)}
                 for key in funded_test_keys(identity)
             ],
+            "faucet": faucet and {"address": data(recipient_of(faucet)), "wei": hex(GIFT_WEI)},
             "reshardCommand": as_typed("scripts/reshard.py"),
             "splitUrl": split_url,
             "splitToken": token if identity.genesis.development else None,

@@ -1,7 +1,8 @@
-"""Decides on which chains the page has a faucet and a Split button, and who may press that.
+"""Decides on which chains the page pays from test accounts and has a Split button, and who may press that.
 
 A *playground* is a chain whose genesis gives money to the public test keys, as devnet.json does. Anybody can spend
-that money, so the page's faucet signs with those keys in the browser, and the node signs nothing.
+that money, so the page's faucet signs with those keys in the browser, and the node signs nothing. Other chains can
+have a faucet with a key of its own (`faucet`).
 
 A split can't be undone. The page asks the admin port for it, with a token that allows nothing else. The token only
 exists for playgrounds and development chains whose admin port is on a loopback address. The launcher prints it in a

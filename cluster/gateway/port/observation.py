@@ -48,7 +48,9 @@ class LiveNode(Node, Timekeeper, Protocol):
 
 async def read_activity(node: LiveNode, after: int, glanced: int) -> list[dict[str, Any]]:
     """The blocks after this one. The shards are asked about the last `glanced`. Raises Unavailable."""
-    blocks = await node.root_blocks(reported_epochs(after, node.last_seen_head()))
+    blocks = await node.root_blocks(
+        reported_epochs(max(after, node.first_kept - 1), node.last_seen_head())
+    )
     queries = glances_at(blocks, glanced)
     answers = await asyncio.gather(*(_glance(node, each) for each in queries))
     shard_ids = (each.shard_id for each in queries)

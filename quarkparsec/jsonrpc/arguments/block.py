@@ -11,7 +11,7 @@ from enum import Enum
 from typing import Final, Union
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, PrunedHistory
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.next_block import block_after
@@ -74,6 +74,7 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
     if type(block) is int:
         if not is_committed(node, block):
             raise RpcError(SERVER_ERROR, "header not found")
+        check_kept(node, block + 1)  # the first kept block begins with the state of its parent
         return Epoch(block)
     if isinstance(block, Tag):
         return node.head().number
@@ -92,10 +93,20 @@ async def find_block(node: Node, block: BlockReference) -> RootBlock | None:
         return node.head()
     if isinstance(block, bytes):
         found = await node.root_block_by_hash(Hash32(block))
-        return found if found is None or is_committed(node, found.number) else None
+        if found is None or not is_committed(node, found.number):
+            return None
+        return None if 0 < found.number < node.first_kept else found
     if not is_committed(node, block):
         return None
+    if block:
+        check_kept(node, block)
     return (await node.root_blocks([Epoch(block)]))[0]
+
+
+def check_kept(node: Node, number: int) -> None:
+    """Raise PrunedHistory if a block is before the first kept one."""
+    if number < node.first_kept:
+        raise PrunedHistory(f"block {number} is no longer kept")
 
 
 def is_committed(node: Node, number: int) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.members import as_object, optional
@@ -19,7 +20,6 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint256,
 )
 from quarkparsec.jsonrpc.limits import OVERRIDE_BYTES_MAX
-from quarkparsec.limits import INITCODE_BYTES_MAX
 from quarkparsec.types import Gas, Hash32, Slot
 from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
@@ -84,8 +84,8 @@ def _parse_account(name: str, value: object) -> AccountOverride:
 def _parse_code(value: object) -> bytes:
     """Read code. It may be larger than that of a contract, but its analysis is cached, and so it needs a limit."""
     code = parse_bytes(value)
-    if len(code) > INITCODE_BYTES_MAX:
-        raise InvalidInput(f"code size {len(code)}, limit {INITCODE_BYTES_MAX}")
+    if len(code) > CODE_SIZE_LIMIT_MAX:
+        raise InvalidInput(f"code size {len(code)}, limit {CODE_SIZE_LIMIT_MAX}")
     return code
 
 

@@ -5,12 +5,20 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import FORKS, Fork
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.members import as_object, optional
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_recipient
 
-_VALUES: Final = ("fork", "gasLimit", "transactionGasLimit", "coinbase")
+_VALUES: Final = (
+    "fork",
+    "gasLimit",
+    "transactionGasLimit",
+    "coinbase",
+    "codeSizeLimit",
+    "senders",
+    "deployers",
+)
 _MEMBERS: Final = (*_VALUES, "atBlock", "dryRun")
 
 
@@ -32,6 +40,9 @@ def parse_rule_change(value: object) -> WantedChange:
         optional(members, "gasLimit", _parse_positive),
         optional(members, "transactionGasLimit", _parse_positive),
         optional(members, "coinbase", parse_recipient),
+        optional(members, "codeSizeLimit", _parse_positive),
+        optional(members, "senders", _parse_allowed),
+        optional(members, "deployers", _parse_allowed),
     )
     if not change.values:
         raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")
@@ -43,6 +54,12 @@ def _parse_positive(value: object) -> int:
     if not 0 < number < 2**63:
         raise InvalidInput("expected a number between 1 and 2^63 - 1")
     return number
+
+
+def _parse_allowed(value: object) -> AllowList:
+    if not isinstance(value, list) or len(value) > ALLOWED_MAX:
+        raise InvalidInput(f"expected a list of at most {ALLOWED_MAX} addresses")
+    return frozenset(map(parse_recipient, value))
 
 
 def _parse_fork(value: object) -> Fork:

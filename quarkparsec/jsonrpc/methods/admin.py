@@ -71,7 +71,7 @@ async def remove_slave(operator: Operator, name: str) -> dict[str, Any]:
 async def get_blocks(operator: Operator, after: int) -> list[dict[str, str]]:
     """The sizes of the blocks after a block number, at most the last 256."""
     head = operator.last_seen_head().number
-    first = max(after + 1, head - LOAD_BLOCKS + 1)
+    first = max(after + 1, operator.first_kept, head - LOAD_BLOCKS + 1)
     blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
     return [
         {

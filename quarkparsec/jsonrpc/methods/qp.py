@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.creation import KeyChoice, network_key, random_key
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -46,8 +45,9 @@ from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
 
 async def get_cluster(node: Node) -> dict[str, Any]:
     """The shards and slaves, and the progress of each shard."""
-    chain_id, _ = split_chain_id(node.chain_id)
-    return cluster_view(chain_id, node.last_seen_head(), node.cluster_view(), node.first_rules)
+    return cluster_view(
+        node.cluster_id, node.last_seen_head(), node.cluster_view(), node.first_rules
+    )
 
 
 async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str, Any] | None:

@@ -79,7 +79,6 @@ _TRANSACTION: Final = record(
         "gasPrice": QUANTITY,
         "value": QUANTITY,
         "input": DATA,
-        "chainId": QUANTITY,
         "v": QUANTITY,
         "r": QUANTITY,
         "s": QUANTITY,
@@ -89,6 +88,7 @@ _TRANSACTION: Final = record(
         "transactionIndex": or_null(QUANTITY),
     },
     {
+        "chainId": QUANTITY,
         "yParity": QUANTITY,
         "accessList": ACCESS_LIST,
         "maxFeePerGas": QUANTITY,

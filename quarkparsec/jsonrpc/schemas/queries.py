@@ -57,6 +57,9 @@ _VALUES: Final = {
     "gasLimit": QUANTITY,
     "transactionGasLimit": QUANTITY,
     "coinbase": RECIPIENT,
+    "codeSizeLimit": QUANTITY,
+    "senders": list_of(RECIPIENT),
+    "deployers": list_of(RECIPIENT),
 }
 
 RULES: Final = record(

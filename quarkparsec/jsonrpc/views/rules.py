@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.chain.rules import AllowList, ChainRules, RuleChange
 from quarkparsec.codec.quantities import data, quantity
 
 
@@ -22,7 +22,7 @@ def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
     }
 
 
-def values_view(rules: ChainRules | RuleChange) -> dict[str, str]:
+def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
     """The values that can change. A change has only the new ones."""
     gas_limit, transaction_gas_limit = rules.gas_limit, rules.transaction_gas_limit
     view = {
@@ -30,5 +30,12 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, str]:
         "gasLimit": quantity(gas_limit) if gas_limit else None,
         "transactionGasLimit": quantity(transaction_gas_limit) if transaction_gas_limit else None,
         "coinbase": data(rules.coinbase) if rules.coinbase else None,
+        "codeSizeLimit": quantity(rules.code_size_limit) if rules.code_size_limit else None,
+        "senders": _allowed_view(rules.senders),
+        "deployers": _allowed_view(rules.deployers),
     }
     return {name: value for name, value in view.items() if value is not None}
+
+
+def _allowed_view(allowed: AllowList | None) -> list[str] | None:
+    return None if allowed is None else list(map(data, sorted(allowed)))

@@ -71,6 +71,8 @@ def _members(transaction: Transaction, gas_price: int) -> dict[str, Any]:
     }
     if transaction.type == LEGACY:
         view["v"] = quantity(legacy_v(transaction.chain_id, transaction.parity))
+        if not transaction.is_protected:
+            del view["chainId"]
         return view
     view["v"] = view["yParity"] = quantity(transaction.parity)
     view["accessList"] = access_list_view(transaction.access_list)

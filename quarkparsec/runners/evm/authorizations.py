@@ -35,7 +35,7 @@ def apply_authorizations(world: World, authorizations: tuple[Authorization, ...]
 
 def _apply(world: World, authorization: Authorization) -> None:
     journal = world.journal
-    cluster, named_key = split_chain_id(authorization.chain_id)
+    cluster, named_key = split_chain_id(authorization.chain_id, world.block.chain_id)
     if cluster not in (0, world.block.chain_id):
         return
     if authorization.nonce >= ACCOUNT_NONCE_MAX:

@@ -22,6 +22,9 @@ ADDRESS_COLLISION: Final = "contract address collision"
 CODE_STORE_OUT_OF_GAS: Final = "contract creation code storage out of gas"
 CODE_TOO_LARGE: Final = "max code size exceeded"
 INITCODE_TOO_LARGE: Final = "max initcode size exceeded"
+NOT_A_DEPLOYER: Final = (
+    "deployer not authorized: this chain allows neither the sender nor the factory to deploy"
+)
 GIVEN_UP: Final = "execution given up: it took too long, or too many runs"
 INVALID_CODE: Final = "invalid code: must not begin with 0xef"
 

@@ -7,7 +7,7 @@ from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
-from quarkparsec.shard.blocks.rows import genesis_batch
+from quarkparsec.shard.blocks.rows import header_batch
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state, is_created
 from quarkparsec.store import MemoryStore, Store
@@ -22,7 +22,7 @@ def open_shard(store: Store, genesis: Genesis, shard_id: ShardId) -> ShardState:
         store, shard_id, genesis.hash, history=genesis.history, archive=genesis.archive
     )
     if state.head == 0:  # also after a crash between the state and its block
-        store.write(genesis_batch(_header(genesis, state.root)), sync=True)
+        store.write(header_batch(_header(genesis, state.root)), sync=True)
     return state
 
 

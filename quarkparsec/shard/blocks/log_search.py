@@ -12,10 +12,12 @@ from typing import NamedTuple
 
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import PrunedHistory
 from quarkparsec.limits import LOG_PAGE_BYTES
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.state.stored import read_first_kept
 from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Hash32
 
@@ -49,7 +51,12 @@ class LogPage(NamedTuple):
 
 
 def find_logs(reader: Reader, first: LogPlace, last: Epoch, wanted: LogFilter) -> LogPage:
-    """Matching logs from `first` to the end of block `last`, in order, until a page is full."""
+    """Matching logs from `first` to the end of block `last`, in order, until a page is full.
+
+    Raises PrunedHistory.
+    """
+    if last and max(1, first.epoch) < read_first_kept(reader):
+        raise PrunedHistory(f"the logs of block {first.epoch} are no longer kept")
     found: list[MatchingLog] = []
     page_bytes = size_bytes = 0
     for one in _search(BlockStore(reader), reader, first, last, wanted):

@@ -78,7 +78,7 @@ def run_lanes(draft: BlockDraft, block: ShardBlock, watch: Watch | None = None) 
 
     Raises Rejected and Corrupt if the block isn't valid.
     """
-    entries = iter([_decode(entry) for entry in block.entries])
+    entries = iter([_decode(entry, draft.context.chain_id) for entry in block.entries])
     for _ in range(block.in_shard_count):
         signed = _next(entries)
         yield Due(signed, Lane.IN_SHARD)
@@ -138,9 +138,9 @@ def _done(outcome: Outcome) -> Done:
     return outcome
 
 
-def _decode(entry: BodyEntry) -> BodyTransaction:
+def _decode(entry: BodyEntry, chain_id: int) -> BodyTransaction:
     try:
-        transaction = decode_transaction(entry.raw, entry.sender)
+        transaction = decode_transaction(entry.raw, entry.sender, cluster=chain_id)
         return BodyTransaction(transaction, entry.frame_key, Trial(entry.abandoned_gas))
     except (InvalidInput, Rejected) as error:
         raise Corrupt(f"a block contains a malformed transaction: {error}") from error

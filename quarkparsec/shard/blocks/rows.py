@@ -6,6 +6,7 @@
     BLOOM   epoch           → the header's bloom filter, for blocks that have logs
     ROOT    epoch           → hash of the root block, for the last ROOT_HASHES_KEPT of them
     RULES                   → those of the next block, for the pool until the master has named them
+    LISTS   epoch           → rules with allow-lists that begin there; a HEADER row only has that epoch
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
     BORN                    → the epoch after which this shard's own blocks begin
@@ -30,7 +31,7 @@ from quarkparsec.chain.block import SWEPT, BodyEntry, ShardBlock, decode_sweep
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.rules import ChainRules, encode_rules
+from quarkparsec.chain.rules import ChainRules, decode_rules, encode_rules
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
@@ -38,6 +39,8 @@ from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
+from quarkparsec.state.stored import read_first_kept
+from quarkparsec.state.tables import KEPT_KEY
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, Hash32, Wei
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
@@ -48,6 +51,7 @@ INDEX: Final = b"x"
 BLOOM: Final = b"l"
 ROOT: Final = b"r"
 RULES: Final = b"p:rules"
+LISTS: Final = b"p:lists"
 SEALED: Final = b"p:sealed"
 INCARNATION: Final = b"p:incarnation"
 BORN: Final = b"p:born"
@@ -127,15 +131,33 @@ def header_row(stored: StoredHeader) -> bytes:
         + rlp.encode_scalar(stored.fees)
         + rlp.encode_scalar(stored.transaction_count)
         + rlp.encode_bytes(stored.sweep)
-        + encode_rules(stored.rules)
+        + (
+            rlp.encode_scalar(stored.rules.since)
+            if stored.rules and _has_lists(stored.rules)
+            else encode_rules(stored.rules)
+        )
     )
 
 
-def decode_header_row(row: bytes) -> StoredHeader:
-    """Raises Corrupt."""
+def _has_lists(rules: ChainRules) -> bool:
+    return bool(rules.senders or rules.deployers)
+
+
+def _read_rules(item: rlp.Item, reader: Reader | None) -> ChainRules:
+    if isinstance(item, list):
+        return ChainRules.from_item(item)
+    row = None if reader is None else reader.get(epoch_key(LISTS, rlp.scalar(item, bits=64)))
+    rules = decode_rules(row or b"")
+    if rules is None:
+        raise InvalidInput("its rules are missing")
+    return rules
+
+
+def decode_header_row(row: bytes, reader: Reader | None = None) -> StoredHeader:
+    """`reader` has the allow-lists. Raises Corrupt."""
     try:
         fields = rlp.decode_list(row)
-        rules = ChainRules.from_item(fields.pop()) if len(fields) == 6 else None
+        rules = _read_rules(fields.pop(), reader) if len(fields) == 6 else None
         header, legs, fees, count, sweep = fields
         return StoredHeader(
             Header.from_item(header),
@@ -199,9 +221,9 @@ def decode_place_row(row: bytes) -> TransactionPlace:
 # --- batches
 
 
-def genesis_batch(header: Header) -> Batch:
-    """Block 0, which has no transactions."""
-    return {epoch_key(HEADER, 0): header_row(StoredHeader(header, NO_LEGS, Wei(0), 0))}
+def header_batch(header: Header) -> Batch:
+    """A block without a body: block 0, or one that is pruned."""
+    return {epoch_key(HEADER, header.number): header_row(StoredHeader(header, NO_LEGS, Wei(0), 0))}
 
 
 def block_batch(built: BuiltBlock) -> Batch:
@@ -215,6 +237,8 @@ def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
     batch: Batch = {epoch_key(HEADER, epoch): header_row(stored), **_mark(block)}
+    if block.rules is not None and _has_lists(block.rules):
+        batch[epoch_key(LISTS, block.rules.since)] = block.rules.encode()
     logs = 0
     for position, (entry, receipt) in enumerate(zip(entries, receipts, strict=True)):
         place = place_row(epoch, position)
@@ -275,6 +299,13 @@ def _mark(block: ShardBlock) -> Batch:
 def rules_batch(rules: ChainRules | None) -> Batch:
     """Store the rules of the next block."""
     return {RULES: encode_rules(rules) or None}
+
+
+def kept_batch(reader: Reader, first_kept: int) -> Batch:
+    """Let the blocks before this one be pruned. Older releases would take them for lost."""
+    if not first_kept or first_kept <= read_first_kept(reader):
+        return {}
+    return {KEPT_KEY: first_kept.to_bytes(EPOCH_BYTES, "big"), FORMAT_ROW: FORMAT_MARK}
 
 
 def incarnation_batch(incarnation: int) -> Batch:

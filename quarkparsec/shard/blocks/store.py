@@ -1,7 +1,8 @@
 """Read access to a shard's blocks, from its store or from a snapshot in another thread.
 
-It returns only committed blocks, and only the shard's own; its sibling serves those from before the split. Rows that
-don't decode raise Corrupt, because we wrote them ourselves.
+It returns only committed blocks, and only the shard's own; its sibling serves those from before the split. A pruned
+block raises PrunedHistory, and its transactions are unknown. Rows that don't decode raise Corrupt, because we wrote
+them ourselves.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredHeader, StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.state.stored import StateHead, read_head
+from quarkparsec.state.stored import StateHead, read_first_kept, read_head
 from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import Epoch, Fingerprint, Hash32
 
@@ -33,6 +34,11 @@ class BlockStore:
         self.born: Final = Epoch(int.from_bytes(reader.get(rows.BORN) or b"", "big"))
         """The epoch after which this shard's own blocks begin: 0, or the epoch of the split that created it."""
 
+    @property
+    def first_kept(self) -> Epoch:
+        """The first block that isn't pruned; 0 if none is."""
+        return read_first_kept(self._reader)
+
     def head_header(self, state: ShardState) -> Header:
         """The header of the last block. Raises Corrupt unless it belongs to `state`."""
         return self.last_header(StateHead(state.head, state.root))
@@ -43,7 +49,7 @@ class BlockStore:
         A new half that has made no block yet goes on from the last block of the shard that was split.
         """
         row = self._reader.get(rows.epoch_key(rows.HEADER, head.epoch))
-        header = None if row is None else rows.decode_header_row(row).header
+        header = None if row is None else rows.decode_header_row(row, self._reader).header
         if header is None or header.state_root != head.root:
             raise Corrupt("the last block is missing, or has another state root")
         return header
@@ -63,7 +69,7 @@ class BlockStore:
         row = self._reader.get(rows.epoch_key(rows.HEADER, last))
         if row is None:
             raise PrunedHistory(f"the shard has been split off since block {epoch}")
-        return StateHead(epoch, rows.decode_header_row(row).header.state_root)
+        return StateHead(epoch, rows.decode_header_row(row, self._reader).header.state_root)
 
     def header(self, epoch: Epoch) -> Header | None:
         """The header of a block; None if the shard has none for this epoch."""
@@ -110,7 +116,8 @@ class BlockStore:
         """The place where a transaction was executed; None if it wasn't."""
         row = self._reader.get(rows.INDEX + transaction_hash)
         place = None if row is None else rows.decode_place_row(row)
-        return place if place is not None and self._shows(place.epoch) else None
+        is_kept = place is not None and place.epoch >= self.first_kept
+        return place if place is not None and is_kept and self._shows(place.epoch) else None
 
     def fingerprint(self, place: TransactionPlace) -> Fingerprint:
         """The fingerprint of the transaction at this place. Raises Corrupt if its block is missing."""
@@ -176,10 +183,13 @@ class BlockStore:
 
     def _stored_header(self, epoch: Epoch) -> StoredHeader | None:
         row = self._header_row(epoch)
-        return None if row is None else rows.decode_header_row(row)
+        return None if row is None else rows.decode_header_row(row, self._reader)
 
     def _header_row(self, epoch: Epoch) -> bytes | None:
         return self._reader.get(rows.epoch_key(rows.HEADER, epoch)) if self._shows(epoch) else None
 
     def _shows(self, epoch: Epoch) -> bool:
+        """Raises PrunedHistory."""
+        if 0 < epoch < self.first_kept:
+            raise PrunedHistory(f"block {epoch} is no longer kept")
         return epoch > self.born or self.born == 0

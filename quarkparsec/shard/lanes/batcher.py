@@ -111,7 +111,9 @@ class Batcher:
             answer = self._answers[source, item.number]
             return [] if answer is None else [(source, answer)]
         self._answers[source, item.number] = None
-        tasks = [Task(*each) for each in enumerate(item.transactions)]
+        tasks = [
+            Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
+        ]
         submission = _Submission(source, item.number, tasks)
         self._open.append(submission)
         self._waiting += [

@@ -52,8 +52,9 @@ MISSES_AFTER_DRY_RUN_MAX: Final = 64
 class Task:
     """A submitted transaction in the shard that executes it."""
 
-    def __init__(self, index: int, submitted: Submitted) -> None:
+    def __init__(self, index: int, submitted: Submitted, chain_id: int) -> None:
         self.index: Final = index
+        self._chain_id: Final = chain_id
         self.submitted: Final = submitted
         self.abandoned_gas = submitted.abandoned_gas
         self.needs: Final[dict[bytes, LockType]] = {}
@@ -70,7 +71,9 @@ class Task:
 
     @cached_property
     def transaction(self) -> Transaction:
-        return decode_transaction(self.submitted.raw, self.submitted.sender)
+        return decode_transaction(
+            self.submitted.raw, self.submitted.sender, cluster=self._chain_id
+        )
 
     def need(self, needs: Iterable[Need]) -> None:
         """Add to what it needs. Each key keeps its strongest lock."""

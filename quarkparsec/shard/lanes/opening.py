@@ -88,4 +88,5 @@ def _context(
         everywhere=genesis.everywhere,
         cluster_gas_limit=Gas(0 if named is None else shard_count * rules.gas_limit),
         history_since=rules.history_since,
+        permissions=rules.permissions,
     )

@@ -13,8 +13,14 @@ from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import floor_gas, intrinsic_gas
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import ChainRules
-from quarkparsec.chain.transaction import SET_CODE, Transaction
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions
+from quarkparsec.chain.transaction import (
+    NATIVE,
+    SET_CODE,
+    UNPROTECTED,
+    Transaction,
+    check_permitted,
+)
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import REPLACEMENT_BUMP_PERCENT
 from quarkparsec.state.account import Account
@@ -33,23 +39,30 @@ class AdmissionRules(NamedTuple):
     """The gas limit of a transaction."""
     coinbase: Recipient
     """The recipient of the fees."""
+    permissions: Permissions = USUAL_PERMISSIONS
+    takes_unprotected: bool = False
+    """Only true blocks do, because older releases can't read such transactions."""
 
 
 def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
     """The rules for a block that names these, or none."""
     rules = named or genesis.rules
     return AdmissionRules(
-        genesis.chain_id, rules.fork, rules.gas_limit, rules.transaction_gas_limit, rules.coinbase
+        genesis.chain_id,
+        rules.fork,
+        rules.gas_limit,
+        rules.transaction_gas_limit,
+        rules.coinbase,
+        rules.permissions,
+        named is not None,
     )
 
 
 def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
     """Raise Rejected if no block with these rules can include the transaction, whatever the state."""
-    cluster, _ = split_chain_id(transaction.chain_id)
-    if cluster != rules.chain_id:
-        raise Rejected(
-            f"invalid chain id for signer: have {transaction.chain_id} want {rules.chain_id}"
-        )
+    if transaction.chain_id != rules.chain_id:
+        _check_other_id(transaction, rules)
+    check_permitted(transaction, rules.permissions)
     if transaction.type == SET_CODE and rules.fork == "cancun":
         raise Rejected("transaction type not supported: set code before prague")
     if transaction.gas_limit > rules.gas_limit:
@@ -69,6 +82,16 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
         raise Rejected(
             "insufficient gas for floor data gas cost: "
             f"gas {transaction.gas_limit}, minimum needed {floor}"
+        )
+
+
+def _check_other_id(transaction: Transaction, rules: AdmissionRules) -> None:
+    if not transaction.is_protected:
+        if not rules.takes_unprotected:
+            raise Rejected(f"{UNPROTECTED} until the chain makes true blocks")
+    elif transaction.type == NATIVE or split_chain_id(transaction.chain_id)[0] != rules.chain_id:
+        raise Rejected(
+            f"invalid chain id for signer: have {transaction.chain_id} want {rules.chain_id}"
         )
 
 

@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from cluster import ROOT
-from cluster.commands.compile_lua import main
+from cluster.commands.compile_lua import LUA_EXAMPLES, main
 from quarkparsec.runners.lua import deployable
 
 SCRIPT = ROOT / "scripts" / "compile_lua.py"
@@ -115,3 +115,15 @@ def test_it_takes_one_file_or_one_example(arguments: str, words: str) -> None:
     done = CliRunner().invoke(main, arguments)
     assert done.exit_code == 2
     assert words in done.output
+
+
+@pytest.mark.parametrize(
+    ("encoding", "end"), [("utf-8", "\r\n"), ("utf-8-sig", "\n"), ("utf-16", "\r\n")]
+)
+def test_a_source_from_another_editor_gives_the_same_contract(tmp_path, encoding, end):
+    original = LUA_EXAMPLES / "token.lua"
+    (tmp_path / "saved.lua").write_bytes(original.read_text().replace("\n", end).encode(encoding))
+    clean, saved = (
+        CliRunner().invoke(main, [str(each)]) for each in (original, tmp_path / "saved.lua")
+    )
+    assert (saved.exit_code, saved.output) == (0, clean.output)

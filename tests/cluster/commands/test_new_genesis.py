@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from cluster import ROOT
+from cluster.commands.new_genesis import main
 from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.crypto.mnemonic import recipient_of
+from tests.chain.genesis_text import BESU, OPERATOR
 
 SCRIPT = ROOT / "scripts" / "new_genesis.py"
 RICH = "0x" + "11" * 20
+CHECKED = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed"
 
 
 def make(output: Path, *flags: str) -> tuple[int, str]:
@@ -52,3 +58,56 @@ def test_a_file_that_cannot_be_written_is_explained_in_a_sentence(
     assert words in said
     assert len(said.splitlines()) == 1
     assert [path.name for path in tmp_path.iterdir()] == ["letter"]
+
+
+def run(tmp_path, *flags):
+    """The exit status, the output, and the chain if a file was written."""
+    path = tmp_path / "mine.json"
+    result = CliRunner().invoke(main, ["--output", str(path), *flags])
+    return result.exit_code, result.output, path.exists() and parse_genesis(path.read_bytes())
+
+
+@pytest.mark.parametrize(
+    ("flags", "words"),
+    [
+        (("--fund", f"{CHECKED.replace('aA', 'AA')}=1"), "wrong checksum"),
+        (("--fund", f"{RICH}=1", "--coinbase", CHECKED.replace("aA", "AA")), "wrong checksum"),
+        (("--fund", f"{CHECKED}=1", "--fund", f"{CHECKED.lower()}=2"), "twice"),
+        ((), "would have no ether"),
+        (("--fund", f"{RICH}=0"), "would have no ether"),
+        (("--fund", f"{RICH}=1", "--allow-sender", CHECKED), "no allowed sender would have ether"),
+        (("--free-gas", "--allow-sender", ""), "names no address"),
+        (("--free-gas", "--allow-sender", "@nowhere"), "cannot read nowhere"),
+        (("--free-gas", "--code-size-limit", "1000000"), "code_size_limit must be between"),
+    ],
+)
+def test_a_mistake_that_cannot_be_undone_is_refused(tmp_path, flags, words):
+    code, said, genesis = run(tmp_path, "--chain-id", "1337", *flags)
+    assert (code, words in said, genesis) == (2, True, False), said
+
+
+def test_tips_go_to_somebody_who_has_a_key(tmp_path):
+    _, said, genesis = run(tmp_path, "--chain-id", "1337", "--fund", f"{CHECKED}=0.5")
+    assert (genesis.coinbase.hex(), genesis.supply) == (CHECKED[2:].lower(), 5 * 10**17)
+    assert f"Tips go to {CHECKED}" in said
+
+
+def test_a_faucet_has_money_a_private_key_and_the_permission_to_send(tmp_path):
+    (tmp_path / "class.txt").write_bytes(f"{RICH} # the teacher\r\n{CHECKED}\r\n".encode("utf-16"))
+    _, said, genesis = run(
+        tmp_path, "--chain-id", "5", "--faucet", "--allow-sender", f"@{tmp_path}/class.txt"
+    )
+    path = tmp_path / "mine.faucet.key"
+    payer = recipient_of(bytes.fromhex(path.read_text()[2:]))
+    assert genesis.alloc.entries[payer].balance == 10**27
+    assert (len(genesis.permissions.senders), payer in genesis.permissions.senders) == (3, True)
+    assert (path.stat().st_mode & 0o077, path.read_text().strip() in said) == (0, False)
+
+
+def test_a_foreign_base_keeps_its_chain_and_its_accounts(tmp_path):
+    (tmp_path / "besu.json").write_text(json.dumps(BESU))
+    _, said, genesis = run(
+        tmp_path, "--base", str(tmp_path / "besu.json"), "--fund", f"{OPERATOR}=1"
+    )
+    assert (genesis.chain_id, genesis.supply) == (3_151_908, 1_002 * 10**18)
+    assert ("qbft" in said, f"0x{genesis.coinbase.hex()}") == (True, OPERATOR)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from itertools import product
 from pathlib import Path
@@ -18,6 +19,7 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory, Options
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Rejected
+from tests.chain.genesis_text import BESU
 from tests.releases.stored import unpack
 
 DEVNET = Path(__file__).parents[3] / "genesis" / "devnet.json"
@@ -242,3 +244,58 @@ def test_an_edit_of_the_chains_own_genesis_file_is_named(tmp_path):
     assert "gas_limit was 0x1c9c380. Undo the change" in refusal(directory, options)
     directory.genesis.write_bytes(orjson.dumps(fields | {"heartbeat_ms": 1}))
     assert directory.prepare(options).slaves
+
+
+def own_file(tmp_path, **changes):
+    path = tmp_path / "mine.json"
+    path.write_text(json.dumps(json.loads(DEVNET.read_bytes()) | changes))
+    return ORDINARY._replace(genesis=path)
+
+
+def test_settings_that_were_changed_in_the_file_hold_from_the_next_start(tmp_path, capsys):
+    directory = DataDirectory(tmp_path / "data")
+    directory.prepare(own_file(tmp_path))
+    before = load_identity(directory.config).genesis
+    directory.prepare(own_file(tmp_path, heartbeat_ms=7_000, archive=False))
+    directory.prepare(ORDINARY._replace(genesis=DEVNET))  # the included file undoes nothing
+    after = load_identity(directory.config).genesis
+    assert (after.heartbeat_ms, after.archive, after.hash) == (7_000, False, before.hash)
+    assert "heartbeat_ms is now 7000" in capsys.readouterr().out
+
+
+def test_the_devnet_goes_on_without_the_contracts_that_it_has_got_since(tmp_path):
+    contracts = dict(list(json.loads(DEVNET.read_bytes())["well_known"].items())[:-2])
+    directory = DataDirectory(tmp_path / "data")
+    directory.prepare(own_file(tmp_path, well_known=contracts))
+    directory.prepare(ORDINARY._replace(genesis=DEVNET))
+    assert len(load_identity(directory.config).genesis.well_known) == len(contracts)
+
+
+@pytest.mark.parametrize("dev", [False, True])
+def test_a_foreign_file_starts_its_chain_again_and_no_other(tmp_path, dev):
+    path, directory = tmp_path / "besu.json", DataDirectory(tmp_path / "data")
+    path.write_text(json.dumps(BESU))
+    options = ORDINARY._replace(genesis=path, dev=dev)
+    directory.prepare(options._replace(shards=2))
+    directory.prepare(options)
+    assert load_identity(directory.config).genesis.shard_count == 2
+    path.write_text(json.dumps(BESU | {"gasLimit": "0x1000000"}))
+    with pytest.raises(InvalidInput, match="its gas_limit is 100000000, not 16777216"):
+        directory.prepare(options)
+
+
+def test_the_included_testnet_says_what_to_do_instead(tmp_path, capsys):
+    DataDirectory(tmp_path / "data").prepare(
+        ORDINARY._replace(genesis=DEVNET.with_stem("testnet"))
+    )
+    assert "new_genesis.py --chain-id" in capsys.readouterr().err
+
+
+def test_the_kept_blocks_stay_until_they_are_changed(tmp_path):
+    directory = DataDirectory(tmp_path / "data")
+    kept = [
+        directory.prepare(ORDINARY._replace(keep_blocks=each)).retention
+        for each in (None, "1h", None, "all")
+    ]
+    assert kept == [None, (32, 3_600), (32, 3_600), None]
+    assert "keep_blocks" not in directory.config.read_text()

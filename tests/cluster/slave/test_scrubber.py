@@ -10,7 +10,7 @@ import pytest
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.slave.follower_host import FollowerHost
-from cluster.slave.scrubber import SCRUB_ROWS, Scrubber, read_on
+from cluster.slave.maintenance.scrubber import SCRUB_ROWS, Scrubber, read_on
 from quarkparsec.errors import Corrupt
 from tests.cluster.slave.test_shard_host import GENESIS, SHARD
 from tests.faults.test_damage import flip

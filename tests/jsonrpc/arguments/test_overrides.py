@@ -42,7 +42,7 @@ def test_accounts_are_read_with_everything_that_can_be_assumed_about_them() -> N
         ({"stateDiff": {"0x1": WORD}}, "stateDiff: hex string has length 1, want 64"),
         ({"balance": 5}, "balance: expected a hex string"),
         ([], "expected an object"),
-        ({"code": "0x" + "00" * 49_153}, "code: code size 49153, limit 49152"),
+        ({"code": "0x" + "00" * 122_881}, "code: code size 122881, limit 122880"),
     ],
 )
 def test_a_malformed_account_is_refused(members: Any, words: str) -> None:

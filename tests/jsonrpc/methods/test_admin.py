@@ -87,7 +87,7 @@ def test_a_change_of_rules_is_answered_with_the_rules_before_and_after(door, clu
         "atBlock": "0x9",
         "after": after,
     }
-    assert cluster.changes == [(9, "osaka", 2**24, None, None)]
+    assert cluster.changes == [(9, "osaka", 2**24, None, None, None, None, None)]
 
 
 def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster import ROOT
+from cluster.gateway.page.faucet import faucet_method
 from cluster.gateway.page.methods import page_methods
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED
 from quarkparsec.jsonrpc.method import Method
@@ -21,7 +22,11 @@ HERE = Path(__file__).parent
 MANUAL = "\n".join((ROOT / "docs" / name).read_text() for name in ("json-rpc.md", "dev-chain.md"))
 
 ALL = {**METHODS, **ADMIN_METHODS, **DEVELOPMENT_METHODS}
-DOCUMENTED = {**ALL, **page_methods(None, None)}
+DOCUMENTED = {
+    **ALL,
+    **page_methods(None, None),
+    "page_requestFunds": faucet_method(None, bytes([1]) * 32),
+}
 
 each_method = pytest.mark.parametrize("method", ALL.values(), ids=ALL)
 

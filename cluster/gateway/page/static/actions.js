@@ -1,4 +1,4 @@
-// What one can do from the page. playground.py decides on which chains there is a faucet, and who may split.
+// What one can do from the page. playground.py and faucet.py decide on which chains there is a faucet, and who may split.
 //
 // A link only ever opens a form. Nothing happens without a click on this page, which can't be put into a frame.
 
@@ -20,27 +20,30 @@ const trafficButton = element("button", { id: "traffic", click: switchTraffic },
 let trafficEndsMs = 0;
 
 export function showActions() {
-  const { testAccounts, splitUrl } = chain.settings;
+  const { testAccounts, faucet, splitUrl } = chain.settings;
   fill(find("#actions"), [
     payers().length > 0 && trafficButton,
-    testAccounts.length > 0 && element("a.button", { href: "#/faucet" }, "Faucet"),
+    (testAccounts.length > 0 || faucet !== null) && element("a.button", { href: "#/faucet" }, "Faucet"),
     element("a.button", { href: "#/wallet" }, "Add to wallet"),
     splitUrl && element("a.button.primary", { href: "#/split" }, "Split"),
   ]);
 }
 
 export function faucetView() {
-  const account = chain.settings.testAccounts.at(-1);
+  const { faucet, testAccounts } = chain.settings;
+  const account = faucet ?? testAccounts.at(-1);
   if (!account) throw new Error("this chain has no faucet");
   const field = addressField();
   async function give() {
-    const { status, transactionHash, blockNumber } = await pay(account, field.value.trim(), GIFT_WEI);
+    const to = field.value.trim();
+    const { status, transactionHash, blockNumber } = await (faucet ? call("page_requestFunds", to) : pay(account, to, GIFT_WEI));
     if (!Number(status)) throw new Error("the contract there has refused the money");
     return [`Sent in block ${number(blockNumber)}: `, link("tx", transactionHash)];
   }
+  const terms = faucet ? ", once a day. It comes from " : ". It comes from the public test account ";
   return [
-    paragraph("Play money for any address. It comes from the public test account ", link("address", account.address), "."),
-    form(field, `Send ${ether(GIFT_WEI)}`, give),
+    paragraph(`Play money for any address${terms}`, link("address", account.address), "."),
+    form(field, `Send ${ether(faucet ? BigInt(faucet.wei) : GIFT_WEI)}`, give),
   ];
 }
 

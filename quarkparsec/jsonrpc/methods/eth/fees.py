@@ -9,7 +9,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height
+from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, parse_height
 from quarkparsec.jsonrpc.arguments.lists import parse_percentiles
 from quarkparsec.jsonrpc.arguments.scalars import parse_count
 from quarkparsec.jsonrpc.fees import (
@@ -59,7 +59,8 @@ async def fee_history(
     if not count:
         return {"oldestBlock": "0x0", "baseFeePerGas": [], "gasUsedRatio": []}
     count_max = FEE_HISTORY_REWARD_BLOCKS_MAX if percentiles else FEE_HISTORY_BLOCKS_MAX
-    first = max(0, last + 1 - min(count, count_max))
+    check_kept(node, last)
+    first = max(node.first_kept, last + 1 - min(count, count_max))
     epochs = range(first, min(last + 1, head) + 1)
     blocks = list(await node.root_blocks(list(map(Epoch, epochs))))
     following = blocks.pop() if last < head else None

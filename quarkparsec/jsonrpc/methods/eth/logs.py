@@ -10,7 +10,7 @@ from quarkparsec.chain.block_order import Offsets
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import Height, Tag, find_block
+from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, find_block
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -32,6 +32,7 @@ async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str
     first, last = await _range(node, query)
     if first > last:
         return []
+    check_kept(node, first)
     if last - first >= LOG_RANGE_BLOCKS_MAX:
         raise RpcError(
             LIMIT_EXCEEDED,

@@ -111,7 +111,7 @@ async def capabilities(node: Node) -> dict[str, Any]:
     head = node.head()
     queries = [ReadOldestState(ShardId(shard_id)) for shard_id in range(head.shard_count)]
     oldest = min(max(await node.request_all(queries)), head.number)
-    every_block = _kept_since(0, head.number)
+    every_block = _kept_since(node.first_kept, head.number)
     return {
         "head": {"number": quantity(head.number), "hash": data(head.hash)},
         "state": _kept_since(oldest, head.number),

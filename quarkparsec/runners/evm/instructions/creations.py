@@ -11,8 +11,6 @@ from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.limits import (
     ACCOUNT_NONCE_MAX,
     CALL_DEPTH_MAX,
-    CODE_BYTES_MAX,
-    INITCODE_BYTES_MAX,
 )
 from quarkparsec.runners.evm import faults
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame, Message
@@ -84,7 +82,7 @@ def run_creation(frame: Frame) -> VMError | None:
 def _initcode(frame: Frame, start: int, size: int, word_gas: int) -> bytes:
     if frame.msg.is_static:
         raise WriteProtection
-    if size > INITCODE_BYTES_MAX:
+    if size > frame.state.block.permissions.initcode_size_limit:
         raise VMError(faults.INITCODE_TOO_LARGE)
     frame.consume_gas(word_gas * ((size + 31) // WORD_BYTES))
     frame.extend_memory(start, size)
@@ -94,6 +92,8 @@ def _initcode(frame: Frame, start: int, size: int, word_gas: int) -> bytes:
 def _create(frame: Frame, recipient: Recipient, value: int, initcode: bytes) -> None:
     world, message, journal = frame.state, frame.msg, frame.state.journal
     creator = message.storage_address
+    if not world.block.permissions.may_create(world.origin, creator):
+        raise VMError(faults.NOT_A_DEPLOYER)
     nonce = journal.entry(creator).nonce
     frame.return_data = b""
     if (
@@ -118,7 +118,7 @@ def _create(frame: Frame, recipient: Recipient, value: int, initcode: bytes) -> 
 def _deploy(frame: Frame) -> VMError | None:
     """Store the returned code. Returns why it is invalid, or None."""
     code = frame.output
-    if len(code) > CODE_BYTES_MAX:
+    if len(code) > frame.state.block.permissions.code_size_limit:
         return VMError(faults.CODE_TOO_LARGE)
     if code and code[0] == RESERVED_BYTE and not _is_deployable(frame):
         return VMError(faults.INVALID_CODE)

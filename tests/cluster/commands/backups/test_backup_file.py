@@ -39,7 +39,7 @@ def piece(content: bytes) -> bytes:
 
 @pytest.fixture
 def path(tmp_path: Path) -> Path:
-    write_backup(tmp_path / "backup", SAID, b"{}", DATABASES)
+    write_backup(tmp_path / "backup", SAID, [b"{}"], DATABASES)
     return tmp_path / "backup"
 
 
@@ -59,13 +59,15 @@ def test_a_flipped_bit_or_a_cut_at_any_byte_is_noticed(path: Path) -> None:
 
 
 def test_a_later_format_is_refused_by_its_number(path: Path) -> None:
-    path.write_bytes(b"QuarkParsec backup 2\nwho knows")
-    with pytest.raises(Incompatible, match="has format 2, and this release reads format 1"):
+    path.write_bytes(b"QuarkParsec backup 3\nwho knows")
+    with pytest.raises(Incompatible, match="has format 3, and this release reads formats 1 and 2"):
         read(path)
 
 
 def test_rows_of_a_later_release_are_not_called_damaged(tmp_path: Path) -> None:
-    write_backup(tmp_path / "later", replace(SAID, data_format=DATA_FORMAT + 1), b"{}", DATABASES)
+    write_backup(
+        tmp_path / "later", replace(SAID, data_format=DATA_FORMAT + 1), [b"{}"], DATABASES
+    )
     with pytest.raises(Incompatible, match="from a newer release"):
         read(tmp_path / "later")
 
@@ -90,7 +92,7 @@ def test_memory_does_not_grow_with_the_file(tmp_path: Path) -> None:
     rows = ((b"%d" % number, os.urandom(2**16)) for number in range(384))
     tracemalloc.start()
     try:
-        write_backup(tmp_path / "large", SAID, b"", [rows])
+        write_backup(tmp_path / "large", SAID, [], [rows])
         with open_backup(tmp_path / "large") as backup:
             assert sum(map(len, backup.next_database())) == 384
         _, peak_bytes = tracemalloc.get_traced_memory()

@@ -1,0 +1,79 @@
+"""The options that say who may send and who may deploy, for `new-genesis` and `change-rules`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from quarkparsec.chain.genesis.values import read_checked_address
+from quarkparsec.codec.quantities import data
+from quarkparsec.codec.text import as_utf8
+from quarkparsec.errors import InvalidInput
+
+EVERYBODY: Final = "everybody"
+
+
+class Accounts(click.ParamType[list[str]]):
+    """Addresses with commas between them, or `@file` for those in a file. `everybody` gives none."""
+
+    name = "addresses"
+
+    def convert(
+        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+    ) -> list[str]:
+        if value == EVERYBODY:
+            return []
+        try:
+            text = _read(Path(value[1:]).expanduser()) if value.startswith("@") else value
+            found = [data(read_checked_address(each)) for each in re.findall(r"[^\s,;]+", text)]
+        except InvalidInput as error:
+            self.fail(str(error), param, ctx)
+        if not found:
+            self.fail(f"{value!r} names no address", param, ctx)
+        return found
+
+
+def allow_option(role: str, verb: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """`--allow-sender` or `--allow-deployer`."""
+    return click.option(
+        f"--allow-{role}",
+        type=Accounts(),
+        multiple=True,
+        help=f"Accounts that may {verb}, or @FILE with one in each line. Once some are listed, no others may. "
+        f"`{EVERYBODY}` empties the list. Can be repeated.",
+    )
+
+
+def edited(
+    listed: Iterable[str], allowed: Sequence[list[str]], revoked: Sequence[list[str]] = ()
+) -> list[str]:
+    """An allow-list after these options. Raises InvalidInput."""
+    added, removed = set[str]().union(*allowed), set[str]().union(*revoked)
+    if [] in revoked or ([] in allowed and (added or removed)):
+        raise InvalidInput(f"`{EVERYBODY}` can only be allowed, and only alone")
+    if [] in allowed:
+        return []
+    if unknown := removed - set(listed):
+        raise InvalidInput(f"{min(unknown)} can't be revoked, because it isn't in the list")
+    after = {*listed, *added} - removed
+    if removed and not after:
+        raise InvalidInput(
+            f"that would empty the list, which allows {EVERYBODY}; allow another account instead"
+        )
+    return sorted(after)
+
+
+def how_many(listed: Collection[object]) -> str:
+    """Whom an allow-list allows."""
+    return {0: EVERYBODY, 1: "1 account"}.get(len(listed), f"{len(listed):,} accounts")
+
+
+def _read(path: Path) -> str:
+    try:
+        return re.sub("#.*", "", as_utf8(path.read_bytes()).decode(errors="replace"))
+    except OSError as error:
+        raise InvalidInput(f"cannot read {path}: {error.strerror}") from error

@@ -1,0 +1,92 @@
+"""Carries out the pruning of one database in the background, and returns the freed space to the disk.
+
+Under load, LevelDB's own compactions do the latter. They only follow writes, so an idle database is compacted here,
+in pieces, once much of it has been deleted. Writes have to wait for such a piece (`LevelDBStore.compact_from`).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+from typing import Final, Protocol
+
+from cluster.disk.leveldb import LevelDBStore
+from cluster.limits import DISK_LOOK_MS
+from quarkparsec.store import Batch
+
+REST_FACTOR: Final = 2
+"""After each piece, the pruner rests this many times as long: blocks need the same interpreter."""
+
+IDLE_MS: Final = 3_000
+"""A database without a new block of transactions for this long is idle."""
+
+_ROW_BYTES: Final = 100
+"""About as much as a deleted row frees."""
+
+_FREED_BYTES_MIN: Final = 2**18
+"""Less isn't worth a compaction, and neither is less than a quarter of the database."""
+
+InThread = Callable[[Callable[[], bool]], Awaitable[bool]]
+
+
+class Pruner(Protocol):
+    """Decides what to delete."""
+
+    def next_batch(self) -> Batch:
+        """The next rows to delete; empty if there are none at present."""
+
+    def last_work(self) -> int:
+        """A number that changes with each block that has transactions."""
+
+
+class Pruning:
+    """The pruning of one open database."""
+
+    def __init__(self, store: LevelDBStore, pruner: Pruner) -> None:
+        self._store: Final = store
+        self._pruner: Final = pruner
+        self._freed_bytes = 0
+        self._compacted_to: bytes | None = None
+        """Where the compaction goes on, if one has begun."""
+        self._work = -1, time.monotonic()
+        """The last work that was seen, and since when."""
+
+    async def take_turn(self, in_thread: InThread) -> bool:
+        """Do one piece, and rest. Returns whether there was any. Raises Corrupt, DiskFull."""
+        began_s = time.monotonic()
+        has_worked = await in_thread(self._step)
+        await asyncio.sleep(REST_FACTOR * (time.monotonic() - began_s) if has_worked else 0)
+        return has_worked
+
+    async def run(self) -> None:
+        """Prune until the task is cancelled. It ends only once its thread is done with the database."""
+
+        async def in_thread(work: Callable[[], bool]) -> bool:
+            done = asyncio.get_running_loop().run_in_executor(None, work)
+            try:
+                return await asyncio.shield(done)
+            finally:
+                await asyncio.wait((done,))
+
+        while True:
+            if not await self.take_turn(in_thread):
+                await asyncio.sleep(DISK_LOOK_MS / 1000)
+
+    def _step(self) -> bool:
+        if batch := self._pruner.next_batch():
+            self._store.write(batch, sync=False)
+            self._freed_bytes += _ROW_BYTES * len(batch)
+            return True
+        if self._freed_bytes >= max(_FREED_BYTES_MIN, self._store.size_bytes() // 4):
+            self._freed_bytes, self._compacted_to = 0, self._compacted_to or b""
+        if self._compacted_to is None or not self._is_idle():
+            return False
+        self._compacted_to = self._store.compact_from(self._compacted_to)
+        return True
+
+    def _is_idle(self) -> bool:
+        work, now_s = self._pruner.last_work(), time.monotonic()
+        if work != self._work[0]:
+            self._work = work, now_s
+        return now_s - self._work[1] >= IDLE_MS / 1000

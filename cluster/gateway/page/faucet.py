@@ -1,0 +1,125 @@
+"""The faucet of a testnet: pays whoever asks, from a key in the data directory, with a rate limiter.
+
+Only the first gateway has it, so that nonces don't collide and the limits are exact. They are kept in memory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter, deque
+from pathlib import Path
+from typing import Any, Final
+
+from cluster.config import GatewayConfig
+from cluster.driver import now_ms
+from cluster.identity import Identity
+from quarkparsec.chain.genesis.values import read_data
+from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee
+from quarkparsec.codec.text import as_utf8
+from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
+from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
+from quarkparsec.jsonrpc.method import Client, Cost, Method
+from quarkparsec.jsonrpc.methods.eth.transactions import send_raw_transaction_sync
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
+from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.types import Recipient
+from quarkparsec.wire.connection_limiter import network_of
+
+FAUCET_FILE: Final = "faucet.key"
+
+GIFT_WEI: Final = 10**18
+PERIOD_MS: Final = 24 * 3_600_000
+"""The time for which a gift counts."""
+
+CLIENT_GIFTS_MAX: Final = 30
+"""For one client in a period: a class behind one router. An address gets one."""
+
+GIFTS_MAX: Final = 100_000
+"""For everybody in a period. They take some 20 MB to remember."""
+
+_GAS_LIMIT: Final = 100_000
+"""Enough for a wallet that is a contract."""
+
+
+def faucet_key_beside(genesis: Path) -> Path:
+    """Where `new-genesis` puts the key that belongs to a genesis file."""
+    return genesis.parent / f"{genesis.stem}.{FAUCET_FILE}"
+
+
+def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
+    """The key of a gateway's faucet; None if it has none. Raises InvalidInput."""
+    path = identity.folder / FAUCET_FILE
+    if not (gateway.has_page and gateway == identity.config.gateways[0] and path.exists()):
+        return None
+    try:
+        key = read_data(as_utf8(path.read_bytes()).decode(errors="replace"))
+        recipient_of(key)
+    except (InvalidInput, ValueError):  # their words would show the key
+        raise InvalidInput(f"{path} must hold a private key of 64 hexadecimal digits") from None
+    return key
+
+
+class GiftLimiter:
+    """A sliding window of the gifts in the last period."""
+
+    def __init__(self) -> None:
+        self._gifts: Final[deque[tuple[int, Recipient, str]]] = deque()
+        self._recipients: Final[set[Recipient]] = set()
+        self._clients: Final[Counter[str]] = Counter()
+
+    def take(self, at_ms: int, recipient: Recipient, client: str) -> None:
+        """Count a gift. Raises RpcError if it is one too many."""
+        while self._gifts and self._gifts[0][0] <= at_ms - PERIOD_MS:
+            self._forget(*self._gifts.popleft()[1:])
+        for is_over, words in (
+            (recipient in self._recipients, "this address has had its money"),
+            (
+                self._clients[client] >= CLIENT_GIFTS_MAX,
+                f"you have asked {CLIENT_GIFTS_MAX} times",
+            ),
+            (len(self._gifts) >= GIFTS_MAX, "the faucet has paid too often"),
+        ):
+            if is_over:
+                raise RpcError(LIMIT_EXCEEDED, f"{words} in the last 24 hours; try again later")
+        self._gifts.append((at_ms, recipient, client))
+        self._recipients.add(recipient)
+        self._clients[client] += 1
+
+    def undo(self) -> None:
+        """The last gift wasn't made."""
+        self._forget(*self._gifts.pop()[1:])
+
+    def _forget(self, recipient: Recipient, client: str) -> None:
+        self._recipients.discard(recipient)
+        self._clients[client] -= 1
+        if not self._clients[client]:
+            del self._clients[client]
+
+
+def faucet_method(cluster: Node, key: bytes) -> Method:
+    """page_requestFunds. It pays on the whole cluster's network, whatever the URL is."""
+    limiter, turn, payer = GiftLimiter(), asyncio.Lock(), recipient_of(key)
+
+    async def request_funds(
+        _: Node, client: Client, recipient: Recipient
+    ) -> dict[str, Any] | None:
+        async with turn:  # one payment at a time, so the committed nonce is the next one
+            head = cluster.head()
+            account = await cluster.request(ReadAccount(payer, head.number))
+            nonce = 0 if account is None else account.nonce
+            limiter.take(now_ms(), recipient, network_of(client.network_address))
+            fees = 0, 2 * head.header.base_fee
+            gift = Unsigned(cluster.chain_id, nonce, *fees, _GAS_LIMIT, recipient, GIFT_WEI)
+            try:
+                return await send_raw_transaction_sync(
+                    cluster, client, sign_dynamic_fee(gift, key), 0
+                )
+            except QuarkparsecError as error:
+                limiter.undo()
+                raise Rejected(f"the faucet can't pay: {error}") from error
+
+    arguments = (Argument("address", parse_recipient),)
+    return Method("page_requestFunds", request_funds, arguments, Cost.TRACE, sees_client=True)

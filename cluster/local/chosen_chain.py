@@ -1,0 +1,119 @@
+"""The chain that `--genesis` names: a new one, or the one in the data directory with perhaps other settings."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import Final
+
+import click
+import msgspec
+from msgspec.structs import replace
+
+from cluster.advice import as_typed
+from cluster.genesis_file import TESTNET, import_file, is_included, read_genesis, save_genesis
+from cluster.options import check_shards_max
+from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.chain.genesis.definition import SETTINGS
+from quarkparsec.chain.genesis.file import plain_fields, with_fields
+from quarkparsec.errors import InvalidInput
+from quarkparsec.migration.files import ADDED_CONTRACTS, EARLIER_RULES, current_genesis
+from quarkparsec.progress import Track
+
+_UNUSABLE: Final = (
+    "Warning: all ether of the included testnet belongs to an account whose key nobody has, so nobody can pay for "
+    "gas. Make a chain of your own instead:\n"
+    "  scripts/new_genesis.py --chain-id 4242 --faucet --fund YOUR_ADDRESS=1000 --output chain.json\n"
+    "  scripts/run_cluster.py --genesis chain.json --data-dir another-folder"
+)
+
+
+def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tuple[bytes, Genesis]:
+    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput."""
+    check_shards_max(shards or 1)
+    text, report, _ = import_file(path, shards)
+    text = for_development(text, int(time.time())) if dev else text
+    genesis = parse_genesis(text, track=track)
+    check_shards_max(genesis.shard_count)
+    for line in report:
+        click.echo(line)
+    if path.resolve() == TESTNET.resolve() and not dev:
+        click.echo(as_typed(_UNUSABLE), err=True)
+    return text, genesis
+
+
+def continue_chain(
+    stored: Path, held: Genesis, path: Path, shards: int | None, track: Track
+) -> None:
+    """Take over the settings of the file at `path`. Raises InvalidInput if it is of another chain than `stored`.
+
+    `shards` replaces the number of shards in that file.
+    """
+    held_text = read_genesis(stored)
+    text, _, is_foreign = import_file(path, shards, plain_fields(held_text))
+    text = with_fields(text, {"shard_count": held.shard_count}) if is_foreign else text
+    text = for_development(text, held.timestamp) if held.development else text
+    if text == held_text:
+        return
+    wanted = parse_genesis(text, track=track)
+    earlier = _earlier_versions(wanted) if is_included(path) else []
+    if all(each.digest != held.digest for each in (wanted, *earlier)):
+        nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
+        raise InvalidInput(
+            f"{stored.parent} holds another chain than {path}: {nearest}. "
+            f"Start it without --genesis, or choose another --data-dir"
+        )
+    settings = {name: getattr(wanted, name) for name in SETTINGS}
+    changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
+    if changes and not is_included(
+        path
+    ):  # an update of the node must not undo the operator's settings
+        save_genesis(stored, with_fields(current_genesis(held_text), changes), held)
+        for name, value in changes.items():
+            click.echo(f"{name} is now {str(value).lower()}, as {path} says")
+
+
+def for_development(text: bytes, now_s: int) -> bytes:
+    """The genesis file of a development chain that begins now. It makes blocks only when somebody needs them."""
+    chosen = {
+        "development": True,
+        "archive": True,
+        "timestamp": hex(now_s),
+        "min_epoch_ms": 0,
+        "heartbeat_ms": 0,
+    }
+    return with_fields(text, chosen)
+
+
+def _earlier_versions(included: Genesis) -> list[Genesis]:
+    """What the same file has been in earlier releases."""
+    contracts = {
+        name: each for name, each in included.well_known.items() if name not in ADDED_CONTRACTS
+    }
+    fewer = replace(
+        included, well_known=contracts, everywhere=included.everywhere - ADDED_CONTRACTS
+    )
+    return [fewer, *(replace(fewer, **rules) for rules in EARLIER_RULES)]
+
+
+def _differences(held: Genesis, wanted: Genesis) -> str:
+    """The fields in which two chains differ, with both values if they are short."""
+    ours, theirs = _rules(held), _rules(wanted)
+    return "; ".join(
+        f"its {name} is {value}, not {theirs[name]}"
+        if isinstance(value, int | str)
+        else f"its {name} differs"
+        for name, value in ours.items()
+        if value != theirs[name]
+    )
+
+
+def _rules(genesis: Genesis) -> dict[str, object]:
+    """What a chain's hash covers, by the fields of the file."""
+    rules = msgspec.structs.asdict(genesis)
+    for name in (*SETTINGS, "migration"):
+        del rules[name]
+    well_known = genesis.well_known, rules.pop("everywhere")
+    del rules["permissions"]
+    permissions = genesis.permissions._asdict()
+    return rules | permissions | {"alloc": genesis.alloc.summary.digest, "well_known": well_known}

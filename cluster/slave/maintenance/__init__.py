@@ -1,0 +1,1 @@
+"""What a slave does to its databases in the background: scrubbing and pruning."""

@@ -1,0 +1,274 @@
+"""The state of all shards after one block, as the fields and the accounts of a genesis file.
+
+In our format, every account keeps its shard key. geth's has one account for each recipient. So there, what a user
+holds under other keys is added to the balance at home. In both, the coinbase gets the tips that are still pending.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from functools import partial
+from itertools import groupby
+from typing import Any, Final
+
+from quarkparsec.audit.tables import oldest_shown
+from quarkparsec.chain.fees import base_fee_after
+from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.genesis.accounts import write_account
+from quarkparsec.chain.genesis.file import write_well_known
+from quarkparsec.chain.genesis.values import COMMENT, read_address
+from quarkparsec.chain.rules import USUAL_PERMISSIONS
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
+from quarkparsec.progress import Track
+from quarkparsec.root.store import RootStore
+from quarkparsec.state.account import Account, is_portable
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.history import table_as_of, value_as_of
+from quarkparsec.state.stored import decode_account, decode_word, read_code, read_place
+from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, storage_prefix
+from quarkparsec.state.visibility import is_contract
+from quarkparsec.store import Reader
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Address,
+    Recipient,
+    ShardId,
+    Slot,
+    home_key,
+    shard_of,
+)
+
+_OLD_FORKS: Final = (
+    *("homestead", "eip150", "eip155", "eip158", "byzantium", "constantinople", "petersburg"),
+    *("istanbul", "berlin", "london"),
+)
+_BLOBS: Final = {
+    "cancun": (3, 6, 3_338_477),
+    "prague": (6, 9, 5_007_716),
+    "osaka": (6, 9, 5_007_716),
+}
+"""geth refuses a fork without Ethereum's numbers for blobs."""
+
+_SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
+
+
+class Export:
+    """One export. The shards must be at the head of the root chain."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        chain: RootStore,
+        shards: Mapping[ShardId, Reader],
+        number: int | None,
+        *,
+        for_geth: bool,
+    ) -> None:
+        """`number`: the block, by default the last one. Raises InvalidInput, PrunedHistory, Corrupt."""
+        head = chain.head().number
+        if number is not None and number > head:
+            raise InvalidInput(f"there is no block {number:,}; the latest is {head:,}")
+        oldest = max(genesis.first_block, oldest_shown(chain, shards))
+        if number is not None and number < oldest:
+            raise PrunedHistory(
+                f"the state of block {number:,} can't be exported: only those from block {oldest:,} on are kept whole"
+            )
+        self.block: Final = chain.require(head if number is None else number)
+        self.count = 0
+        """The accounts that have been written."""
+        self._genesis: Final = genesis
+        self._rules: Final = self.block.next_rules or genesis.rules
+        self._shards: Final = shards
+        self._for_geth: Final = for_geth
+        self._added: Final = Counter({self._rules.coinbase: self.block.fees_pending})
+        """Wei that a recipient gets on top of its balance."""
+        self._at_home: Final[set[Recipient]] = set()
+        """Contracts without code that live elsewhere. A genesis file can't say so."""
+        self._written: Final[set[Recipient]] = set()
+        """Well-known contracts that have their own section."""
+        self._supply = self._joined = self._in_lua = 0
+        self._survey()
+
+    def fields(self, template: Mapping[str, Any]) -> dict[str, Any]:
+        """All but `alloc`. `template` has the fields of the chain's own genesis file."""
+        return self._fields_of_geth() if self._for_geth else self._own_fields(template)
+
+    def accounts(self, track: Track) -> Iterator[tuple[str, object]]:
+        """The members of `alloc`. Raises Corrupt unless they hold all the money."""
+        for shard_id in track("exporting shards", list(self._shards)):
+            reader = self._shards[shard_id]
+            for recipient, account, storage in self._own_accounts(reader):
+                is_main = self._is_main(reader, recipient, account)
+                if recipient in self._written or (self._for_geth and not is_main):
+                    continue
+                entry = self._entry(reader, recipient if is_main else None, account, storage)
+                fields = write_account(entry)
+                if not is_main:
+                    yield data(Address(recipient, entry.shard_key).encode()), fields
+                elif self._for_geth or not entry.code or entry.shard_key == home_key(recipient):
+                    yield data(recipient), fields
+                else:
+                    yield data(recipient), {**fields, "shard_key": hex(entry.shard_key)}
+        for recipient, wei in (+self._added).items():
+            self._supply, self.count = self._supply + wei, self.count + 1
+            yield data(recipient), {"balance": hex(wei)}
+        if self._supply != self.block.supply:
+            raise Corrupt(
+                f"the accounts hold {self._supply} wei, but the block says {self.block.supply}"
+            )
+
+    def notes(self) -> Iterator[str]:
+        """What geth's format can't say."""
+        if not self._for_geth:
+            return
+        if self._joined:
+            yield f"{self._joined:,} accounts under other shard keys were added to those at home"
+        if self._in_lua:
+            yield f"{self._in_lua:,} contracts are in Lua, which no other node runs"
+        if self._rules.senders or self._rules.deployers:
+            yield "the format has no allow-lists, so everybody may send and deploy"
+
+    # --- the fields
+
+    def _own_fields(self, template: Mapping[str, Any]) -> dict[str, Any]:
+        rules = self._rules
+        fields = {
+            name: value
+            for name, value in template.items()
+            if name not in ("alloc", "development", *USUAL_PERMISSIONS._fields)
+        }
+        fields |= {
+            "fork": rules.fork,
+            "shard_count": self.block.shard_count,
+            "timestamp": hex(self.block.header.timestamp),
+            "gas_limit": hex(rules.gas_limit),
+            "transaction_gas_limit": hex(rules.transaction_gas_limit),
+            "base_fee": hex(base_fee_after(self.block)),
+            "coinbase": data(rules.coinbase),
+            "well_known": dict(self._well_known(template["well_known"])),
+        }
+        if rules.permissions != USUAL_PERMISSIONS:
+            fields["code_size_limit"] = rules.code_size_limit
+            fields["senders"] = list(map(data, sorted(rules.senders)))
+            fields["deployers"] = list(map(data, sorted(rules.deployers)))
+        return fields
+
+    def _well_known(self, section: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
+        """Those that still have their code. The owner of a development chain may have changed it."""
+        for name in (name for name in section if name != COMMENT):
+            recipient = read_address(name)
+            reader = self._shards[shard_of(home_key(recipient), self.block.shard_count)]
+            encoded = value_as_of(reader, account_key(recipient), self.block.number)
+            account = None if encoded is None else decode_account(encoded)
+            if (
+                account
+                and account.has_code
+                and read_code(reader, account.code_hash)
+                == self._genesis.well_known[recipient].code
+            ):
+                storage = _storage(
+                    table_as_of(reader, storage_prefix(recipient), self.block.number)
+                )
+                self._written.add(recipient)
+                yield (
+                    name,
+                    write_well_known(
+                        section[name], self._entry(reader, recipient, account, storage)
+                    ),
+                )
+
+    def _fields_of_geth(self) -> dict[str, Any]:
+        rules, base_fee = self._rules, base_fee_after(self.block)
+        forks = FORKS[: FORKS.index(rules.fork) + 1]
+        config: dict[str, Any] = {
+            "chainId": self._genesis.chain_id,
+            **{f"{fork}Block": 0 for fork in _OLD_FORKS},
+            "terminalTotalDifficulty": 0,
+            **{f"{fork}Time": 0 for fork in ("shanghai", *forks)},
+            "blobSchedule": {
+                fork: dict(
+                    zip(("target", "max", "baseFeeUpdateFraction"), _BLOBS[fork], strict=True)
+                )
+                for fork in forks
+            },
+        }
+        if not base_fee:
+            config["zeroBaseFee"] = True
+        if rules.code_size_limit != USUAL_PERMISSIONS.code_size_limit:
+            config["contractSizeLimit"] = rules.code_size_limit
+        return {
+            "config": config,
+            "timestamp": hex(self.block.header.timestamp),
+            "gasLimit": hex(rules.gas_limit),
+            "baseFeePerGas": hex(base_fee),
+            "difficulty": "0x0",
+            "coinbase": data(rules.coinbase),
+            "extraData": data(self._genesis.extra_data),
+        }
+
+    # --- the accounts
+
+    def _survey(self) -> None:
+        """Find what must be known before an account is written."""
+        for reader in self._shards.values():
+            place = read_place(reader)
+            for recipient, account in self._accounts(reader):
+                is_reference = place.owns(home_key(recipient)) and not place.owns(
+                    account.shard_key
+                )
+                if is_reference and not account.has_code:
+                    self._at_home.add(recipient)
+        for reader in self._shards.values() if self._for_geth else ():
+            place = read_place(reader)
+            for recipient, account in self._accounts(reader):
+                if place.owns(account.shard_key) and not self._is_main(reader, recipient, account):
+                    self._added[recipient] += account.balance
+                    self._joined += 1
+
+    def _is_main(self, reader: Reader, recipient: Recipient, account: Account) -> bool:
+        """Whether this is the account that wallets see under the recipient's 20 bytes."""
+        is_home = account.shard_key == home_key(recipient) or recipient in self._at_home
+        return is_home or is_contract(account, partial(read_code, reader))
+
+    def _accounts(self, reader: Reader) -> Iterator[tuple[Recipient, Account]]:
+        for key, encoded in table_as_of(reader, ACCOUNT, self.block.number):
+            yield Recipient(key[len(ACCOUNT) :]), decode_account(encoded)
+
+    def _own_accounts(
+        self, reader: Reader
+    ) -> Iterator[tuple[Recipient, Account, dict[Slot, int]]]:
+        """Both tables are in the order of recipients, so they are read side by side."""
+        place, rows = read_place(reader), table_as_of(reader, STORAGE, self.block.number)
+        groups = groupby(rows, key=lambda row: row[0][len(STORAGE) : _SLOT_START])
+        group = next(groups, None)
+        for recipient, account in self._accounts(reader):
+            while group is not None and group[0] < recipient:
+                group = next(groups, None)
+            if place.owns(account.shard_key):
+                yield (
+                    recipient,
+                    account,
+                    _storage(group[1]) if group and group[0] == recipient else {},
+                )
+
+    def _entry(
+        self,
+        reader: Reader,
+        recipient: Recipient | None,
+        account: Account,
+        storage: dict[Slot, int],
+    ) -> GenesisEntry:
+        """Count an account that is written. With its `recipient`, it gets what is to be added."""
+        code = read_code(reader, account.code_hash) if account.has_code else b""
+        balance = account.balance + (0 if recipient is None else self._added.pop(recipient, 0))
+        self.count += 1
+        self._supply += balance
+        self._in_lua += is_portable(code)
+        return GenesisEntry(account.shard_key, account.nonce, balance, code, storage)
+
+
+def _storage(rows: Iterator[tuple[bytes, bytes]]) -> dict[Slot, int]:
+    return {Slot(key[_SLOT_START:]): decode_word(word) for key, word in rows}

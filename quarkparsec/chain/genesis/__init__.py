@@ -1,0 +1,48 @@
+"""The beginning of a chain, and the files that describe it. docs/genesis.md explains their fields.
+
+definition    `Genesis`: what all nodes of a chain agree on
+accounts      the accounts of block 0, and their summary
+values        numbers, addresses and bytes as people write them
+file          our own format
+importing     the formats of other nodes: `ethereum` and `quarkchain` translate them into ours
+"""
+
+from typing import Final
+
+from quarkparsec.chain.genesis.accounts import Alloc, AllocSummary, Entries, digest_of, sum_up
+from quarkparsec.chain.genesis.definition import (
+    ContractCalls,
+    ContractKey,
+    Genesis,
+    Migration,
+    Shuffle,
+    edited_since,
+)
+from quarkparsec.chain.genesis.file import (
+    for_new_chain,
+    parse_accounts,
+    parse_genesis,
+    with_first_block,
+)
+
+CHAIN_IDS_OF_TOOLS: Final = frozenset({1337, 31337})
+"""Tools take chains with these ids for their own development chains."""
+
+__all__ = [
+    "CHAIN_IDS_OF_TOOLS",
+    "Alloc",
+    "AllocSummary",
+    "ContractCalls",
+    "ContractKey",
+    "Entries",
+    "Genesis",
+    "Migration",
+    "Shuffle",
+    "digest_of",
+    "edited_since",
+    "for_new_chain",
+    "parse_accounts",
+    "parse_genesis",
+    "sum_up",
+    "with_first_block",
+]

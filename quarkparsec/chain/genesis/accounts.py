@@ -1,0 +1,179 @@
+"""The accounts of block 0.
+
+A file may have a million. All of them are needed to make the first state of a shard. After that, a node only needs
+their `AllocSummary`. So the summary is stored after the first start, and later starts read the accounts only if
+something asks for them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from typing import Final
+
+import msgspec
+
+from quarkparsec.chain.genesis.values import (
+    COMMENT,
+    Fields,
+    number_of,
+    read_address,
+    read_data,
+    read_number,
+    read_word,
+)
+from quarkparsec.codec import rlp
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.progress import Track, track_if_many, untracked
+from quarkparsec.state.account import delegate_of
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.types import (
+    ADDRESS_BYTES,
+    RECIPIENT_BYTES,
+    Address,
+    Hash32,
+    Recipient,
+    ShardKey,
+    Slot,
+    Wei,
+    home_key,
+)
+
+Entries = Mapping[Recipient, GenesisEntry]
+"""A user's further account under another shard key has all 24 bytes of its address in place of the recipient."""
+
+ACCOUNT_FIELDS: Final = ("balance", "nonce", "code", "storage", "shard_key")
+
+_read_nonce: Final = number_of(64)
+_read_key: Final = number_of(32)
+_NO_STORAGE: Final = rlp.encode([])
+
+
+class AllocSummary(msgspec.Struct, frozen=True):
+    """The facts about the accounts that a node always needs."""
+
+    digest: Hash32
+    """A hash of all accounts. `Genesis.hash` covers it."""
+    supply: Wei
+    """The sum of all balances."""
+    contracts: Mapping[Recipient, ShardKey]
+    """The shard keys of the accounts with code."""
+
+
+class Alloc:
+    """A summary of the accounts. The accounts themselves are only read when they are needed."""
+
+    def __init__(
+        self, summary: AllocSummary, read: Callable[[], Entries], track: Track = untracked
+    ) -> None:
+        self.summary: Final = summary
+        self.track: Final = track
+        """Shows the progress of all long work on these accounts."""
+        self._read: Final = read
+
+    @cached_property
+    def entries(self) -> Entries:
+        """Every account. Raises the errors of `read`."""
+        return self._read()
+
+
+def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
+    """Summarise accounts that have been read."""
+    summary = AllocSummary(
+        digest_of(entries, track),
+        Wei(sum(entry.balance for entry in entries.values())),
+        {
+            name: entry.shard_key
+            for name, entry in entries.items()
+            if entry.code and len(name) == RECIPIENT_BYTES
+        },
+    )
+    return Alloc(summary, lambda: entries, track)
+
+
+def digest_of(entries: Entries, track: Track = untracked) -> Hash32:
+    """A hash of accounts that doesn't depend on their order."""
+    recipients = track_if_many(track, "hashing genesis accounts", sorted(entries))
+    return keccak(b"".join([_encode(each, entries[each]) for each in recipients]))
+
+
+def _encode(recipient: Recipient, entry: GenesisEntry) -> bytes:
+    key, nonce, balance, code, storage = entry
+    return rlp.encode_sequence(
+        (
+            rlp.encode_bytes(recipient),
+            rlp.encode_scalar(key),
+            rlp.encode_scalar(nonce),
+            rlp.encode_scalar(balance),
+            rlp.encode_bytes(code),
+            _encode_storage(storage) if storage else _NO_STORAGE,
+        )
+    )
+
+
+def _encode_storage(words: Mapping[Slot, int]) -> bytes:
+    return rlp.encode([[slot, rlp.scalar_bytes(word)] for slot, word in sorted(words.items())])
+
+
+# --- reading
+
+
+def read_alloc(alloc: Fields, track: Track) -> Entries:
+    """Read the accounts of a file. Empty ones are left out: they don't exist (EIP-161). Raises InvalidInput."""
+    entries: dict[Recipient, GenesisEntry] = {}
+    for text in track_if_many(track, "reading genesis accounts", alloc.members):
+        if text == COMMENT:
+            continue
+        recipient, key = alloc.key(text, read_long_address)
+        account = alloc.inner(text).only(ACCOUNT_FIELDS)
+        entry = read_account(account, key)
+        is_user = not entry.code or delegate_of(entry.code) is not None
+        if is_user and key != home_key(recipient):
+            recipient = Recipient(Address(recipient, entry.shard_key).encode())
+        if recipient in entries:
+            raise alloc.error(text, "this account appears twice")
+        if entry.balance or entry.nonce or entry.code or entry.storage:
+            entries[recipient] = entry
+    return entries
+
+
+def read_long_address(text: str) -> Address:
+    """An address with its shard key, or else under its home key. Raises InvalidInput."""
+    if len(text) >= 2 * ADDRESS_BYTES and len(encoded := read_data(text)) == ADDRESS_BYTES:
+        return Address.decode(encoded)
+    recipient = read_address(text)
+    return Address(recipient, home_key(recipient))
+
+
+def read_account(account: Fields, key: ShardKey, nonce: int = 0) -> GenesisEntry:
+    """Read one account, which by default has this key and nonce. Raises InvalidInput."""
+    return GenesisEntry(
+        ShardKey(account.get("shard_key", _read_key, int(key))),
+        account.get("nonce", _read_nonce, nonce),
+        account.get("balance", read_number, 0),
+        account.get("code", read_data, b""),
+        _read_storage(account.inner("storage")) if "storage" in account.members else {},
+    )
+
+
+def _read_storage(words: Fields) -> dict[Slot, int]:
+    storage: dict[Slot, int] = {}
+    for text in words.members:
+        if text != COMMENT:
+            slot = Slot(words.key(text, read_word).to_bytes(32, "big"))
+            if slot in storage:
+                raise words.error(text, "this slot appears twice")
+            storage[slot] = words.get(text, read_word)
+    return {slot: word for slot, word in storage.items() if word}
+
+
+def write_account(entry: GenesisEntry) -> dict[str, object]:
+    """The fields that geth's files and ours have in common. Those that are empty are left out, but the balance."""
+    storage = {f"0x{slot.hex()}": f"{word:#066x}" for slot, word in entry.storage.items()}
+    fields = {
+        "balance": hex(entry.balance),
+        "nonce": entry.nonce and hex(entry.nonce),
+        "code": entry.code and f"0x{entry.code.hex()}",
+        "storage": storage,
+    }
+    return {name: value for name, value in fields.items() if value}

@@ -1,0 +1,209 @@
+"""The beginning of a chain.
+
+`Genesis.hash` covers everything that all nodes of a chain must agree on. The pace of epochs and the length of the
+history aren't part of it.
+
+A migrated chain also says which blocks were made under other rules (`Migration`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Final, Literal, NamedTuple
+
+import msgspec
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.genesis.accounts import Alloc, digest_of
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions
+from quarkparsec.codec import rlp
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import BLOCK_GAS_MAX
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Epoch,
+    Gas,
+    Hash32,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Wei,
+    home_key,
+    shard_of,
+)
+
+SETTINGS: Final = ("min_epoch_ms", "heartbeat_ms", "history_ms", "archive")
+"""The fields that aren't part of the hash, and so may change."""
+
+ContractKey = Literal["home", "common"]
+"""Where a new contract lives: under its creator's home key, or all under one key."""
+
+ContractCalls = Literal["any_key", "same_key"]
+"""Which contracts a contract can call: all, or only those with the same shard key (QuarkChain's rule)."""
+
+Shuffle = Literal["none", "seeded"]
+"""How lane 1 orders its transactions: by tip and arrival, or by the epoch's seed."""
+
+
+class Migration(NamedTuple):
+    """What today's rules can't derive of a chain that began under earlier ones."""
+
+    block_0: RootBlock
+    first_block: Epoch
+    """The block that brought the state into today's form."""
+    first_hash: Hash32
+    """Its hash, which vouches for all earlier blocks."""
+    digest: Hash32
+    """`Genesis.digest` at the time, because the hash of such a chain doesn't cover the new fields."""
+
+
+class Genesis(msgspec.Struct, frozen=True, dict=True):
+    """The beginning of a chain."""
+
+    chain_id: int
+    fork: Fork
+    shard_count: int
+    timestamp: int
+    """Seconds since 1970."""
+    gas_limit: Gas
+    """The limit of one shard's block."""
+    transaction_gas_limit: Gas
+    """The limit of one transaction (EIP-7825)."""
+    base_fee: Wei
+    """The base fee of epoch 1. 0 makes gas free forever."""
+    coinbase: Recipient
+    min_epoch_ms: int
+    heartbeat_ms: int
+    """An idle chain makes a block this often; 0 means never."""
+    history_ms: int
+    """For at least this time, the state of a past epoch can be read."""
+    archive: bool
+    """Whether the state of all epochs is kept."""
+    contract_calls: ContractCalls
+    contract_key: ContractKey
+    shuffle: Shuffle
+    """Whether lane 1 orders a block's transactions by the epoch's seed."""
+    extra_data: bytes
+    alloc: Alloc
+    well_known: Mapping[Recipient, GenesisEntry]
+    """Contracts that tools expect. They live at home, and every shard has their code."""
+    everywhere: frozenset[Recipient]
+    """Those without storage, which can run under any key and in every shard."""
+    development: bool = False
+    """Whether its owner may change accounts and the time, and go back to earlier blocks."""
+    migration: Migration | None = None
+    permissions: Permissions = USUAL_PERMISSIONS
+
+    @property
+    def first_block(self) -> Epoch:
+        """The block whose state replays begin with. Those up to it are kept, but can't be executed again."""
+        return Epoch(0) if self.migration is None else self.migration.first_block
+
+    @cached_property
+    def rules(self) -> ChainRules:
+        """The rules until the root chain changes them."""
+        return ChainRules(
+            Epoch(0),
+            self.fork,
+            self.gas_limit,
+            self.transaction_gas_limit,
+            self.coinbase,
+            Epoch(0),
+            *self.permissions,
+        )
+
+    @property
+    def history(self) -> int:
+        """The number of past epochs whose state can be read. They never come faster than `min_epoch_ms`."""
+        return -(-self.history_ms // max(1, self.min_epoch_ms))
+
+    @property
+    def supply(self) -> Wei:
+        """The sum of all balances."""
+        return Wei(
+            self.alloc.summary.supply + sum(each.balance for each in self.well_known.values())
+        )
+
+    @cached_property
+    def hash(self) -> Hash32:
+        """A hash that all nodes of the chain have in common."""
+        return self.digest if self.migration is None else self.migration.block_0.header.prevrandao
+
+    @property
+    def digest(self) -> Hash32:
+        """A hash of the rules and the accounts."""
+        scalars = (
+            self.chain_id,
+            self.shard_count,
+            self.timestamp,
+            self.gas_limit,
+            self.transaction_gas_limit,
+            self.base_fee,
+        )
+        choices = (self.fork, self.contract_calls, self.contract_key, self.shuffle)
+        return keccak(
+            rlp.encode(
+                [
+                    *map(rlp.scalar_bytes, scalars),
+                    *map(str.encode, choices),
+                    self.coinbase,
+                    self.extra_data,
+                    self.alloc.summary.digest,
+                    digest_of(self.well_known),
+                    *sorted(self.everywhere),
+                    *([b"development"] if self.development else ()),
+                    *([] if self.permissions == USUAL_PERMISSIONS else [self.rules.encode()]),
+                ]
+            )
+        )
+
+    def key_of_contract(self, recipient: Recipient) -> ShardKey | None:
+        """The shard key of a contract that exists from the start, or None if there is none."""
+        entry = self.well_known.get(recipient)
+        return self.alloc.summary.contracts.get(recipient) if entry is None else entry.shard_key
+
+    def accounts(self, shard_id: ShardId) -> dict[Recipient, GenesisEntry]:
+        """The first state of a shard.
+
+        It has the shard's own accounts, and references to the well-known contracts of other shards. It also has
+        references to contracts that have their home here and live elsewhere, as if transactions had created them.
+        """
+        found: dict[Recipient, GenesisEntry] = {}
+        for recipient, entry in (*self.alloc.entries.items(), *self.well_known.items()):
+            if self._shard_of(entry.shard_key) == shard_id:
+                found[Recipient(recipient[:RECIPIENT_BYTES])] = entry
+            elif recipient in self.well_known or (
+                recipient in self.alloc.summary.contracts
+                and self._shard_of(home_key(recipient)) == shard_id
+            ):
+                found[recipient] = GenesisEntry(entry.shard_key, 1, 0, entry.code, {})
+        return found
+
+    def _shard_of(self, key: ShardKey) -> ShardId:
+        return shard_of(key, self.shard_count)
+
+
+def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
+    """The error for a genesis file that isn't a chain's own. It names the fields that block 0 shows to differ."""
+    first = block_0.summaries[0].shard_header()
+    fields = {
+        "shard_count": (block_0.shard_count, genesis.shard_count),
+        "timestamp": (hex(first.timestamp), hex(genesis.timestamp)),
+        "gas_limit": (hex(min(first.gas_limit, BLOCK_GAS_MAX)), hex(genesis.gas_limit)),
+        "base_fee": (hex(first.base_fee), hex(genesis.base_fee)),
+        "coinbase": (data(first.coinbase), data(genesis.coinbase)),
+        "extra_data": (data(first.extra_data), data(genesis.extra_data)),
+        "the sum of alloc": (block_0.supply, genesis.supply),
+    }
+    changes = [f"{name} was {was}" for name, (was, now) in fields.items() if was != now]
+    words = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
+    return InvalidInput(
+        f"the genesis file isn't the one with which this chain began: {words}. "
+        "Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change there. "
+        "`quarkparsec change-rules` changes the fork, the limits, the coinbase and the permissions of a running chain"
+    )

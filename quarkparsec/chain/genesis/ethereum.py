@@ -1,0 +1,133 @@
+"""Translates the genesis files of geth and Besu, and the state dumps of anvil. All functions raise InvalidInput."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.genesis.translation import Translation, in_lower_case
+from quarkparsec.chain.genesis.values import (
+    Fields,
+    number_of,
+    read_address,
+    read_data,
+    read_flag,
+    read_number,
+)
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import InvalidInput
+
+ANVIL_CHAIN_ID: Final = 31_337
+"""anvil's default. A dump names none."""
+
+_FIRST_BASE_FEE: Final = 10**9
+"""EIP-1559's, if a file names none."""
+
+_EXTRA_BYTES_MAX: Final = 32
+"""A longer `extraData` lists the validators of clique, IBFT or QBFT."""
+
+_USED: Final = frozenset(
+    {
+        "config",
+        "alloc",
+        "timestamp",
+        "gaslimit",
+        "basefeepergas",
+        "coinbase",
+        "extradata",
+        "comment",
+    }
+)
+_USED_OF_CONFIG: Final = frozenset({"chainid", "zerobasefee", "contractsizelimit", "comment"})
+_EARLIER_FORKS: Final = (
+    *(
+        "homestead",
+        "eip15",
+        "byzantium",
+        "constantinople",
+        "petersburg",
+        "istanbul",
+        "muirglacier",
+    ),
+    *("berlin", "london", "arrowglacier", "grayglacier", "mergenetsplit", "shanghai", *FORKS),
+)
+"""How the names of forks begin. Every fork of ours includes those before it."""
+
+
+def translate_genesis(file: Fields, draft: Translation) -> None:
+    """A file of geth or Besu."""
+    top = in_lower_case(file)
+    written = top.inner("config")
+    config = in_lower_case(written)
+    if "chainid" in config.members:
+        chain_id = config.get("chainid", read_number)
+        draft.take("chain_id", chain_id, f"chain id {chain_id}")
+    else:
+        draft.choose("chain_id", 1337, "chain id 1337")
+    _take_fork(config, draft)
+    draft.fields["timestamp"] = hex(top.get("timestamp", number_of(64), 0))
+    draft.take_gas_limit(top.get("gaslimit", read_number, 0))
+    if limit := config.get("contractsizelimit", read_number, 0):
+        draft.take_code_size_limit(limit)
+    is_free = config.get("zerobasefee", read_flag, False)
+    has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
+    usual = _FIRST_BASE_FEE if has_fees else 0
+    _take_base_fee(0 if is_free else top.get("basefeepergas", read_number, usual), draft)
+    _take_coinbase(top, "coinbase", draft)
+    draft.leave_out(
+        name
+        for name in written.members
+        if name.lower() not in _USED_OF_CONFIG and not name.lower().startswith(_EARLIER_FORKS)
+    )
+    draft.leave_out(name for name in file.members if name.lower() not in _USED)
+    _take_extra_data(top, draft)
+    draft.take_alloc(top.inner("alloc"))
+
+
+def translate_dump(file: Fields, draft: Translation) -> None:
+    """The state that `anvil --dump-state` writes. The new chain begins with it, as its block 0."""
+    block = file.inner("block")
+    draft.choose("chain_id", ANVIL_CHAIN_ID, f"chain id {ANVIL_CHAIN_ID}")
+    draft.chosen.append(f"the fork {draft.fields['fork']}")
+    draft.fields["timestamp"] = hex(block.get("timestamp", number_of(64), 0))
+    draft.take_gas_limit(block.get("gas_limit", read_number, 0))
+    _take_base_fee(block.get("basefee", read_number, _FIRST_BASE_FEE), draft)
+    _take_coinbase(block, "coinbase" if "coinbase" in block.members else "beneficiary", draft)
+    others = (name for name, value in file.members.items() if value)
+    draft.leave_out(name for name in others if name not in ("block", "accounts"))
+    draft.take_alloc(file.inner("accounts"))
+
+
+def _take_fork(config: Fields, draft: Translation) -> None:
+    """The last fork that the file schedules holds from the start."""
+    times = {fork: config.get(f"{fork}time", read_number, -1) for fork in FORKS}
+    scheduled = [fork for fork in FORKS if times[fork] >= 0]
+    if not scheduled:
+        draft.choose("fork", FORKS[0], f"the fork {FORKS[0]}, the oldest that this node has")
+        return
+    fork = scheduled[-1]
+    since = f", from block 0 instead of time {times[fork]}" if times[fork] else ""
+    draft.take("fork", fork, f"the fork {fork}{since}")
+
+
+def _take_base_fee(wei: int, draft: Translation) -> None:
+    draft.take("base_fee", hex(wei), f"a first base fee of {wei:,} wei" if wei else "free gas")
+
+
+def _take_coinbase(fields: Fields, name: str, draft: Translation) -> None:
+    coinbase = data(fields.get(name, read_address, bytes(20)))
+    draft.take(
+        "coinbase",
+        coinbase,
+        f"tips to {coinbase}" if int(coinbase, 16) else "tips to the zero address",
+    )
+
+
+def _take_extra_data(top: Fields, draft: Translation) -> None:
+    with suppress(InvalidInput):  # templates have placeholders here
+        extra = top.get("extradata", read_data, b"")
+        if len(extra) <= _EXTRA_BYTES_MAX:
+            draft.fields["extra_data"] = data(extra)
+            return
+    draft.leave_out(["extraData"])

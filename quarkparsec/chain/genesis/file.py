@@ -1,0 +1,281 @@
+"""Our own format of genesis files. Unknown, missing and malformed fields are InvalidInput, with their paths."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final, get_args
+
+import msgspec
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.chain_ids import CHAIN_ID_MAX
+from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.genesis.accounts import (
+    Alloc,
+    Entries,
+    read_account,
+    read_alloc,
+    sum_up,
+    write_account,
+)
+from quarkparsec.chain.genesis.definition import (
+    SETTINGS,
+    ContractCalls,
+    ContractKey,
+    Genesis,
+    Migration,
+    Shuffle,
+    edited_since,
+)
+from quarkparsec.chain.genesis.values import (
+    COMMENT,
+    Fields,
+    load_object,
+    number_of,
+    one_of,
+    read_address,
+    read_data,
+    read_flag,
+    read_list,
+    read_number,
+    read_text,
+)
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, AllowList, Permissions
+from quarkparsec.codec.quantities import data
+from quarkparsec.codec.text import plain_json
+from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.migration.files import current_genesis
+from quarkparsec.progress import Track, untracked
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Epoch,
+    Gas,
+    Hash32,
+    Recipient,
+    Wei,
+    home_key,
+    is_shard_count,
+    shard_of,
+)
+
+_FIELDS: Final = (
+    *("chain_id", "fork", "shard_count", "timestamp", "gas_limit", "transaction_gas_limit"),
+    *(
+        "base_fee",
+        "coinbase",
+        *SETTINGS,
+        "contract_calls",
+        "contract_key",
+        "shuffle",
+        "extra_data",
+    ),
+    *(*Permissions._fields, "alloc", "well_known", "development", "migrated"),
+)
+_CONTRACT_FIELDS: Final = ("name", "code", "nonce", "has_storage", "balance", "storage")
+
+_read_count: Final = number_of(63)
+_ENCODER: Final = msgspec.json.Encoder(decimal_format="number")
+
+
+def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untracked) -> Genesis:
+    """Read a genesis file. Raises InvalidInput with the path of the bad field.
+
+    If the accounts of exactly this text have been read before, pass them as `known`, and they aren't read again.
+    """
+    file = _load(text if known is None else without_accounts(text)).only(_FIELDS)
+    for name in ("alloc", "well_known"):
+        file.get(name, bool)  # they may be empty, but not missing
+    well_known, everywhere = _read_well_known(file.inner("well_known"))
+    genesis = Genesis(
+        chain_id=file.get("chain_id", read_number),
+        fork=file.get("fork", one_of(FORKS)),
+        shard_count=file.get("shard_count", _read_count),
+        timestamp=file.get("timestamp", number_of(64)),
+        gas_limit=Gas(file.get("gas_limit", _read_count)),
+        transaction_gas_limit=Gas(file.get("transaction_gas_limit", _read_count)),
+        base_fee=Wei(file.get("base_fee", read_number)),
+        coinbase=file.get("coinbase", read_address),
+        min_epoch_ms=file.get("min_epoch_ms", _read_count),
+        heartbeat_ms=file.get("heartbeat_ms", _read_count),
+        history_ms=file.get("history_ms", _read_count),
+        archive=file.get("archive", read_flag),
+        contract_calls=file.get("contract_calls", one_of(get_args(ContractCalls))),
+        contract_key=file.get("contract_key", one_of(get_args(ContractKey))),
+        shuffle=file.get("shuffle", one_of(get_args(Shuffle))),
+        extra_data=file.get("extra_data", read_data),
+        well_known=well_known,
+        everywhere=everywhere,
+        development=file.get("development", read_flag, False),
+        migration=_read_migration(file.inner("migrated")),
+        permissions=Permissions(
+            file.get("code_size_limit", _read_count, USUAL_PERMISSIONS.code_size_limit),
+            file.get("senders", _read_allowed, USUAL_PERMISSIONS.senders),
+            file.get("deployers", _read_allowed, USUAL_PERMISSIONS.deployers),
+        ),
+        alloc=known or sum_up(read_alloc(file.inner("alloc"), track), track),
+    )
+    _check(genesis)
+    if known is None:
+        _check_accounts(genesis)
+    return genesis
+
+
+def parse_accounts(text: bytes, track: Track = untracked) -> Entries:
+    """Read only the accounts of a genesis file that has already been checked."""
+    return read_alloc(_load(text).inner("alloc"), track)
+
+
+# --- changing a file without reading its accounts
+
+
+def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
+    """The members of a file, still encoded. Raises InvalidInput."""
+    text = plain_json(text)
+    try:
+        return msgspec.json.decode(text, type=dict[str, msgspec.Raw])
+    except MALFORMED as error:
+        load_object(text)  # its error names the line
+        raise InvalidInput(f"genesis: {error}") from error
+
+
+def encode_file(fields: Mapping[str, object]) -> bytes:
+    """The text of a file with these members."""
+    return msgspec.json.format(_ENCODER.encode(fields)) + b"\n"
+
+
+def with_fields(text: bytes, changes: Mapping[str, object]) -> bytes:
+    """A file with other values in some fields. Raises InvalidInput."""
+    return encode_file({**raw_fields(text), **changes})
+
+
+def without_accounts(text: bytes) -> bytes:
+    """A file with an empty `alloc`. Raises InvalidInput."""
+    return with_fields(text, {"alloc": {}})
+
+
+def with_first_block(text: bytes, genesis: Genesis, block_0: RootBlock, first: RootBlock) -> bytes:
+    """The genesis file of a chain that was migrated in block `first`. `genesis` is the parsed `text`."""
+    migrated = {
+        "first_block": first.number,
+        "first_hash": data(first.hash),
+        "digest": data(genesis.digest),
+        "block_0": data(block_0.encode()),
+    }
+    return with_fields(current_genesis(text), {"migrated": migrated})
+
+
+def for_new_chain(text: bytes) -> bytes:
+    """A genesis file without the record of a migration: a new chain has no earlier blocks. Raises InvalidInput."""
+    fields = raw_fields(text)
+    return text if fields.pop("migrated", None) is None else encode_file(fields)
+
+
+def plain_fields(text: bytes) -> dict[str, Any]:
+    """The members of a file for a new chain, but no accounts. Raises InvalidInput."""
+    return _load(for_new_chain(without_accounts(text))).members
+
+
+def write_well_known(contract: Mapping[str, object], entry: GenesisEntry) -> dict[str, object]:
+    """The member of `well_known` for a contract that has the state of `entry`."""
+    kept = {name: contract[name] for name in ("name", "has_storage") if name in contract}
+    return {**kept, "nonce": hex(entry.nonce), **write_account(entry)}
+
+
+# --- within
+
+
+def _load(text: bytes) -> Fields:
+    return Fields(load_object(current_genesis(plain_json(text))))
+
+
+def _read_allowed(value: object) -> AllowList:
+    return frozenset(map(read_address, read_list(value)))
+
+
+def _read_well_known(section: Fields) -> tuple[Entries, frozenset[Recipient]]:
+    """The contracts, and those of them that have no storage."""
+    contracts, everywhere = {}, set()
+    for text in section.members:
+        if text == COMMENT:
+            continue
+        recipient = section.key(text, read_address)
+        if recipient in contracts:
+            raise section.error(text, "this contract appears twice")
+        contract = section.inner(text).only(_CONTRACT_FIELDS)
+        for name in ("name", "code"):
+            contract.get(name, read_text)
+        contracts[recipient] = read_account(contract, home_key(recipient), nonce=1)
+        if not contract.get("has_storage", read_flag, True):
+            everywhere.add(recipient)
+    return contracts, frozenset(everywhere)
+
+
+def _read_migration(migrated: Fields) -> Migration | None:
+    if not migrated.only(("first_block", "first_hash", "digest", "block_0")).members:
+        return None
+    return Migration(
+        migrated.get("block_0", lambda value: RootBlock.decode(read_data(value))),
+        Epoch(migrated.get("first_block", _read_count)),
+        migrated.get("first_hash", _read_hash),
+        migrated.get("digest", _read_hash),
+    )
+
+
+def _read_hash(value: object) -> Hash32:
+    found = read_data(value)
+    if len(found) != 32:
+        raise InvalidInput(f"expected 32 bytes, got {len(found)}")
+    return Hash32(found)
+
+
+def _check_accounts(genesis: Genesis) -> None:
+    """Raise InvalidInput for mistakes that only show when every account is read."""
+    entries, count = genesis.alloc.entries, genesis.shard_count
+    if twice := genesis.well_known.keys() & entries.keys():
+        raise InvalidInput(
+            f"genesis: alloc.{data(min(twice))}: a well-known contract is in alloc; give it its balance in well_known"
+        )
+    taken = set()
+    for name in sorted(name for name in entries if len(name) != RECIPIENT_BYTES):
+        recipient, shard = (
+            Recipient(name[:RECIPIENT_BYTES]),
+            shard_of(entries[name].shard_key, count),
+        )
+        first = entries.get(recipient)
+        keys = [home_key(recipient)] if first is None else [home_key(recipient), first.shard_key]
+        is_taken = (recipient, shard) in taken or recipient in genesis.well_known
+        if is_taken or shard in [shard_of(key, count) for key in keys]:
+            raise InvalidInput(
+                f"genesis: alloc.{data(name)}: shard {shard} can hold only one account of {data(recipient)}, "
+                "and that is another one; choose more shards, or another key"
+            )
+        taken.add((recipient, shard))
+
+
+def _check(genesis: Genesis) -> None:
+    """Raise InvalidInput for values that are out of range or contradict each other."""
+    rules = (
+        (
+            0 < genesis.chain_id <= CHAIN_ID_MAX,
+            f"chain_id must be between 1 and {CHAIN_ID_MAX}, which wallets accept",
+        ),
+        (is_shard_count(genesis.shard_count), "shard_count must be a power of two"),
+        (not genesis.rules.fault(), genesis.rules.fault()),
+        (genesis.history_ms >= 1, "history_ms must be at least 1"),
+        (len(genesis.extra_data) <= 32, "extra_data must have at most 32 bytes"),
+        (genesis.supply < 1 << 256, "alloc holds more than 2^256 wei"),
+        (
+            genesis.archive or not genesis.development,
+            "a development chain must be an archive, because it may go back to any block",
+        ),
+        (
+            genesis.migration is None or genesis.first_block > 0,
+            "migrated.first_block must be positive",
+        ),
+    )
+    for holds, words in rules:
+        if not holds:
+            raise InvalidInput(f"genesis: {words}")
+    if genesis.migration is not None and genesis.migration.digest != genesis.digest:
+        raise edited_since(genesis.migration.block_0, genesis)

@@ -1,0 +1,109 @@
+"""Recognises the format of a genesis file, and turns it into ours."""
+
+from __future__ import annotations
+
+import re
+import zlib
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.genesis import ethereum, quarkchain
+from quarkparsec.chain.genesis.file import (
+    encode_file,
+    for_new_chain,
+    plain_fields,
+    raw_fields,
+    with_fields,
+)
+from quarkparsec.chain.genesis.translation import Translation, gas_limit_max, lowered_gas
+from quarkparsec.chain.genesis.values import Fields, load_object, one_of, read_number
+from quarkparsec.codec.text import plain_json
+from quarkparsec.errors import InvalidInput
+
+UNPACKED_BYTES_MAX: Final = 512 * 2**20
+"""A compressed file. This is enough for five million accounts."""
+
+_GZIP: Final = b"\x1f\x8b"
+_GZIP_IN_HEX: Final = re.compile(rb'\s*"?0x(1f8b(?:[0-9a-f]{2})*+)"?\s*')
+"""What anvil_dumpState returns."""
+
+_OURS: Final = frozenset({"chain_id", "shard_count", "well_known", "universal"})
+_OF_ETHEREUM: Final = frozenset({"config", "gaslimit", "difficulty"})
+
+
+class Imported(NamedTuple):
+    """A genesis file in our format, for a new chain. It hasn't been checked yet."""
+
+    text: bytes
+    report: list[str]
+    """Lines for the user: what was taken, chosen, changed and left out."""
+    is_foreign: bool = False
+
+
+def import_genesis(
+    text: bytes,
+    template: Mapping[str, Any],
+    shards: int | None = None,
+    read_file: quarkchain.ReadFile = lambda _: None,
+) -> Imported:
+    """Read a file of any format. What a foreign one doesn't say comes from the fields of `template`.
+
+    `shards` replaces the number of shards. Raises InvalidInput.
+    """
+    text = plain_json(_unpacked(text))
+    names = {name.lower() for name in raw_fields(text)}
+    if names & _OURS or not names & {*_OF_ETHEREUM, "genesis", "quarkchain", "accounts"}:
+        return _of_ours(text, shards)
+    file, draft = Fields(load_object(text)), Translation(template)
+    if "quarkchain" in names:
+        source = "a configuration of pyquarkchain"
+        quarkchain.translate_config(file, draft, read_file)
+    elif names & _OF_ETHEREUM:
+        source = "a genesis file of geth or Besu"
+        ethereum.translate_genesis(file, draft)
+    elif "blockchain" in names:
+        source = "a network configuration of Besu"
+        ethereum.translate_genesis(file.inner("genesis"), draft)
+    elif "accounts" in names and not names & {"engine", "params"}:
+        source = "a state dump of anvil"
+        ethereum.translate_dump(file, draft)
+    else:
+        raise InvalidInput(
+            "genesis: the file has none of these formats: QuarkParsec, geth, Besu, anvil, pyquarkchain"
+        )
+    if shards is not None:
+        draft.fields["shard_count"] = shards
+    return Imported(encode_file(draft.fields), draft.report(source), is_foreign=True)
+
+
+def _of_ours(text: bytes, shards: int | None) -> Imported:
+    changes: dict[str, object] = {} if shards is None else {"shard_count": shards}
+    report = []
+    with suppress(InvalidInput):  # the parser will name the field
+        file = Fields(plain_fields(text))
+        wanted, most = (
+            file.get("gas_limit", read_number),
+            gas_limit_max(file.get("fork", one_of(FORKS))),
+        )
+        if wanted > most:
+            for_one = min(most, file.get("transaction_gas_limit", read_number))
+            changes |= {"gas_limit": hex(most), "transaction_gas_limit": hex(for_one)}
+            report.append(f"Note: {lowered_gas(wanted, most)}")
+    return Imported(for_new_chain(with_fields(text, changes) if changes else text), report)
+
+
+def _unpacked(text: bytes) -> bytes:
+    if found := _GZIP_IN_HEX.fullmatch(text):
+        text = bytes.fromhex(found[1].decode())
+    if not text.startswith(_GZIP):
+        return text
+    inflater = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
+    with suppress(zlib.error):
+        text = inflater.decompress(text, UNPACKED_BYTES_MAX)
+    if not inflater.eof:
+        raise InvalidInput(
+            f"genesis: the compressed file is damaged, or holds more than {UNPACKED_BYTES_MAX // 2**20} MB"
+        )
+    return text

@@ -1,0 +1,161 @@
+"""The draft of a genesis file that is translated from another node's format, and what the user is told about it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.genesis.accounts import read_account, write_account
+from quarkparsec.chain.genesis.file import write_well_known
+from quarkparsec.chain.genesis.values import Fields, named, read_address, read_data
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, TRANSACTION_GAS_MIN
+from quarkparsec.codec.quantities import data
+from quarkparsec.limits import (
+    BLOCK_GAS_MAX,
+    CODE_BYTES_MAX,
+    OSAKA_BLOCK_GAS_MAX,
+    OSAKA_TRANSACTION_GAS_MAX,
+)
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.types import Recipient, ShardKey
+
+_NAMES_MAX: Final = 20
+"""Of fields that don't apply, so many are listed."""
+
+
+class Translation:
+    """It begins with the fields of a template, and takes from the other file whatever that says."""
+
+    def __init__(self, template: Mapping[str, Any]) -> None:
+        self.fields: Final[dict[str, Any]] = {**template, "extra_data": "0x"}
+        self.taken: Final[list[str]] = []
+        self.chosen: Final[list[str]] = []
+        self.changed: Final[list[str]] = []
+        self._left_out: Final[list[str]] = []
+
+    def take(self, name: str, value: object, words: str) -> None:
+        """Set a field to what the other file says."""
+        self.fields[name] = value
+        self.taken.append(words)
+
+    def choose(self, name: str, value: object, words: str) -> None:
+        """Set a field that the other file says nothing about."""
+        self.fields[name] = value
+        self.chosen.append(words)
+
+    def leave_out(self, names: Iterable[str]) -> None:
+        """Note fields that mean nothing here."""
+        self._left_out.extend(map(named, names))
+
+    def take_gas_limit(self, wanted: int) -> None:
+        """Give each shard the gas limit of the other node's blocks. The fork must have been set."""
+        fork = self.fields["fork"]
+        limit = min(wanted, gas_limit_max(fork))
+        if wanted < TRANSACTION_GAS_MIN:
+            limit = 30_000_000
+            self.chosen.append(f"a gas limit of {limit:,} for each shard")
+        elif limit < wanted:
+            self.changed.append(lowered_gas(wanted, limit))
+        else:
+            self.taken.append(f"a gas limit of {limit:,} for each shard")
+        self.fields["gas_limit"] = hex(limit)
+        self.fields["transaction_gas_limit"] = hex(
+            min(limit, OSAKA_TRANSACTION_GAS_MAX) if fork == "osaka" else limit
+        )
+
+    def take_code_size_limit(self, wanted: int) -> None:
+        """Take the nearest limit that a chain can have."""
+        limit = self.fields["code_size_limit"] = max(
+            CODE_BYTES_MAX, min(wanted, CODE_SIZE_LIMIT_MAX)
+        )
+        if limit == wanted:
+            self.taken.append(f"a code size limit of {limit:,} bytes")
+        else:
+            self.changed.append(
+                f"the code size limit from {wanted:,} to {limit:,} bytes, the nearest that is possible"
+            )
+
+    def take_accounts(self, entries: dict[Recipient, GenesisEntry]) -> None:
+        """Take the accounts. At the address of a well-known contract, the file's code and state win."""
+        contracts = sum(bool(entry.code) for entry in entries.values())
+        self.taken.append(f"accounts: {len(entries):,}, of which {contracts:,} with code")
+        history = entries.get(HISTORY_ADDRESS)
+        if history is not None and history.code:
+            entries[HISTORY_ADDRESS] = history._replace(nonce=0, code=b"", storage={})
+            self.leave_out(["the history contract of EIP-2935 (it is built in)"])
+        well_known = {}
+        for text, contract in self.fields["well_known"].items():
+            entry = entries.get(read_address(text))
+            if entry is None:
+                well_known[text] = contract
+            elif entry.code == read_data(contract["code"]):
+                well_known[text] = write_well_known(contract, entries.pop(read_address(text)))
+            elif not (entry.code or entry.nonce or entry.storage):
+                well_known[text] = {
+                    **contract,
+                    "balance": hex(entries.pop(read_address(text)).balance),
+                }
+        self.fields["well_known"] = well_known
+        self.fields["alloc"] = {
+            data(name): write_account(entry) for name, entry in entries.items()
+        }
+
+    def take_alloc(self, alloc: Fields) -> None:
+        """The same for an object of accounts as Ethereum's nodes write them. Private keys are left behind."""
+        entries: dict[Recipient, GenesisEntry] = {}
+        others: dict[str, None] = {}
+        for text in alloc.members:
+            if text.lower() == "comment":
+                continue
+            recipient = alloc.key(text, read_address)
+            if recipient in entries:
+                raise alloc.error(text, "this account appears twice")
+            account = in_lower_case(alloc.inner(text))
+            others |= dict.fromkeys(account.members)
+            account.members.pop("shard_key", None)
+            entries[recipient] = read_account(account, ShardKey(0))
+        known = ("balance", "nonce", "code", "storage", "comment")
+        self.leave_out(f"{name} of accounts" for name in others if name not in known)
+        self.take_accounts(entries)
+
+    def report(self, source: str) -> list[str]:
+        """What the user should know, in a few lines."""
+        fields, rest = self.fields, len(self._left_out) - _NAMES_MAX
+        chosen = [
+            f"{fields['shard_count']} shards",
+            *self.chosen,
+            f"{len(fields['well_known'])} well-known contracts",
+        ]
+        left_out = [*self._left_out[:_NAMES_MAX], *([f"{rest:,} more"] if rest > 0 else ())]
+        lines = {
+            "taken": self.taken,
+            "chosen": chosen,
+            "changed": self.changed,
+            "doesn't apply": left_out,
+        }
+        return [
+            f"Read {source}:",
+            *(f"  {label:15}{'; '.join(words)}" for label, words in lines.items() if words),
+        ]
+
+
+def in_lower_case(fields: Fields) -> Fields:
+    """geth and Besu read the names of fields in any case. Raises InvalidInput."""
+    members = {}
+    for name, value in fields.members.items():
+        if name.lower() in members:
+            raise fields.error(name, "this field appears twice")
+        members[name.lower()] = value
+    return Fields(members, fields.path)
+
+
+def gas_limit_max(fork: Fork) -> int:
+    """The most gas that a shard's block can have."""
+    return OSAKA_BLOCK_GAS_MAX if fork == "osaka" else BLOCK_GAS_MAX
+
+
+def lowered_gas(wanted: int, limit: int) -> str:
+    """Words for a gas limit that is lowered."""
+    return f"the gas limit is lowered from {wanted:,} to {limit:,}, the most that a shard can have"

@@ -1,0 +1,221 @@
+"""The values of genesis files, as people and other nodes write them. All functions raise InvalidInput.
+
+Unlike in JSON-RPC, a number may be decimal, have leading zeros or be a JSON number, and hexadecimal data needs no
+`0x`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Collection
+from decimal import Decimal
+from difflib import get_close_matches
+from typing import Any, Final, TypeVar
+
+from quarkparsec.crypto.checksum import is_mistyped
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import RECIPIENT_BYTES, Recipient
+
+T = TypeVar("T")
+Word = TypeVar("Word", bound=str)
+
+COMMENT: Final = "comment"
+"""Any object with fields may have this one, too."""
+
+_DIGITS_MAX: Final = 160
+"""Of a number, with its leading zeros. 2^256 has 78."""
+
+_SHOWN_MAX: Final = 80
+"""Characters of a bad value that an error repeats."""
+
+_NUMBER: Final = re.compile(r"0[xX]([0-9a-fA-F]*)|([0-9]+)", re.ASCII)
+_HEXADECIMAL: Final = re.compile(r"(?:0[xX])?([0-9a-fA-F]*)", re.ASCII)
+
+_REQUIRED: Final[Any] = object()
+
+
+def load_object(text: bytes) -> dict[str, Any]:
+    """Read a JSON object in UTF-8. Numbers stay exact, and no name may be repeated."""
+    try:
+        found = json.loads(text, object_pairs_hook=_without_repetition, parse_float=Decimal)
+    except (ValueError, ArithmeticError, RecursionError) as error:
+        raise InvalidInput(f"genesis: the file isn't JSON: {error}") from error
+    if not isinstance(found, dict):
+        raise InvalidInput(f"genesis: expected an object, got {shown(found)}")
+    return found
+
+
+def _without_repetition(members: list[tuple[str, object]]) -> dict[str, object]:
+    """JSON readers usually keep the last of two members with one name, without a warning."""
+    found = dict(members)
+    if len(found) < len(members):
+        seen = set()
+        for name, _ in members:
+            if name in seen:
+                raise InvalidInput(f"genesis: {named(name)} appears twice")
+            seen.add(name)
+    return found
+
+
+class Fields:
+    """The members of an object. An error names the path of the bad one."""
+
+    __slots__ = ("members", "path")
+
+    def __init__(self, value: object, path: str = "") -> None:
+        if not isinstance(value, dict):
+            raise InvalidInput(f"genesis: {path}: expected an object, got {shown(value)}")
+        self.members: Final[dict[str, Any]] = value
+        self.path: Final = path
+
+    def get(self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
+        """Read a member. Null counts as missing."""
+        value = self.members.get(name)
+        if value is None:
+            if default is _REQUIRED:
+                raise self.error(name, "this field is missing")
+            return default
+        try:
+            return read(value)
+        except InvalidInput as error:
+            raise self.error(name, error) from error
+
+    def key(self, name: str, read: Callable[[Any], T]) -> T:
+        """Read the name of a member, such as an address."""
+        try:
+            return read(name)
+        except InvalidInput as error:
+            raise self.error(name, error) from error
+
+    def inner(self, name: str) -> Fields:
+        """A member that is an object. A missing one is empty."""
+        value = self.members.get(name)
+        return Fields({} if value is None else value, self._path_of(name))
+
+    def only(self, names: Collection[str]) -> Fields:
+        """Refuse all other members."""
+        for name in self.members:
+            if name not in names and name != COMMENT:
+                close = get_close_matches(name[:_SHOWN_MAX].lower(), list(names), 1)
+                guess = f"did you mean {close[0]}? There" if close else "there"
+                raise self.error(name, f"unknown field; {guess} are {', '.join(names)}")
+        return self
+
+    def error(self, name: str, words: object) -> InvalidInput:
+        """The error for a member."""
+        return InvalidInput(f"genesis: {self._path_of(name)}: {words}")
+
+    def _path_of(self, name: str) -> str:
+        return f"{self.path}.{named(name)}" if self.path else named(name)
+
+
+def read_number(value: object, bits: int = 256) -> int:
+    """A whole number below 2^bits."""
+    number = -1
+    if isinstance(value, str):
+        if len(value) <= _DIGITS_MAX and (found := _NUMBER.fullmatch(value.strip())):
+            number = int(found[2]) if found[2] else int(found[1] or "0", 16)
+    elif type(value) is int:
+        number = value
+    elif (
+        isinstance(value, Decimal) and abs(value.adjusted()) < _DIGITS_MAX and int(value) == value
+    ):
+        number = int(value)
+    if number < 0:
+        raise InvalidInput(
+            f'expected a whole number such as 31, "31" or "0x1f", got {shown(value)}'
+        )
+    if number >> bits:
+        raise InvalidInput(f"{shown(value)} has more than {bits} bits")
+    return number
+
+
+def number_of(bits: int) -> Callable[[object], int]:
+    """The reader of numbers below 2^bits."""
+    return lambda value: read_number(value, bits)
+
+
+def read_data(value: object) -> bytes:
+    """Bytes in hexadecimal."""
+    digits = _digits(value)
+    if digits is None or len(digits) % 2:
+        raise InvalidInput(f"expected an even number of hexadecimal digits, got {shown(value)}")
+    return bytes.fromhex(digits)
+
+
+def read_word(value: object) -> int:
+    """A slot or its value. A text is hexadecimal even without `0x`, as for geth."""
+    if not isinstance(value, str):
+        return read_number(value)
+    digits = _digits(value)
+    if digits is None or len(digits) > 64:
+        raise InvalidInput(f"expected up to 64 hexadecimal digits, got {shown(value)}")
+    return int(digits or "0", 16)
+
+
+def read_address(value: object) -> Recipient:
+    """An address of 20 bytes, in any case."""
+    digits = _digits(value)
+    if digits is None or len(digits) != 2 * RECIPIENT_BYTES:
+        raise InvalidInput(f"expected an address of 40 hexadecimal digits, got {shown(value)}")
+    return Recipient(bytes.fromhex(digits))
+
+
+def read_checked_address(text: str) -> Recipient:
+    """An address that somebody has typed. In mixed case, it must have the right checksum (EIP-55)."""
+    recipient = read_address(text)
+    if is_mistyped(text.strip()[-2 * RECIPIENT_BYTES :]):
+        raise InvalidInput(f"{text} has a wrong checksum (EIP-55), so it is probably mistyped")
+    return recipient
+
+
+def read_flag(value: object) -> bool:
+    """True or false."""
+    if not isinstance(value, bool):
+        raise InvalidInput(f"expected true or false, got {shown(value)}")
+    return value
+
+
+def read_text(value: object) -> str:
+    """Any text."""
+    if not isinstance(value, str):
+        raise InvalidInput(f"expected a text, got {shown(value)}")
+    return value
+
+
+def read_list(value: object) -> list[Any]:
+    """A list of anything."""
+    if not isinstance(value, list):
+        raise InvalidInput(f"expected a list, got {shown(value)}")
+    return value
+
+
+def one_of(choices: Collection[Word]) -> Callable[[object], Word]:
+    """The reader of one of these words, in any case."""
+
+    def read(value: object) -> Word:
+        for choice in choices:
+            if isinstance(value, str) and value.lower() == choice:
+                return choice
+        raise InvalidInput(f"expected one of {', '.join(choices)}, got {shown(value)}")
+
+    return read
+
+
+def shown(value: object) -> str:
+    """A value for an error: short, and without control characters."""
+    if isinstance(value, dict | list):
+        return "an object" if isinstance(value, dict) else "a list"
+    text = str(value) if isinstance(value, Decimal) else json.dumps(value)
+    return text if len(text) <= _SHOWN_MAX else f"{text[:_SHOWN_MAX]}…"
+
+
+def named(name: str) -> str:
+    """The same for the name of a member."""
+    return name if len(name) <= _SHOWN_MAX and name.isprintable() else shown(name)
+
+
+def _digits(value: object) -> str | None:
+    found = _HEXADECIMAL.fullmatch(value.strip()) if isinstance(value, str) else None
+    return found[1] if found else None

@@ -1,0 +1,164 @@
+"""How a root block is stored. A true block is compressed, and refers to earlier rows for what it only repeats.
+
+    0xc0 …      the block's own encoding: block 0, and those before the first true block
+    0 ‖ body    an empty block; in place of its summaries, the number of its *base*, the last block of any shard
+    1 ‖ body    any other true block
+    2 ‖ body    a *landmark*, which pruning keeps
+
+A body is the block's encoding, deflated. So an empty block has the same size at any number of shards. Unless the
+block is a landmark, rules with allow-lists are replaced by the number of the block that they begin with.
+
+Landmarks are the blocks that say more than what happened in them: those that create contracts (`directory`), split
+the shards, or are the first or the last with some rules. They refer to no other row.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Final
+
+from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, RootBlock, ShardSummary
+from quarkparsec.chain.header import EMPTY_REQUESTS_HASH
+from quarkparsec.codec import rlp
+from quarkparsec.crypto.keccak import EMPTY_OMMERS_HASH, EMPTY_TRIE_ROOT
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.types import Epoch
+
+EMPTY: Final = b"\0"
+_BUSY: Final = b"\1"
+_LANDMARK: Final = b"\2"
+
+_SUMMARIES: Final = 6
+_RULES: Final = 7
+_NUMBER: Final = 8
+"""The positions of two fields in a block, and of one in a header."""
+
+_HEADER_BYTES_MAX: Final = 1_024
+"""A header, with the prefix of the block's list."""
+
+_DICTIONARY: Final = b"\xa0".join((b"", EMPTY_OMMERS_HASH, EMPTY_REQUESTS_HASH, EMPTY_TRIE_ROOT))
+"""What all headers have in common. It is part of the data format."""
+
+_DEFLATE: Final = -15
+_FASTEST: Final = 1
+
+ReadRow = Callable[[int], bytes | None]
+"""The row of a block."""
+
+
+def encode_row(block: RootBlock) -> bytes:
+    """The row of a block."""
+    if block.rules is None:
+        return block.encode()
+    if _is_landmark(block):
+        return _pack(_LANDMARK, block.encode())
+    fields = rlp.split_list(block.encode())
+    if block.rules.senders or block.rules.deployers:
+        fields[_RULES] = rlp.encode_scalar(block.rules.since)
+    if block.participants or any(each.sweep != SWEPT for each in block.summaries):
+        return _pack(_BUSY, rlp.encode_sequence(fields))
+    fields[_SUMMARIES] = rlp.encode_scalar(max(number_in(each.header) for each in block.summaries))
+    return _pack(EMPTY, rlp.encode_sequence(fields))
+
+
+def decode_row(row: bytes, read: ReadRow) -> RootBlock:
+    """The block in a row. Raises InvalidInput, also if a row that it refers to is missing."""
+    if row[:1] not in (EMPTY, _BUSY):
+        return RootBlock.decode(unpack(row))
+    fields = _fields(row)
+    if row[:1] == EMPTY:
+        fields[_SUMMARIES] = _carried_over(_referred(fields[_SUMMARIES], read))
+    if len(fields) > _RULES and fields[_RULES][0] < 0xC0:
+        fields[_RULES] = _rules_in(_referred(fields[_RULES], read))
+    return RootBlock.decode(rlp.encode_sequence(fields))
+
+
+def header_in(row: bytes) -> bytes:
+    """Only the encoded header, which is much faster. Raises InvalidInput."""
+    start = unpack(row, _HEADER_BYTES_MAX)
+    at = rlp.list_payload_offset(start) if start and start[0] >= 0xC0 else 0
+    if (
+        not at or start[at : at + 1] != b"\xf9"
+    ):  # with its bloom, a header always has such a length
+        raise InvalidInput("a root block begins with its header")
+    return start[at : at + 3 + int.from_bytes(start[at + 1 : at + 3], "big")]
+
+
+def number_in(header: bytes) -> Epoch:
+    """The number in an encoded header. Raises InvalidInput."""
+    fields = rlp.split_list(header)
+    if len(fields) <= _NUMBER:
+        raise InvalidInput("a header has 21 fields")
+    return Epoch(rlp.scalar(rlp.decode(fields[_NUMBER]), bits=64))
+
+
+def base_of(row: bytes) -> Epoch | None:
+    """The block whose summaries an empty one repeats; None for any other. Raises InvalidInput."""
+    return (
+        Epoch(rlp.scalar(rlp.decode(_fields(row)[_SUMMARIES]), bits=64))
+        if row[:1] == EMPTY
+        else None
+    )
+
+
+def is_landmark(row: bytes) -> bool:
+    """Whether a row outlasts pruning. Raises InvalidInput."""
+    if row[:1] in (EMPTY, _BUSY, _LANDMARK):
+        return row[:1] == _LANDMARK
+    return _is_landmark(RootBlock.decode(row))
+
+
+def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
+    """The body of a row, or its beginning. Raises InvalidInput."""
+    if row[:1] not in (EMPTY, _BUSY, _LANDMARK):
+        return row
+    try:
+        return zlib.decompressobj(_DEFLATE, _DICTIONARY).decompress(row[1:], bytes_max)
+    except zlib.error as error:
+        raise InvalidInput(f"a root block can't be inflated: {error}") from error
+
+
+def _pack(kind: bytes, body: bytes) -> bytes:
+    deflater = zlib.compressobj(_FASTEST, wbits=_DEFLATE, zdict=_DICTIONARY)
+    return kind + deflater.compress(body) + deflater.flush()
+
+
+def _is_landmark(block: RootBlock) -> bool:
+    rules = block.rules
+    if rules is not None and (rules.since == block.number or block.next_rules != rules):
+        return True
+    return not block.number or any(
+        each.created or each.sweep == SWEEP_BEGINS for each in block.summaries
+    )
+
+
+def _fields(row: bytes) -> list[bytes]:
+    fields = rlp.split_list(unpack(row))
+    if len(fields) <= _SUMMARIES:
+        raise InvalidInput("a root block has too few fields")
+    return fields
+
+
+def _referred(field: bytes, read: ReadRow) -> bytes:
+    number = rlp.scalar(rlp.decode(field), bits=64)
+    row = read(number)
+    if row is None:
+        raise InvalidInput(f"it refers to root block {number}, which is missing")
+    return row
+
+
+@lru_cache(maxsize=4)
+def _carried_over(base: bytes) -> bytes:
+    """The summaries of the empty blocks after a base. Cached, because there are many."""
+    items = rlp.decode_list(_fields(base)[_SUMMARIES])
+    return rlp.encode_sequence(
+        [ShardSummary.from_item(each).carried_over().encode() for each in items]
+    )
+
+
+@lru_cache(maxsize=4)
+def _rules_in(landmark: bytes) -> bytes:
+    return b"".join(_fields(landmark)[_RULES : _RULES + 1])

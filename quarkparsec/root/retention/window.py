@@ -1,0 +1,84 @@
+"""How much history a cluster keeps, and which block that makes the first one."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import InvalidInput
+from quarkparsec.root.store import RootStore, kept_batch
+from quarkparsec.store import Batch, Reader
+from quarkparsec.types import Epoch
+
+KEPT_BLOCKS_MIN: Final = 32
+"""Fee suggestions read twenty blocks, and a wallet needs a moment to fetch its receipt."""
+
+_UNITS_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400, "w": 7 * 86_400, "y": 365 * 86_400}
+_WINDOW: Final = re.compile(r"([0-9]{1,12}|[0-9]{1,3}(?:[,_][0-9]{3}){1,3})([smhdwy]?)")
+
+
+class Retention(NamedTuple):
+    """A block is kept if it is among the last `blocks`, or at most `seconds` older than the head."""
+
+    blocks: int
+    seconds: int = 0
+
+    def first_kept(self, chain: RootStore, head: RootBlock) -> Epoch:
+        """The first block to keep once `head`, which `chain` doesn't have yet, is committed. It never goes back."""
+        first, latest = chain.first_kept(), head.number - self.blocks + 1
+        if not self.seconds or latest <= first:
+            return Epoch(max(first, latest))
+
+        def is_young(number: int) -> bool:
+            return (
+                number >= latest
+                or chain.header(number).timestamp >= head.header.timestamp - self.seconds
+            )
+
+        step = 1  # usually the answer is near, so this gallops before it bisects
+        while not is_young(first + step - 1):
+            step *= 2
+        return Epoch(
+            first + bisect_left(range(first, first + step), True, lo=step // 2, key=is_young)
+        )
+
+
+class Window:
+    """Moves the first kept block along with the head."""
+
+    def __init__(self, genesis: Genesis, reader: Reader, retention: Retention | None) -> None:
+        """A development chain keeps everything, because it may go back to any block."""
+        self._chain: Final = RootStore(reader)
+        self._retention: Final = None if genesis.development else retention
+        self._first_block: Final = genesis.first_block
+
+    def batch(self, head: RootBlock, *, is_whole: bool) -> Batch:
+        """What to write with a new head. `is_whole`: no shard is away.
+
+        One that is may have to be repaired from a backup and all blocks since, so the window waits for it. It also
+        waits for true blocks: older releases know nothing of pruning.
+        """
+        if self._retention is None or head.rules is None or not is_whole:
+            return {}
+        first = self._retention.first_kept(self._chain, head)
+        has_moved = first > max(self._chain.first_kept(), self._first_block + 1)
+        return kept_batch(first) if has_moved else {}
+
+
+def parse_retention(text: str) -> Retention | None:
+    """Read a number of blocks, a time such as `30d`, or `all`, which gives None. Raises InvalidInput."""
+    if text.lower() == "all":
+        return None
+    found = _WINDOW.fullmatch(text)
+    count = int(found[1].replace(",", "")) if found else 0
+    if found and found[2] and count:
+        return Retention(KEPT_BLOCKS_MIN, count * _UNITS_S[found[2]])
+    if not found or found[2] or count < KEPT_BLOCKS_MIN:
+        raise InvalidInput(
+            f"keep_blocks is {text[:40]!r}, but must be a number of at least {KEPT_BLOCKS_MIN} blocks, "
+            "a time such as 90m, 12h, 30d, 8w or 1y, or all"
+        )
+    return Retention(count)

@@ -1,0 +1,212 @@
+"""Genesis files as people have them: of other nodes, and from other editors."""
+
+import gzip
+import json
+
+import pytest
+
+from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.genesis.importing import import_genesis
+from quarkparsec.errors import InvalidInput
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from tests.chain.genesis_text import (
+    ANSWERS,
+    BESU,
+    CONTRACT,
+    OPERATOR,
+    USER,
+    WELL_KNOWN,
+    fields,
+    text,
+)
+
+ETHER = 10**18
+ACCOUNTS = {
+    OPERATOR: (0, 1_000 * ETHER, b"", {}),
+    USER: (2, ETHER, b"", {}),
+    ANSWERS: (0, 0, bytes.fromhex("5f545f5260205ff3"), {bytes(32): 42}),
+}
+GETH = {
+    "config": {
+        "chainId": 1337,
+        "londonBlock": 0,
+        "cancunTime": 0,
+        "pragueTime": 0,
+        "osakaTime": None,
+        "clique": {},
+    },
+    "gasLimit": "30000000",
+    "extradata": "0x01",
+    "alloc": {
+        OPERATOR[2:].upper(): {"balance": "1000000000000000000000"},
+        USER: {"Balance": "0x00de0b6b3a7640000", "nonce": "0x2"},
+        ANSWERS: {
+            "balance": "0",
+            "code": "0x5f545f5260205ff3",
+            "storage": {"0x00": "0x2a", "0x01": "0x00"},
+        },
+        CONTRACT: {"balance": "0x0"},
+    },
+}
+ANVIL = {
+    "block": {
+        "number": "0x5",
+        "beneficiary": USER,
+        "timestamp": "0x64",
+        "gas_limit": 30_000_000,
+        "basefee": 7,
+    },
+    "accounts": {
+        OPERATOR: {"nonce": 0, "balance": "0x3635c9adc5dea00000", "code": "0x", "storage": {}},
+        USER: {"nonce": 2, "balance": "0xde0b6b3a7640000", "code": "0x", "storage": {}},
+        ANSWERS: {
+            "nonce": 0,
+            "balance": "0x0",
+            "code": "0x5f545f5260205ff3",
+            "storage": {"0x0": "0x2a"},
+        },
+    },
+    "transactions": [{}],
+}
+
+
+def imported(file, **files):
+    saved = file if isinstance(file, bytes) else json.dumps(file).encode()
+    result = import_genesis(saved, fields(), None, files.get)
+    return parse_genesis(result.text), "\n".join(result.report)
+
+
+def accounts(genesis):
+    return {f"0x{name.hex()}": tuple(entry[1:]) for name, entry in genesis.alloc.entries.items()}
+
+
+def test_a_file_of_geth():
+    genesis, said = imported(GETH)
+    assert accounts(genesis) == ACCOUNTS
+    assert (genesis.chain_id, genesis.fork, genesis.gas_limit) == (1337, "prague", 30_000_000)
+    assert (genesis.base_fee, genesis.extra_data) == (10**9, b"\1")
+    assert "doesn't apply  clique" in said
+
+
+@pytest.mark.parametrize("file", [BESU, {"genesis": BESU, "blockchain": {"nodes": {}}}])
+def test_a_file_of_besu(file):
+    genesis, said = imported(file)
+    assert accounts(genesis) == ACCOUNTS
+    assert (genesis.chain_id, genesis.fork, genesis.base_fee) == (3_151_908, "cancun", 0)
+    assert (genesis.gas_limit, genesis.permissions.code_size_limit) == (100_000_000, 98_304)
+    assert "qbft; difficulty; extraData; privatekey of accounts" in said
+    assert "the gas limit is lowered from 9,007,199,254,740,991 to 100,000,000" in said
+    assert b"ac09" not in import_genesis(json.dumps(file).encode(), fields()).text
+
+
+@pytest.mark.parametrize(
+    "pack", [bytes, gzip.compress, lambda dump: b'"0x%b"\n' % gzip.compress(dump).hex().encode()]
+)
+def test_a_dump_of_anvil(pack):
+    genesis, said = imported(pack(json.dumps(ANVIL).encode()))
+    assert accounts(genesis) == ACCOUNTS
+    assert (genesis.chain_id, genesis.timestamp, genesis.base_fee) == (31_337, 100, 7)
+    assert "doesn't apply  transactions" in said
+
+
+def test_a_configuration_of_pyquarkchain():
+    first = {f"{USER[2:]}00000001": {"QKC": 5, "QI": 9}, f"{OPERATOR[2:]}00000000": 1}
+    contract = {"balances": {"QKC": 2}, "code": "0x00", "storage": {"0x01": "0x02"}}
+    second = {f"{USER[2:]}00010000": {"QKC": 6}, f"{CONTRACT[2:]}00010000": contract}
+    chains = [
+        {"SHARD_SIZE": 2, "GENESIS": {"ALLOC": first, "GAS_LIMIT": 12_000_000}},
+        {"SHARD_SIZE": 1, "GENESIS": {"ALLOC": second}},
+    ]
+    file = {"GENESIS_DIR": "data", "QUARKCHAIN": {"NETWORK_ID": 252, "CHAINS": chains}}
+    listed = json.dumps([{"address": f"{ANSWERS[2:]}00000000", "key": "00"}]).encode()
+    genesis, said = imported(file, **{"data/alloc/0.json": listed, "data/loadtest.json": listed})
+    assert accounts(genesis) == {
+        USER: (0, 11, b"", {}),
+        OPERATOR: (0, 1, b"", {}),
+        CONTRACT: (1, 2, b"\0", {(1).to_bytes(32): 2}),
+        ANSWERS: (0, 4 * 10**24, b"", {}),
+    }
+    assert (genesis.chain_id, genesis.shard_count, genesis.gas_limit) == (252, 4, 12_000_000)
+    assert "balances in QI" in said
+    with pytest.raises(InvalidInput, match="GENESIS_DIR: data has neither"):
+        imported(file)
+
+
+@pytest.mark.parametrize(
+    ("account", "well_known", "in_alloc"),
+    [
+        ({"balance": 3}, (1, 3, b"\x5b", {}), False),
+        (
+            {"code": "0x5b", "nonce": 4, "storage": {"0x0": "0x1"}},
+            (4, 0, b"\x5b", {bytes(32): 1}),
+            False,
+        ),
+        ({"code": "0x00"}, None, True),
+    ],
+)
+def test_the_files_own_state_wins_at_a_well_known_address(account, well_known, in_alloc):
+    system = {HISTORY_ADDRESS.hex(): {"code": "0x33", "nonce": 1}}
+    genesis, _ = imported(GETH | {"alloc": {WELL_KNOWN: account, **system}})
+    entry = genesis.well_known.get(bytes.fromhex(WELL_KNOWN[2:]))
+    assert (entry and entry[1:], list(accounts(genesis))) == (well_known, [WELL_KNOWN] * in_alloc)
+    assert genesis.supply == account.get("balance", 0)
+
+
+@pytest.mark.parametrize("file", [fields(), GETH, ANVIL], ids=["ours", "geth", "anvil"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+def test_encodings_line_ends_and_comments_change_nothing(file, encoding):
+    saved = "/* ours\n*/" + json.dumps(file, indent=1).replace("\n", " // http://é\r\n")
+    assert imported(saved.encode(encoding))[0].hash == imported(file)[0].hash
+
+
+@pytest.mark.parametrize(
+    "balance",
+    ["1000000000000000000000", '"01000000000000000000000"', "1e21", '"0X03635C9ADC5DEA00000"'],
+)
+def test_our_own_format_takes_numbers_as_people_write_them(balance):
+    clean = text(
+        fork="osaka", alloc={CONTRACT: {"balance": hex(10**21), "storage": {"0x1": "0x2"}}}
+    )
+    alloc = {CONTRACT[2:]: {"balance": "?", "comment": "x", "storage": {"01": "2"}}, USER: {}}
+    loose = text(fork="Osaka", chain_id="20803", comment="y", alloc=alloc).replace(
+        b'"?"', balance.encode()
+    )
+    assert imported(loose)[0].hash == parse_genesis(loose).hash == parse_genesis(clean).hash
+
+
+def test_a_gas_limit_of_our_own_format_is_lowered_too():
+    genesis, said = imported(fields(gas_limit=10**9))
+    assert (genesis.gas_limit, "is lowered" in said) == (10**8, True)
+
+
+@pytest.mark.parametrize(
+    ("file", "words"),
+    [
+        (
+            GETH | {"alloc": {USER: {"balance": "1.5"}}},
+            f"alloc.{USER}.balance: expected a whole number",
+        ),
+        (GETH | {"alloc": {USER: {}, USER[2:]: {}}}, "appears twice"),
+        (GETH | {"config": {"chainId": 2**60}}, "chain_id must be between"),
+        (ANVIL | {"accounts": {USER: []}}, f"accounts.{USER}: expected an object"),
+        ({"engine": {}, "params": {}, "accounts": {}}, "none of these formats"),
+        (fields(config={}), "config: unknown field"),
+        (text().replace(b'"0x64"', b"1e999999999"), "balance: expected a whole number"),
+        (b'{"alloc": {\n"a": 1,}}', "line 2"),
+        (gzip.compress(text())[:-9], "compressed file is damaged"),
+        (b'{"alloc":' * 10**5, "nested too deeply"),
+    ],
+    ids=lambda value: value[-30:] if isinstance(value, str) else "",
+)
+def test_an_error_names_its_cause(file, words):
+    with pytest.raises(InvalidInput, match=words):
+        imported(file)
+
+
+def test_a_user_has_at_most_one_account_in_a_shard():
+    home = {USER: {"balance": 1}}
+    genesis = parse_genesis(text(alloc=home | {f"{USER}00000002": {"balance": 2}}))
+    balances = [genesis.accounts(shard).get(bytes.fromhex(USER[2:])) for shard in range(4)]
+    assert [each and each.balance for each in balances] == [None, 1, 2, None]
+    with pytest.raises(InvalidInput, match="shard 1 can hold only one account"):
+        parse_genesis(text(alloc=home | {f"{USER}00000005": {"balance": 2}}))

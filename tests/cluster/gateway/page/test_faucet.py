@@ -1,0 +1,25 @@
+"""The faucet's rate limiter."""
+
+import pytest
+
+from cluster.gateway.page.faucet import CLIENT_GIFTS_MAX, PERIOD_MS, GiftLimiter
+from quarkparsec.jsonrpc.rpc_error import RpcError
+
+
+def test_an_address_gets_one_gift_in_a_period():
+    limiter = GiftLimiter()
+    limiter.take(0, b"a", "here")
+    with pytest.raises(RpcError, match="this address has had"):
+        limiter.take(PERIOD_MS - 1, b"a", "elsewhere")
+    limiter.take(PERIOD_MS, b"a", "here")
+
+
+def test_a_client_gets_a_limited_number_and_a_failed_gift_does_not_count():
+    limiter = GiftLimiter()
+    for number in range(CLIENT_GIFTS_MAX):
+        limiter.take(number, bytes([number]), "here")
+    with pytest.raises(RpcError, match="you have asked"):
+        limiter.take(99, b"new", "here")
+    limiter.undo()
+    limiter.take(99, b"new", "here")
+    limiter.take(99, b"other", "elsewhere")

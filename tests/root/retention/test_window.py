@@ -1,0 +1,57 @@
+"""Which block is the first one kept."""
+
+import pytest
+
+from quarkparsec.errors import InvalidInput
+from quarkparsec.root.retention.window import Retention, Window, parse_retention
+from quarkparsec.root.store import kept_batch
+from tests.root.idle_chain import IdleChain
+
+
+@pytest.mark.parametrize(
+    ("text", "retention"),
+    [
+        ("all", None),
+        ("100,000", (100_000, 0)),
+        ("32", (32, 0)),
+        ("30d", (32, 2_592_000)),
+        ("90m", (32, 5_400)),
+    ],
+)
+def test_a_window_is_a_number_or_a_time(text, retention):
+    assert parse_retention(text) == retention
+
+
+@pytest.mark.parametrize(
+    "text", ["", "0", "31", "0d", "-40", "30 days", "1.5h", "6M", "1,00", "４０"]
+)
+def test_anything_else_is_refused(text):
+    with pytest.raises(InvalidInput, match="such as 90m"):
+        parse_retention(text)
+
+
+@pytest.mark.parametrize("kept_before", [0, 2, 49, 50, 51, 70])
+@pytest.mark.parametrize(
+    ("retention", "first"),
+    [
+        ((50, 0), 51),
+        ((32, 100), 50),
+        ((32, 101), 50),
+        ((32, 1), 69),
+        ((32, 999), 0),
+        ((500, 0), 0),
+    ],
+)
+def test_the_first_kept_block_follows_the_head_and_never_goes_back(retention, first, kept_before):
+    made = IdleChain(99)
+    made.store.write(kept_batch(kept_before), sync=False)
+    assert Retention(*retention).first_kept(made.chain, made.following()) == max(
+        first, kept_before
+    )
+
+
+def test_the_window_waits_for_a_shard_that_is_away():
+    made = IdleChain(99)
+    window = Window(made.genesis, made.store, Retention(50))
+    assert window.batch(made.following(), is_whole=False) == {}
+    assert window.batch(made.following(), is_whole=True) == kept_batch(51)
