@@ -8,7 +8,7 @@ A power cut leaves a prefix of the batches: all up to the last synced one, and p
 
 from __future__ import annotations
 
-from bisect import bisect_left, insort
+from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable, Iterator, Mapping
 from heapq import merge
 from itertools import islice
@@ -56,9 +56,12 @@ class MemoryStore:
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         index = bisect_left(self._keys, start)
-        while index < len(self._keys) and self._keys[index] < stop:
-            yield self._keys[index], self._values[self._keys[index]]
-            index += 1
+        while index < len(self._keys) and (key := self._keys[index]) < stop:
+            yield key, self._values[key]
+            has_moved = (
+                index >= len(self._keys) or self._keys[index] is not key
+            )  # by a write meanwhile
+            index = bisect_right(self._keys, key) if has_moved else index + 1
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
         if not self._values:  # inserting a genesis state key by key would take quadratic time

@@ -64,3 +64,11 @@ def test_a_store_can_start_with_contents() -> None:
 def test_the_end_of_a_prefix_skips_trailing_ff_bytes() -> None:
     assert prefix_stop(b"a") == b"b"
     assert prefix_stop(b"a\xff\xff") == b"b"
+
+
+def test_a_scan_keeps_its_place_while_other_rows_are_written():
+    store, seen = MemoryStore({b"b1": b"", b"b2": b"", b"b3": b""}), []
+    for key, _ in store.scan(b"b", b"c"):
+        seen.append(key)
+        store.write({b"a" + key: b"", b"a" + key + b"+": b""}, sync=False)
+    assert seen == [b"b1", b"b2", b"b3"]
