@@ -10,6 +10,7 @@
     │   ├── DiskFull         the disk has no room; work resumes when it has
     │   └── Elsewhere        the shard has been split or moved: ask again where it is now
     └── Corrupt              the disk or a peer contradicts itself: the shard stops and serves nothing
+        ├── InvalidBlock     a block doesn't follow from the state before it
         └── Damaged          the disk has other bytes than were written: only a copy from elsewhere helps
 
     InvariantBroken          a bug of ours; none of the errors above may hide it
@@ -20,12 +21,16 @@ InvariantBroken stops, because it can't know what is true.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from msgspec import MsgspecError
 
 MALFORMED: Final = (MsgspecError, UnicodeDecodeError, RecursionError)
 """What msgspec raises for malformed bytes: also if a text isn't UTF-8, or values are nested too deeply."""
+
+ReportFinding = Callable[[str], None]
+"""Takes what a check has found wrong, in words."""
 
 
 class QuarkparsecError(Exception):
@@ -66,6 +71,10 @@ class Elsewhere(Unavailable):
 
 class Corrupt(QuarkparsecError):
     """Stored or received data contradicts itself."""
+
+
+class InvalidBlock(Corrupt):
+    """A block breaks a rule, or its execution gives another block."""
 
 
 class Damaged(Corrupt):

@@ -352,3 +352,17 @@ EMPTY_BLOCKS_MIN: Final = 3
 
 EMPTY_BLOCKS_AT_ONCE: Final = 1_000
 """The master makes so many before it answers others."""
+
+# --- a network of clusters
+
+BATCH_BLOCKS_MAX: Final = 256
+"""Root blocks that a producer signs at once for a follower. Reading them takes 30 ms."""
+
+BATCH_UNSIGNED_MAX: Final = 2_048
+"""Root blocks of one batch. A follower's signatures can be further apart, if it has crashed within a batch."""
+
+SUCCESSIONS_AT_ONCE: Final = 16
+"""Blocks that change the producer or the owner, in one answer."""
+
+STATE_PAGE_ROWS: Final = 4_096
+"""Rows of a shard's state in one answer for snap sync. Reading them takes 0.1 s."""

@@ -5,11 +5,11 @@ them is computed again: hashes, roots, sums, and on request every block since ge
 
     root_chain   root blocks follow from one another and from what their shards reported
     bodies       the body of a shard block fits its header
-    legs         the shards' blocks agree about transactions between shards
+    legs         the shards' blocks agree about transactions between shards, and say what each has gained
     tables       a shard's flat tables fit its state root and its part of the supply
     replaying    a shard's blocks give the same headers when they are run again from genesis
-    loans        what shards lent each other was true, and came back as the transactions had changed it
     money        balances and pending fees are the supply; a shard gains what its legs say
     auditor      all of these, for a range of epochs
     restoring    a lost shard database is made again, and checked in the same ways
+    accusations  the evidence against a producer is checked on this node's own state
 """

@@ -34,23 +34,22 @@ from typing import Final, NamedTuple
 
 from quarkparsec.audit.bodies import BodyAudit, check_fees, check_list_roots, read_block
 from quarkparsec.audit.catching_up import catch_up
-from quarkparsec.audit.findings import Findings, ReportFinding
+from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.audit.money import Money, MoneyAudit
 from quarkparsec.audit.replaying import ClusterReplay
 from quarkparsec.audit.root_chain import (
     check_root_chain,
     fees_allowed,
-    fees_credited,
-    is_successor,
 )
 from quarkparsec.audit.tables import TableAudit, is_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, PrunedHistory
+from quarkparsec.errors import Corrupt, PrunedHistory, ReportFinding
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.block_rows import EMPTY
 from quarkparsec.root.blocks import undivided
+from quarkparsec.root.network.successor import fees_credited, is_successor
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place

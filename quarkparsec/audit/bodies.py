@@ -11,8 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Set
 from typing import Final
 
-from quarkparsec.audit.findings import ReportFinding
-from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
+from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary, extra_data_of
 from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.impersonation import impersonated_in
@@ -20,7 +19,7 @@ from quarkparsec.chain.log import EMPTY_BLOOM, union
 from quarkparsec.chain.receipt import Receipt, in_one_block
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import decode_transaction
-from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.errors import Corrupt, Rejected, ReportFinding
 from quarkparsec.migration.blocks import current_legs
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
@@ -89,7 +88,8 @@ class BodyAudit:
             self._report("the block has other rules than its root block")
         if block.fees not in fees:
             self._report(f"the coinbase was credited {block.fees}, but {max(fees)} was due")
-        if self._header.extra_data != block.legs.commitment(block.sweep, block.rules):
+        due = extra_data_of(block.entries, block.legs, block.fees, block.sweep, block.rules)
+        if self._header.extra_data != due:
             self._report("the legs, the sweep or the rules in the body don't fit the header")
         if block.legs.original and block.legs != current_legs(block.legs.original):
             self._report("the legs aren't those that the block had before the migration")

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.audit.replaying import replay_block
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import ReportFinding
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import block_batch

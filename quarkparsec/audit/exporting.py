@@ -138,7 +138,8 @@ class Export:
         fields = {
             name: value
             for name, value in template.items()
-            if name not in ("alloc", "development", *USUAL_PERMISSIONS._fields)
+            if name
+            not in ("alloc", "development", "producer", "owner", *USUAL_PERMISSIONS._fields)
         }
         fields |= {
             "fork": rules.fork,

@@ -6,20 +6,16 @@ read (Corrupt, InvalidInput) are a finding like any other: the audit reports wha
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Literal, NamedTuple
 
-from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
+from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory, ReportFinding
 from quarkparsec.types import Epoch, ShardId
 
 AUDIT_FINDINGS_MAX: Final = 1_000
 """Findings that an audit lists. One flipped byte early in a chain can contradict every later block."""
 
 Check = Literal["root chain", "block", "legs", "state", "supply", "replay"]
-
-ReportFinding = Callable[[str], None]
-"""Records what is wrong at one place, in words."""
 
 
 class Finding(NamedTuple):

@@ -1,7 +1,8 @@
 """Runs the blocks of all shards again, from the first block along the root chain: each must reproduce its header.
 
 Everything that a block depends on comes from the root chain. Each state is built in a store of its own, so only the
-bodies are taken from the shard's database. On the way, `loans` checks what the shards have lent to each other.
+bodies are taken from the shard's database. On the way, `shard.checks.loans` checks what the shards have lent to each
+other.
 
 Where the root chain splits a shard, its replay divides, too: the other half's blocks continue on a copy of the state,
 and both halves are swept as their blocks say.
@@ -16,12 +17,11 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quarkparsec.audit.bodies import read_block
-from quarkparsec.audit.findings import Findings, ReportFinding
-from quarkparsec.audit.loans import Loans
+from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.errors import Corrupt, InvalidInput, ReportFinding
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
@@ -29,6 +29,7 @@ from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import Watch, replay
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import Account
 from quarkparsec.state.first_state import copy_state, first_accounts, first_codes
@@ -109,8 +110,8 @@ class ShardReplay:
         self._shard_id: Final = shard_id
         self._blocks: Final = blocks
         self._store: Final = store
-        self._state: Final = open_shard(store, genesis, shard_id)
-        self.balances = self._state.own_supply()
+        self.state: Final = open_shard(store, genesis, shard_id)
+        self.balances = self.state.own_supply()
         """The sum of all own entries, as of the last root block that was followed."""
 
     def follow(
@@ -122,35 +123,35 @@ class ShardReplay:
         """
         block = read_block(self._blocks, epoch)
         watch = loans.of_shard(self._shard_id, report).watch if loans else None
-        built = replay_block(self._genesis, self._chain, self._state, block, watch)
+        built = replay_block(self._genesis, self._chain, self.state, block, watch)
         if built.summary != summary:
             report("the replayed block has another summary than the root block")
         if built.receipts != self._blocks.receipts(epoch):
             report("the replayed block has other receipts")
         self.balances = Wei(self.balances + self._gained(built.state))
         self._store.write(built.state.batch, sync=False)
-        self._state.commit(built.state)
+        self.state.commit(built.state)
 
     def divide(self, born: Epoch, blocks: BlockStore, store: Store) -> ShardReplay:
         """Follow the split in root block `born`. Returns the replay of the other half, built in the empty `store`."""
-        whole = self._state.place
+        whole = self.state.place
         own, other = whole.halves()
         write_in_pieces(store, self._store.scan(b"", b"\xff"))
         store.write(child_batch(whole, born), sync=False)
         self._store.write(parent_batch(whole), sync=False)
-        self._state.divide(own.shard_count)
-        self.balances = self._state.own_supply()
+        self.state.divide(own.shard_count)
+        self.balances = self.state.own_supply()
         return ShardReplay(self._genesis, self._chain, other.shard_id, blocks, store)
 
     def _gained(self, sealed: SealedState) -> int:
         """How much `sealed` adds to the own balances."""
         return sum(
-            self._own_balance(after) - self._own_balance(self._state.account(recipient))
+            self._own_balance(after) - self._own_balance(self.state.account(recipient))
             for recipient, after in sealed.accounts.items()
         )
 
     def _own_balance(self, account: Account | None) -> int:
-        return account.balance if account is not None and self._state.is_own(account) else 0
+        return account.balance if account is not None and self.state.is_own(account) else 0
 
 
 class ClusterReplay:
@@ -160,7 +161,7 @@ class ClusterReplay:
         self,
         genesis: Genesis,
         chain: RootStore,
-        stores: Mapping[ShardId, Store],
+        stores: Mapping[ShardId, Reader],
         empty_store: Callable[[ShardId], Store],
         findings: Findings,
         epoch: Epoch,
@@ -187,6 +188,11 @@ class ClusterReplay:
             for each, replay in self._replays.items()
         }
 
+    @property
+    def states(self) -> Mapping[ShardId, ShardState]:
+        """The state of each shard whose replay has got that far."""
+        return {each: replay.state for each, replay in self._replays.items() if replay is not None}
+
     def follow(self, root: RootBlock, parent: RootBlock) -> int:
         """Run the blocks of all shards in the epoch of `root`. Returns how many there were."""
         summaries, loans = undivided(root, parent), self._loans(root, parent.shard_count)
@@ -200,8 +206,8 @@ class ClusterReplay:
         """What was lent in an epoch; None if a block can't be read, which its own replay reports."""
         stores = {each: BlockStore(self._stores[each]) for each in root.participants}
         try:
-            blocks = {each: read_block(store, root.number) for each, store in stores.items()}
-            return Loans(blocks, shard_count)
+            legs = {each: read_block(store, root.number).legs for each, store in stores.items()}
+            return Loans(legs, shard_count)
         except (Corrupt, InvalidInput):
             return None
 

@@ -19,10 +19,10 @@ from functools import partial
 from itertools import groupby
 from typing import Final
 
-from quarkparsec.audit.findings import ReportFinding
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.errors import ReportFinding
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.account import Account, plain_user
 from quarkparsec.state.history import table_as_of

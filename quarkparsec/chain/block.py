@@ -21,6 +21,7 @@ A root block also has its rules, and the changes of rules that are still to come
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, NamedTuple
@@ -86,7 +87,7 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
             _bytes(raw),
             Recipient(_bytes(sender, RECIPIENT_BYTES)),
             ShardKey(rlp.scalar(frame_key, bits=32)),
-            Gas(rlp.scalar(abandoned_gas)),
+            Gas(rlp.scalar(abandoned_gas, bits=64)),
         )
 
 
@@ -136,14 +137,12 @@ class ShardBlock:
 
     def encode(self) -> bytes:
         """rlp([header, [entry …], legs, fees, sweep]), and the rules if it has any."""
-        return rlp.wrap_list(
-            self.header.encode()
-            + rlp.encode_sequence([entry.encode() for entry in self.entries])
-            + self.legs.encode()
-            + rlp.encode_scalar(self.fees)
-            + rlp.encode_bytes(self.sweep)
-            + encode_rules(self.rules)
-        )
+        return rlp.wrap_list(self.header.encode() + self.body + encode_rules(self.rules))
+
+    @property
+    def body(self) -> bytes:
+        """The four fields between the header and the rules, encoded."""
+        return encode_body(self.entries, self.legs, self.fees, self.sweep)
 
     @classmethod
     def decode(cls, encoded: bytes) -> ShardBlock:
@@ -162,6 +161,30 @@ class ShardBlock:
         if block.in_shard_count < 0:
             raise InvalidInput("a block has more calls and transfers than transactions")
         return block
+
+
+def encode_body(entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: bytes) -> bytes:
+    """The `body` of a shard block."""
+    return (
+        rlp.encode_sequence([entry.encode() for entry in entries])
+        + legs.encode()
+        + rlp.encode_scalar(fees)
+        + rlp.encode_bytes(sweep)
+    )
+
+
+def extra_data_of(
+    entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: bytes, rules: ChainRules | None
+) -> bytes:
+    """The extra data in the header of a shard block with this body."""
+    if rules is None or rules.producer is None:
+        return legs.commitment(sweep, rules)
+    return hash_body(encode_body(entries, legs, fees, sweep), rules)
+
+
+def hash_body(body: bytes, rules: ChainRules) -> Hash32:
+    """The same under a producer. It covers every byte, so whoever passes a block on can't make it invalid."""
+    return keccak(body + rules.encode())
 
 
 class ShardSummary(NamedTuple):

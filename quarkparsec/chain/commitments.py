@@ -21,7 +21,8 @@ blocks, they are the roots of the lists of the participants' roots.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Final, NamedTuple
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
@@ -63,7 +64,13 @@ def root_state_root(
     upcoming: tuple[RuleChange, ...] = (),
 ) -> Hash32:
     """The state root of a root header."""
-    return root_state_trie(summaries, fees_pending, supply, rules, upcoming).root
+    return _state_root(tuple(summaries), fees_pending, supply, rules, upcoming)
+
+
+@lru_cache(maxsize=2)
+def _state_root(summaries: tuple[ShardSummary, ...], *rest: Any) -> Hash32:
+    """Cached, because all empty blocks in a row have the same one."""
+    return root_state_trie(summaries, *rest).root
 
 
 def root_state_trie(

@@ -8,7 +8,8 @@ block.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, fields
 from functools import cached_property
 from hashlib import sha256
 from typing import Final
@@ -121,6 +122,18 @@ class Header:
             parent_beacon_block_root=_hash(item[19]),
             requests_hash=_hash(item[20]),
         )
+
+
+def differences(found: Header, wanted: Header) -> Iterator[str]:
+    """In words, each field in which a header differs from the one that its epoch gives."""
+    for field in fields(Header) if found != wanted else ():
+        have, want = getattr(found, field.name), getattr(wanted, field.name)
+        if have != want:
+            yield f"{field.name} is {_show(have)}, but the epoch gives {_show(want)}"
+
+
+def _show(value: object) -> object:
+    return value.hex() if isinstance(value, bytes) else value
 
 
 def _encode_hash(value: Hash32) -> bytes:

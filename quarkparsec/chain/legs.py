@@ -12,7 +12,7 @@ and 2 have added to rows of other shards. Lane 4: *credits*, money or row credit
 ascending.
 
 A header commits in its extra data to the legs, to how far lane 0 has swept, and to the block's rules. A block with
-none of them leaves that empty.
+none of them leaves that empty. Under a producer, it commits to the whole body (`block`).
 """
 
 from __future__ import annotations

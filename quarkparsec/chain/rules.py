@@ -1,4 +1,4 @@
-"""The rules of a chain that can change at a block: its fork, its limits, its coinbase and its permissions.
+"""The rules of a chain that can change at a block: its fork, limits, coinbase, permissions and producer.
 
 The genesis file gives the first rules. A root block *records* a change, together with the later block from which it
 holds. Every root block lists the changes that are still to come, so the rules of a block follow from its parent
@@ -85,15 +85,23 @@ class ChainRules(NamedTuple):
     code_size_limit: int = CODE_BYTES_MAX
     senders: AllowList = frozenset()
     deployers: AllowList = frozenset()
+    producer: Recipient | None = None
+    """Whose key signs the blocks (`signed`); None if nobody's does."""
+
+    owner: Recipient | None = None
+    """Whose key can appoint another producer."""
+
+    appointment: bytes = b""
+    """The owner's signature, if these rules began with an appointment."""
 
     @property
     def permissions(self) -> Permissions:
-        """The last three, which transactions are checked against."""
+        """What transactions are checked against."""
         return Permissions(self.code_size_limit, self.senders, self.deployers)
 
     def changed(self, change: RuleChange) -> ChainRules:
         """The rules from the block of a change on."""
-        rules = self._replace(since=change.block, **change.values)
+        rules = self._replace(since=change.block, appointment=b"", **change.values)
         if rules.history_since or rules.fork == "cancun":
             return rules
         return rules._replace(history_since=change.block)
@@ -101,6 +109,10 @@ class ChainRules(NamedTuple):
     def made_true(self, block: Epoch) -> ChainRules:
         """The rules of the first true block of a chain that has had these so far."""
         return self.changed(RuleChange(block))
+
+    def appointed(self, block: Epoch, producer: Recipient, signature: bytes) -> ChainRules:
+        """The rules from the block on for which the owner has appointed a producer."""
+        return self.changed(RuleChange(block, producer=producer))._replace(appointment=signature)
 
     def fault(self) -> str:
         """Why no chain can have these rules; "" if one can."""
@@ -118,25 +130,33 @@ class ChainRules(NamedTuple):
             return f"code_size_limit must be between {CODE_BYTES_MAX} and {CODE_SIZE_LIMIT_MAX}"
         if max(len(self.senders), len(self.deployers)) > ALLOWED_MAX:
             return f"senders and deployers may list at most {ALLOWED_MAX} accounts each"
+        if self.owner and not self.producer:
+            return "a chain without a producer can't have an owner"
+        if _NOBODY in (self.producer, self.owner):
+            return "producer and owner must not be the zero address, whose key nobody has"
         return ""
 
     def encode(self) -> bytes:
         """rlp([since, fork, gas limit, transaction gas limit, coinbase, history since]).
 
-        Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow.
+        Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
+        always do, and so do the producer, the owner and the appointment.
         """
         return _encode_rules(self)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
         """Read decoded rules. Raises InvalidInput."""
-        if not isinstance(item, list) or len(item) not in (6, 9):
-            raise InvalidInput("the rules of a block have six or nine fields")
-        change = RuleChange.from_item(item[:5] + item[6:])
-        if len(change.values) != len(item) - 2:
+        if not isinstance(item, list) or len(item) not in (6, 9, 12):
+            raise InvalidInput("the rules of a block have six, nine or twelve fields")
+        change = RuleChange.from_item(item[:5] + item[6:11])
+        appointment = item[11] if len(item) == 12 else b""
+        if None in change[: min(len(item), 10) - 1] or not isinstance(appointment, bytes):
             raise InvalidInput("the rules of a block lack a value")
         history_since = Epoch(rlp.scalar(item[5], bits=64))
-        rules = cls(change.block, history_since=history_since, **change.values)
+        rules = cls(
+            change.block, history_since=history_since, appointment=appointment, **change.values
+        )
         if len(item) == 9 and rules.permissions == USUAL_PERMISSIONS:
             raise InvalidInput("the rules of a block are Ethereum's, and say so")
         return rules
@@ -155,6 +175,8 @@ class RuleChange(NamedTuple):
     code_size_limit: int | None = None
     senders: AllowList | None = None
     deployers: AllowList | None = None
+    producer: Recipient | None = None
+    owner: Recipient | None = None
 
     @property
     def values(self) -> dict[str, Any]:
@@ -165,32 +187,37 @@ class RuleChange(NamedTuple):
     def encode(self) -> bytes:
         """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
 
-        If one of them changes, the code size limit, [sender …] and [deployer …] follow.
+        If one of them changes, the code size limit, [sender …] and [deployer …] follow. If the producer or
+        the owner changes, all five do.
         """
-        rest = b"" if self[5:] == (None, None, None) else _encode_rest(*self[5:])
-        return rlp.wrap_list(_encode_fields(*self[:5]) + rest)
+        keys = _encode_keys(self.producer, self.owner)
+        rest = _encode_rest(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
+        return rlp.wrap_list(_encode_fields(*self[:5]) + rest + keys)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
         """Read a decoded change. Raises InvalidInput."""
-        if not isinstance(item, list) or len(item) not in (5, 8) or item[5:] == [b""] * 3:
-            raise InvalidInput("a change of rules has five or eight fields")
+        if not isinstance(item, list) or len(item) not in (5, 8, 10):
+            raise InvalidInput("a change of rules has five, eight or ten fields")
+        if item[5:] == [b""] * 3 or item[8:] == [b""] * 2:
+            raise InvalidInput("a change of rules ends with fields that say nothing")
         block, name, gas_limit, transaction_gas_limit, coinbase = item[:5]
-        code_size_limit, senders, deployers = item[5:] or [b""] * 3
+        code_size_limit, senders, deployers = item[5:8] or [b""] * 3
+        producer, owner = item[8:] or [b""] * 2
         fork = next((fork for fork in FORKS if fork.encode() == name), None)
         if fork is None and name != b"":
             raise InvalidInput("the rules name an unknown fork")
-        if not isinstance(coinbase, bytes) or len(coinbase) not in (0, RECIPIENT_BYTES):
-            raise InvalidInput("a coinbase has 20 bytes")
         return cls(
             Epoch(rlp.scalar(block, bits=64)),
             fork,
             Gas(rlp.scalar(gas_limit, bits=64)) or None,
             Gas(rlp.scalar(transaction_gas_limit, bits=64)) or None,
-            Recipient(coinbase) or None,
+            _decode_account(coinbase, "a coinbase"),
             rlp.scalar(code_size_limit, bits=64) or None,
             _decode_allowed(senders),
             _decode_allowed(deployers),
+            _decode_account(producer, "a producer"),
+            _decode_account(owner, "an owner"),
         )
 
 
@@ -248,7 +275,10 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _encode_rules(rules: ChainRules) -> bytes:
     """Cached, because allow-lists can be long."""
-    rest = b"" if rules.permissions == USUAL_PERMISSIONS else _encode_rest(*rules.permissions)
+    keys = _encode_keys(rules.producer, rules.owner)
+    is_usual = not keys and rules.permissions == USUAL_PERMISSIONS
+    rest = b"" if is_usual else _encode_rest(*rules.permissions)
+    rest += keys and keys + rlp.encode_bytes(rules.appointment)
     return rlp.wrap_list(
         _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )
@@ -261,6 +291,18 @@ def _encode_rest(
         b"" if each is None else [*sorted(each)] for each in (senders, deployers)
     )
     return rlp.encode_scalar(code_size_limit or 0) + b"".join(map(rlp.encode, lists))
+
+
+def _encode_keys(producer: Recipient | None, owner: Recipient | None) -> bytes:
+    if not (producer or owner):
+        return b""
+    return rlp.encode_bytes(producer or b"") + rlp.encode_bytes(owner or b"")
+
+
+def _decode_account(item: rlp.Item, name: str) -> Recipient | None:
+    if not isinstance(item, bytes) or len(item) not in (0, RECIPIENT_BYTES):
+        raise InvalidInput(f"{name} has 20 bytes")
+    return Recipient(item) or None
 
 
 def _decode_allowed(item: rlp.Item) -> AllowList | None:

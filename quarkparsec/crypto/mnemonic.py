@@ -1,7 +1,6 @@
 """Derives keys from a mnemonic as wallets do: BIP-39 seed, BIP-32 derivation, path m/44'/60'/0'/0/i.
 
-This is only for the well-known test mnemonic of development chains, whose keys are public. The node itself has no
-keys and signs nothing.
+This is only for the well-known test mnemonic of development chains, whose keys are public.
 """
 
 from __future__ import annotations

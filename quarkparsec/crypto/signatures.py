@@ -1,4 +1,4 @@
-"""ECDSA over secp256k1: recovers the signer of a hash, and signs for tools. The node itself signs nothing.
+"""ECDSA over secp256k1: signs a hash or a message, and recovers the signer.
 
 A signature needs 0 < r < n, 0 < s ≤ n/2 (EIP-2), and parity 0 or 1. Anything else is InvalidInput, so that a
 transaction has only one signature and one hash.
@@ -15,6 +15,8 @@ from quarkparsec.types import Hash32, Recipient
 
 CURVE_ORDER: Final = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD0364141
 HALF_CURVE_ORDER: Final = CURVE_ORDER // 2
+
+SIGNATURE_BYTES: Final = 65
 
 
 def check_signature(parity: int, r: int, s: int) -> None:
@@ -43,3 +45,22 @@ def recover(message_hash: Hash32, parity: int, r: int, s: int) -> Recipient:
     if key is None:
         raise InvalidInput("invalid signature")
     return Recipient(keccak(key)[12:])
+
+
+def hash_message(message: bytes) -> Hash32:
+    """What a wallet signs for a message (EIP-191). No transaction has such a hash."""
+    return keccak(b"\x19Ethereum Signed Message:\n%d" % len(message) + message)
+
+
+def sign_hash(message_hash: Hash32, private_key: bytes) -> bytes:
+    """A signature as wallets give it: r ‖ s ‖ 27 + parity. Raises InvalidInput for a bad key."""
+    parity, r, s = sign(message_hash, private_key)
+    return r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((27 + parity,))
+
+
+def recover_hash(message_hash: Hash32, signature: bytes) -> Recipient:
+    """The account that has made such a signature. Raises InvalidInput."""
+    if len(signature) != SIGNATURE_BYTES:
+        raise InvalidInput(f"a signature has {SIGNATURE_BYTES} bytes, not {len(signature)}")
+    r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
+    return recover(message_hash, signature[64] - 27, r, s)

@@ -6,9 +6,10 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Elsewhere
+from quarkparsec.errors import Elsewhere, PrunedHistory
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.state.first_state import state_page
 from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import StateHead, read_oldest
@@ -81,6 +82,18 @@ class Shard:
     def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:
         """Whether the keys that have changed after an epoch take more than this."""
         return changes_exceed(self._store, epoch, size_bytes)
+
+    def state_page(
+        self, epoch: Epoch, shard_count: int, start: bytes
+    ) -> tuple[list[tuple[bytes, bytes]], bytes]:
+        """Some rows of the state after an epoch with so many shards, and where the rest begins.
+
+        Raises PrunedHistory.
+        """
+        snapshot = self._store.snapshot()
+        if StateView(snapshot, epoch).place.shard_count != shard_count:
+            raise PrunedHistory(f"the shards have been split since block {epoch}")
+        return state_page(snapshot, epoch, start)
 
     def oldest_state(self) -> Epoch:
         """The oldest epoch whose state is still kept."""

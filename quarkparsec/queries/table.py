@@ -31,6 +31,7 @@ from quarkparsec.queries.blocks import (
     ReadTransaction,
 )
 from quarkparsec.queries.changes import FindNonce, ReadChanges
+from quarkparsec.queries.network import ReadBodies, ReadStatePage
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.shard import Shard
@@ -59,6 +60,8 @@ QUERIES: Final = (
     ReadWaiting,
     ReadChanges,
     FindNonce,
+    ReadBodies,
+    ReadStatePage,
 )
 
 _encoder: Final = msgspec.msgpack.Encoder()

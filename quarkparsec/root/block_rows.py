@@ -60,7 +60,7 @@ def encode_row(block: RootBlock) -> bytes:
         fields[_RULES] = rlp.encode_scalar(block.rules.since)
     if block.participants or any(each.sweep != SWEPT for each in block.summaries):
         return _pack(_BUSY, rlp.encode_sequence(fields))
-    fields[_SUMMARIES] = rlp.encode_scalar(max(number_in(each.header) for each in block.summaries))
+    fields[_SUMMARIES] = rlp.encode_scalar(_base(block))
     return _pack(EMPTY, rlp.encode_sequence(fields))
 
 
@@ -96,7 +96,13 @@ def number_in(header: bytes) -> Epoch:
 
 
 def base_of(row: bytes) -> Epoch | None:
-    """The block whose summaries an empty one repeats; None for any other. Raises InvalidInput."""
+    """The block whose summaries one without participants repeats; None for any other. Raises InvalidInput.
+
+    A landmark needs no base itself, but the empty blocks after it do.
+    """
+    if row[:1] == _LANDMARK:
+        block = RootBlock.decode(unpack(row))
+        return None if block.participants else _base(block)
     return (
         Epoch(rlp.scalar(rlp.decode(_fields(row)[_SUMMARIES]), bits=64))
         if row[:1] == EMPTY
@@ -119,6 +125,10 @@ def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
         return zlib.decompressobj(_DEFLATE, _DICTIONARY).decompress(row[1:], bytes_max)
     except zlib.error as error:
         raise InvalidInput(f"a root block can't be inflated: {error}") from error
+
+
+def _base(block: RootBlock) -> Epoch:
+    return max(number_in(each.header) for each in block.summaries)
 
 
 def _pack(kind: bytes, body: bytes) -> bytes:

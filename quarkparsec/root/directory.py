@@ -13,13 +13,16 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import is_succession
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Batch, Reader, prefix_stop
 from quarkparsec.types import SHARD_KEY_BYTES, Address, Epoch, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location
 
 _KEY: Final = b"dk"
 """recipient → shard key, and the number of the root block that registered it."""
+_SUCCESSION: Final = b"dp"
+"""The numbers of the blocks that change the producer or the owner, which are landmarks, too."""
 _HEAD: Final = b"dh"
 """The last root block that was applied."""
 
@@ -59,7 +62,14 @@ class Directory:
         """The rows to write when a root block is applied."""
         created = (address for summary in block.summaries for address in summary.created)
         number = block.number.to_bytes(_EPOCH_BYTES, "big")
-        return {**self._register(created, number), _HEAD: number}
+        succession = {_SUCCESSION + number: b"\1"} if is_succession(block) else {}
+        return {**self._register(created, number), **succession, _HEAD: number}
+
+    def successions(self, after: Epoch) -> Iterator[Epoch]:
+        """The later blocks that change the producer or the owner, in order."""
+        start = _SUCCESSION + (after + 1).to_bytes(_EPOCH_BYTES, "big")
+        for key, _ in self._reader.scan(start, prefix_stop(_SUCCESSION)):
+            yield Epoch(int.from_bytes(key[len(_SUCCESSION) :], "big"))
 
     def forget(self, block: RootBlock, head: Epoch) -> Batch:
         """The rows to write when `block` is deleted, and `head` is the last one again (`development.jumps`)."""

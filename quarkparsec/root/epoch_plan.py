@@ -64,10 +64,20 @@ class EpochPlan(NamedTuple):
     rules: ChainRules | None = None
     """Those of a true block."""
 
+    given: RootBlock | None = None
+    """The producer's block, which a follower's epoch must give."""
+
+    blocks: Mapping[ShardId, wire.GivenBlock] = {}
+    """The blocks of its participants."""
+
     @property
     def present(self) -> tuple[ShardId, ...]:
         """The shards that can be reached in this epoch, in ascending order."""
         return tuple(sorted(self.tickets))
+
+    def splits(self, parent: RootBlock) -> bool:
+        """Whether the given block splits the shards."""
+        return self.given is not None and self.given.shard_count != parent.shard_count
 
     def enlist(self, shards: Iterable[ShardId]) -> EpochPlan:
         """The same attempt with more participants."""

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.effects import Persisted, Send
-from quarkparsec.errors import invariant
+from quarkparsec.errors import Corrupt, invariant
 from quarkparsec.root.states import (
     AwaitingLane,
     AwaitingSeals,
@@ -46,6 +46,15 @@ def check_messages(event: Event, after: State, head: RootBlock, effects: Sequenc
                 not is_undecided(after, event.sealed),
                 "root rule 3: a shard is welcomed once the fate of its sealed block is known",
             )
+
+
+def check_complete(head: RootBlock, join: Join) -> None:
+    """Rule 6: raise Corrupt if a shard has a block that the root chain lacks."""
+    if join.head > head.number:
+        raise Corrupt(
+            f"shard {join.shard_id} has applied block {join.head}, but the root chain ends at block "
+            f"{head.number}. Its disk, or etcd, was probably restored from an older copy"
+        )
 
 
 def check_answers(state: State) -> None:

@@ -27,7 +27,14 @@ from quarkparsec.root.failover.master_failover import (
     next_step,
 )
 from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
-from quarkparsec.root.store import POSITION_ROW, RootStore, copied_batch, pruned_hashes, state_rows
+from quarkparsec.root.store import (
+    POSITION_ROW,
+    RootStore,
+    copied_batch,
+    copied_signatures,
+    pruned_hashes,
+    state_rows,
+)
 from quarkparsec.store import Batch, MemoryStore, Reader, Store
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.root_queries import RootChain
@@ -91,7 +98,7 @@ class LogFollower:
         number = self._chain.head_number()
         if part.blocks:
             self._check_follows(part.blocks[0], number)
-            batch = copied_batch(part.blocks, number)
+            batch = copied_batch(part.blocks, number) | copied_signatures(part.signatures)
             self._database.write(batch | position_batch(COPYING), sync=False)
         if not part.rows:
             return True
@@ -133,11 +140,17 @@ class LogFollower:
 def chain_after(now: Reader, epoch: int, bytes_max: int) -> RootChain:
     """What the leading master, with `now` in its database, sends to a copy that ends with root block `epoch`."""
     blocks: list[bytes] = []
-    size_bytes = 0
-    for _, row in RootStore(now).kept_rows(epoch + 1):
+    signatures: list[bytes] = []
+    chain, size_bytes = RootStore(now), 0
+    has_signatures = chain.last_signature() is not None
+    for number, row in chain.kept_rows(epoch + 1):
         if size_bytes > bytes_max:
-            return RootChain(blocks, {}, b"")
+            return RootChain(blocks, {}, b"", tuple(signatures))
         blocks.append(row)
+        if has_signatures and (signature := chain.signature(number)) is not None:
+            signatures.append(signature.encode())
         size_bytes += len(row)
-    hashes = pruned_hashes(now) if epoch <= RootStore(now).head_number() else {}
-    return RootChain(blocks, state_rows(now) | hashes, now.get(POSITION_ROW) or b"")
+    hashes = pruned_hashes(now) if epoch <= chain.head_number() else {}
+    return RootChain(
+        blocks, state_rows(now) | hashes, now.get(POSITION_ROW) or b"", tuple(signatures)
+    )

@@ -19,6 +19,8 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 
 A request of an operator (more shards, other slaves, a shard on another slave) is refused with Rejected before
 anything changes, or is under way when the call returns: see `rearrangement`, and `rule_changes` for new rules.
+
+A follower's epochs execute the blocks of another cluster: see `network`.
 """
 
 from __future__ import annotations
@@ -27,19 +29,20 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, get_args
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.commitments import list_roots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.effects import Effects, Persisted, Tick
-from quarkparsec.errors import Corrupt, InvalidInput, Rejected
+from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
-from quarkparsec.root.blocks import build_root_block, coinbase_home, read_summary
+from quarkparsec.root.blocks import build_root_block, read_summary
 from quarkparsec.root.development.miner import DevMiner
-from quarkparsec.root.epoch_plan import missing_participants, next_lane, paid_shard
+from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.membership import Member, Membership
+from quarkparsec.root.network.importer import Importer, lane_fault, result_fault
+from quarkparsec.root.network.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.orders import (
     commit_order,
     lane_order,
@@ -71,15 +74,15 @@ from quarkparsec.root.states import (
     State,
     Told,
     WritingRootBlock,
+    awaiting_seals,
     is_undecided,
     takes_part,
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace, Topology
 from quarkparsec.store import Store
-from quarkparsec.types import Demand, Lane, ShardId, Wei
+from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
 from quarkparsec.wire.replication import ReplicaState
@@ -88,7 +91,13 @@ from quarkparsec.wire.replication import ReplicaState
 class RootMachine:
     """Runs the epochs, and holds the head of the root chain."""
 
-    def __init__(self, genesis: Genesis, store: Store, retention: Retention | None = None) -> None:
+    def __init__(
+        self,
+        genesis: Genesis,
+        store: Store,
+        retention: Retention | None = None,
+        network: NetworkSettings = ALONE,
+    ) -> None:
         self._genesis: Final = genesis
         self._window: Final = Window(genesis, store, retention)
         self._store: Final = store
@@ -105,7 +114,9 @@ class RootMachine:
         chain = RootStore(store)
         self._term = chain.term() + 1
         self._tickets: Final = TicketSupply(self._term, chain.tickets_bound(), self._effects)
-        self._rule_changes: Final = RuleChanges(genesis, store, self._effects)
+        self.importer: Final = Importer(genesis, self._effects)
+        self.role: Final = Role(genesis, store, network, self.importer, self._effects)
+        self._rule_changes: Final = RuleChanges(genesis, store, self.role, self._effects)
         self._begin_term()
 
     def _begin_term(self) -> None:
@@ -193,11 +204,16 @@ class RootMachine:
 
     # --- operators' requests
 
+    def request(self, now_ms: int, act: Callable[..., None], *arguments: Any) -> list[Effect]:
+        """Call a method of one of the machine's parts, such as `role`, as a step. Raises Rejected."""
+        self._now_ms = now_ms
+        act(*arguments)
+        return self._end_step()
+
     def reshard(self, now_ms: int, shard_count: int) -> list[Effect]:
         """Split every shard in two with the next root block. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.reshard(self._head, shard_count)
-        return self._end_step()
+        self.role.check_produces()
+        return self.request(now_ms, self._rearrangement.reshard, self._head, shard_count)
 
     def check_change(self, change: RuleChange) -> Outlook:
         """What a change of rules would do if it were asked for now. Raises Rejected."""
@@ -210,81 +226,67 @@ class RootMachine:
 
     def change_rules(self, now_ms: int, change: RuleChange) -> list[Effect]:
         """Record a change of rules in the next root block that is built. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rule_changes.wanted = change._replace(block=self.check_change(change).block)
-        return self._end_step()
+        change = change._replace(block=self.check_change(change).block)
+        return self.request(now_ms, self._rule_changes.want, change)
 
     def add_slave(self, now_ms: int, slave: SlavePlace) -> list[Effect]:
         """Add a slave to the cluster. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.add_slave(slave)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.add_slave, slave)
 
     def remove_slave(self, now_ms: int, name: str) -> list[Effect]:
         """Remove a slave that holds no shards. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.remove_slave(name)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.remove_slave, name)
 
     def hold(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Keep a shard out of new epochs; `Held` reports when it has left. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.hold(shard_id)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.hold, shard_id)
 
     def release(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Let a held shard take part again where it is. Raises Rejected if it has moved."""
-        self._now_ms = now_ms
-        self._rearrangement.release(now_ms, shard_id)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.release, now_ms, shard_id)
 
     def move(self, now_ms: int, move: Move) -> list[Effect]:
         """Assign a held shard to another slave; `Rearranged` reports when it is done. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.move(move)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.move, move)
 
     def lead(
         self, now_ms: int, shard_id: ShardId, slave: str, replica: ReplicaState
     ) -> list[Effect]:
         """Let another replica lead a shard that is away or held. Raises Rejected, also if it lacks the last block."""
-        self._now_ms = now_ms
         # The head may be about to name another block.
         if isinstance(self._state, WritingRootBlock):
             raise Rejected("a root block is being written")
         if not has_block(replica, self._head.summaries[shard_id].block_hash):
             raise Rejected(f"{slave} lacks the last block of shard {shard_id}")
-        self._rearrangement.lead(shard_id, slave)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.lead, shard_id, slave)
 
     def prefer(self, now_ms: int, shard_id: ShardId, slave: str) -> list[Effect]:
         """Choose the replica that should lead a shard. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.prefer(shard_id, slave)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.prefer, shard_id, slave)
 
     def leave_alone(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Give up all replicas of a shard but the leader's. Raises Rejected."""
-        self._now_ms = now_ms
-        self._rearrangement.leave_alone(shard_id)
-        return self._end_step()
+        return self.request(now_ms, self._rearrangement.leave_alone, shard_id)
 
     # --- the orders of a development chain's owner
 
     def take_order(self, now_ms: int, number: int, order: Order) -> list[Effect]:
         """Carry out an order; `Ordered` with the same number tells its result. Raises Rejected."""
         self._now_ms = now_ms
-        if self._miner is None:
-            raise Rejected("this isn't a development chain")
-        self._miner.take(self._clock_ms, self._head, number, order)
-        return self._end_step()
+        return self.request(
+            now_ms, self._dev_miner.take, self._clock_ms, self._head, number, order
+        )
 
     @property
     def settings(self) -> Settings:
         """How a development chain behaves. Raises Rejected for any other one."""
+        return self._dev_miner.settings
+
+    @property
+    def _dev_miner(self) -> DevMiner:
         if self._miner is None:
             raise Rejected("this isn't a development chain")
-        return self._miner.settings
+        return self._miner
 
     @property
     def _clock_ms(self) -> int:
@@ -325,6 +327,7 @@ class RootMachine:
 
     def _read_clock(self, now: State, event: ClockRead) -> State:
         self._schedule.clock_ahead_ms = event.ahead_ms
+        self.role.note_time(self._clock_ms)
         return now
 
     def _upgrade(self, now: State, _: AllUpgraded) -> State:
@@ -361,21 +364,14 @@ class RootMachine:
         )
         if is_past or member.is_held:
             return now
-        self._check_complete(event)
+        if self._miner is None:
+            invariants.check_complete(self._head, event)
         if event.join_attempt > member.join_attempt:
             member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
         if sealed is None or not is_undecided(now, sealed):
             self._welcome(member, event)
         return now
-
-    def _check_complete(self, event: Join) -> None:
-        """Raise Corrupt if a shard has a block that this root chain lacks (rule 6)."""
-        if event.head > self._head.number and self._miner is None:
-            raise Corrupt(
-                f"shard {event.shard_id} has applied block {event.head}, but the root chain ends at block "
-                f"{self._head.number}. Its disk, or etcd, was probably restored from an older copy"
-            )
 
     def _lose_place(self, now: State, member: Member, sealed: Sealed | None) -> State:
         """A participant that starts over has forgotten the round, unless it has sealed its block."""
@@ -403,7 +399,9 @@ class RootMachine:
         """Send a Commit again if the shard missed it while it was still applying its Welcome."""
         member = self._members.hear_of_commit(self._now_ms, event)
         if member is not None and not member.is_caught_up(self._head.number):
-            self._ask(commit_order(self._head, self._term, member.shard_id))
+            self._ask(
+                commit_order(self._head, self._term, member.shard_id, 0, self._hashes.skipped)
+            )
         return now
 
     def _hear_of_progress(self, now: State, event: Working) -> State:
@@ -415,7 +413,17 @@ class RootMachine:
     # --- an epoch
 
     def _open_if_due(self, between: Between) -> State:
-        plan = self._schedule.next_plan(self._now_ms, self._head)
+        head, members = self._head, self._members
+        if not self.role.follows:
+            plan = self._schedule.next_plan(self._now_ms, head)
+        elif not (self._schedule.has_room and members.are_caught_up(head.number)):
+            return between
+        elif empty := [each.root for each in self.importer.empty_blocks(head)]:
+            skipped = tuple([each.hash for each in empty[:-1]])
+            return WritingRootBlock(empty[-1], self._write(empty[-1], splits=False), skipped)
+        else:
+            plan = self.importer.next_plan(head, members, self._schedule.next_round(head))
+            self._rearrangement.splits = plan is not None and plan.splits(head)
         if plan is None:
             return between
         return self._go_on(self._open(AwaitingLane(plan, Lane.IN_SHARD, {}), plan.participants))
@@ -447,15 +455,10 @@ class RootMachine:
         return self._seal(now)
 
     def _seal(self, now: AwaitingLane) -> State:
-        plan = now.plan
-        tips = {shard_id: from_amount(ended.tips) for shard_id, ended in now.ended.items()}
-        paid = paid_shard(coinbase_home(self._head), now.ended)
-        total = Wei(self._head.fees_pending + sum(tips.values()))
-        demand = Demand(max((ended.demand for ended in now.ended.values()), default=Demand.MET))
-        fees = {} if paid is None else {paid: total}
-        outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
-        awaiting = AwaitingSeals(plan, tips, demand, fees, {}, outlines, {})
-        for shard_id in plan.participants:
+        awaiting = awaiting_seals(self._head, now)
+        if now.plan.given and (fault := lane_fault(now, awaiting)):
+            return self._refute(now, fault)
+        for shard_id in now.plan.participants:
             self._ask(seal_order(awaiting, shard_id))
         return self._store_if_sealed(awaiting)
 
@@ -478,24 +481,21 @@ class RootMachine:
     def _store_if_sealed(self, now: AwaitingSeals) -> State:
         if len(now.summaries) < len(now.plan.participants):
             return now
-        fees, splits = Wei(sum(now.fees.values())), self._rearrangement.splits
-        count = sum(each.transaction_count for each in now.summaries.values() if each.outline)
-        block = build_root_block(
-            self._head,
-            now.plan,
-            now.summaries,
-            fees,
-            demand=now.demand,
-            splits=splits,
-            roots=list_roots(count, now.list_parts.values()),
-            upcoming=self._rule_changes.record(self._head, now.plan.rules),
-        )
+        made = self._head, now.plan, now.summaries, now.credited
+        splits, roots = self._rearrangement.splits, now.roots()
+        if (block := now.plan.given) is None:
+            upcoming = self._rule_changes.record(self._head, now.plan.rules)
+            block = build_root_block(
+                *made, demand=now.demand, splits=splits, roots=roots, upcoming=upcoming
+            )
+        elif fault := result_fault(block, self._head, now.summaries, now.credited, roots):
+            return self._refute(now, fault)
         return WritingRootBlock(block, self._write(block, splits=splits))
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
-        batch = rows.block_batch(block) | self._window.batch(
-            block, is_whole=not self._members.away
-        )
+        batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
+        batch |= self._window.batch(block, is_whole=not self._members.away, rows=batch)
+        batch |= self.role.batch(self._head, block)
         if self._miner is not None:
             batch |= self._miner.batch(self._clock_ms)
         if splits:
@@ -510,13 +510,18 @@ class RootMachine:
         self._schedule.committed(self._now_ms, self._head)
         if self._miner is not None:
             self._miner.committed()
-        self._hashes.follow(self._head)
+        self._hashes.follow(self._head, writing.skipped)
+        self.importer.committed(self._head)
         first_kept = RootStore(self._store).first_kept()
         for shard_id in self._members.present:
-            self._ask(commit_order(self._head, self._term, shard_id, first_kept))
+            self._ask(commit_order(self._head, self._term, shard_id, first_kept, writing.skipped))
         self._members.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
         return Between()
+
+    def _refute(self, now: InRound, fault: str) -> State:
+        self.importer.refute(fault)
+        return self._abort(now)
 
     def _abort(self, now: InRound) -> State:
         self._schedule.aborted()
@@ -529,7 +534,7 @@ class RootMachine:
     def _tick(self, now: State, _: Tick) -> State:
         """Repeat messages without an answer, and exclude shards that took too long."""
         for member in self._members:
-            owed = owed_message(now, self._head, self._term, member)
+            owed = owed_message(now, self._head, self._term, member, self._hashes.skipped)
             if owed is not None and not self._members.ask_again(self._now_ms, owed):
                 now = self._exclude(now, member, "it didn't answer in time")
         self._tick_ms = self._now_ms + RESEND_MS
@@ -553,7 +558,7 @@ class RootMachine:
     def _wake(self) -> None:
         """Ask for the next tick: when a message may have to be repeated, or an epoch opens."""
         at_ms = self._tick_ms
-        if isinstance(self._state, Between):
+        if isinstance(self._state, Between) and not self.role.follows:
             due_ms = self._schedule.due_ms(self._head)
             at_ms = at_ms if due_ms is None else min(at_ms, due_ms)
         if at_ms != self._wake_ms:

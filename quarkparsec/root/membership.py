@@ -130,6 +130,10 @@ class Membership:
         """The shards that haven't joined."""
         return tuple(member.shard_id for member in self._members if not member.joined)
 
+    def are_caught_up(self, head: Epoch) -> bool:
+        """Whether all shards that have joined have applied `head`."""
+        return all(member.is_caught_up(head) for member in self._members if member.joined)
+
     def grow(self, shard_count: int) -> None:
         """Add the new shards of a split; they have to join."""
         self._members.extend(map(Member, map(ShardId, range(len(self), shard_count))))

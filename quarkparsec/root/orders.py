@@ -18,9 +18,14 @@ from quarkparsec.wire.amounts import to_amount
 def lane_order(
     head: RootBlock, plan: EpochPlan, lane: int, shard_id: ShardId
 ) -> wire.Open | wire.OpenLane:
-    """Run a lane. Lane 1 also begins the epoch after `head`, as planned."""
+    """Run a lane. Lane 1 also begins the epoch."""
     if lane != Lane.IN_SHARD:
         return wire.OpenLane(shard_id, plan.round, lane)
+    return open_order(head, plan, shard_id)
+
+
+def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open:
+    """Begin the epoch after `head`, as planned."""
     return wire.Open(
         shard_id,
         plan.round,
@@ -34,6 +39,7 @@ def lane_order(
         shard_id in plan.takes_heavy,
         None if plan.changes is None else plan.changes.get(shard_id, ()),
         encode_rules(plan.rules),
+        plan.blocks.get(shard_id),
     )
 
 
@@ -45,9 +51,13 @@ def seal_order(awaiting: AwaitingSeals, shard_id: ShardId) -> wire.Seal:
 
 
 def commit_order(
-    head: RootBlock, term: int, shard_id: ShardId, first_kept: int = 0
+    head: RootBlock,
+    term: int,
+    shard_id: ShardId,
+    first_kept: int = 0,
+    skipped: tuple[Hash32, ...] = (),
 ) -> wire.Commit:
-    """`head` is durable."""
+    """`head` is durable, and so are the `skipped` blocks before it."""
     return wire.Commit(
         shard_id,
         term,
@@ -58,6 +68,7 @@ def commit_order(
         head.shard_count,
         encode_rules(head.next_rules),
         first_kept,
+        skipped,
     )
 
 
@@ -80,7 +91,9 @@ def welcome_order(
     )
 
 
-def owed_message(now: State, head: RootBlock, term: int, member: Member) -> wire.FromMaster | None:
+def owed_message(
+    now: State, head: RootBlock, term: int, member: Member, skipped: tuple[Hash32, ...] = ()
+) -> wire.FromMaster | None:
     """The message to repeat: a shard hasn't answered it, or may still be working on it for other shards."""
     shard_id = member.shard_id
     if member.is_held:
@@ -88,7 +101,7 @@ def owed_message(now: State, head: RootBlock, term: int, member: Member) -> wire
     if not member.joined:
         return wire.Invite(shard_id, term, member.join_attempt)
     if not member.is_caught_up(head.number):
-        return commit_order(head, term, shard_id)
+        return commit_order(head, term, shard_id, skipped=skipped)
     if isinstance(now, AwaitingLane) and shard_id in now.plan.participants:
         is_over = now.lane == Lane.IN_SHARD and shard_id in now.ended
         return None if is_over else lane_order(head, now.plan, now.lane, shard_id)

@@ -20,11 +20,13 @@ class RecentHashes:
         self._chain: Final = chain
         self._head = chain.head().number
         self._hashes: Final = deque(chain.last_hashes(BLOCK_HASH_WINDOW), HISTORY_WINDOW + 1)
+        self.skipped: tuple[Hash32, ...] = ()
+        """Those of the blocks that were committed together with the head."""
 
-    def follow(self, head: RootBlock) -> None:
-        """Add the next root block."""
-        self._head = head.number
-        self._hashes.append(head.hash)
+    def follow(self, head: RootBlock, skipped: tuple[Hash32, ...] = ()) -> None:
+        """Add the next root block, and those that were committed together with it."""
+        self._head, self.skipped = head.number, skipped
+        self._hashes.extend((*skipped, head.hash))
 
     def since(self, wanted: Epoch | None) -> list[Hash32]:
         """Those that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order. Raises Corrupt."""

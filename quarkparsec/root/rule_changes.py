@@ -18,6 +18,7 @@ from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
+from quarkparsec.root.network.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch
@@ -36,11 +37,14 @@ class Outlook(NamedTuple):
 class RuleChanges:
     """Whether the chain has true blocks, and the change that waits for a block."""
 
-    def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
+    def __init__(
+        self, genesis: Genesis, reader: Reader, role: Role, effects: Effects[Any]
+    ) -> None:
         self._genesis: Final = genesis
         self._effects: Final = effects
-        self.is_upgraded = RootStore(reader).is_upgraded()
-        """Whether the mark that allows true blocks is durable."""
+        self._role: Final = role
+        self.is_upgraded = RootStore(reader).is_upgraded() or genesis.producer is not None
+        """Whether the mark that allows true blocks is durable, or no older release can read the genesis file."""
         self._marking: int | None = None
         """The token of the batch with that mark."""
         self.wanted: RuleChange | None = None
@@ -64,8 +68,15 @@ class RuleChanges:
         """A batch is durable."""
         self.is_upgraded |= token == self._marking
 
+    @property
+    def is_awaited(self) -> bool:
+        """Whether an operator waits for the next block."""
+        return self.wanted is not None or self._role.appointed is not None
+
     def rules_after(self, parent: RootBlock) -> ChainRules | None:
         """The rules of an epoch that opens now."""
+        if self._role.appointed is not None:
+            return self._role.appointed
         if parent.rules is None and self.is_upgraded:
             return self._genesis.rules.made_true(Epoch(parent.number + 1))
         return parent.next_rules
@@ -77,6 +88,7 @@ class RuleChanges:
 
         `is_old`: whether the epoch after `last` has begun, and makes no true block.
         """
+        self._role.check_produces()
         rules = self.rules_after(last)
         if rules is None or is_old:
             raise Rejected("the chain is switching to true blocks; try again after its next block")
@@ -95,6 +107,10 @@ class RuleChanges:
         if after._replace(since=before.since) == before:
             raise Rejected(f"block {wanted.block} has these rules already")
         return Outlook(wanted.block, before, after, Epoch(earliest - 1))
+
+    def want(self, change: RuleChange) -> None:
+        """Let the next root block record a change that has been checked."""
+        self.wanted = change
 
     def record(self, parent: RootBlock, rules: ChainRules | None) -> tuple[RuleChange, ...]:
         """The upcoming changes of the block after `parent`, which has these rules."""

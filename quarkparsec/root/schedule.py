@@ -220,7 +220,7 @@ class Schedule:
     @property
     def _is_awaited(self) -> bool:
         """Whether an operator waits for the next block."""
-        return self._rearrangement.splits or self._rule_changes.wanted is not None
+        return self._rearrangement.splits or self._rule_changes.is_awaited
 
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
@@ -251,7 +251,7 @@ class Schedule:
         if tickets is None:
             return None
         self._pace.opened(now_ms)
-        epoch_round = Round(Epoch(head.number + 1), self._term, self._attempt)
+        epoch_round = self.next_round(head)
         rules = self._rule_changes.rules_after(head)
         taking_part = participants(self._members, coinbase_home(head))
         is_idle = not (head.fees_pending or any(member.is_ready for member in self._members))
@@ -265,6 +265,10 @@ class Schedule:
         taking_part = taking_part if options.changes is None else tuple(options.changes)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, options.time_ms, takes_heavy)
         return plan._replace(changes=options.changes, rules=rules)
+
+    def next_round(self, head: RootBlock) -> Round:
+        """The next attempt at the epoch after `head`."""
+        return Round(Epoch(head.number + 1), self._term, self._attempt)
 
     def aborted(self) -> None:
         """The attempt has failed."""

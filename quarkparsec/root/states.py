@@ -7,6 +7,7 @@
 
 - *Starting*: the new term isn't durable yet, so the master sends nothing.
 - *Between*: no epoch is open. Shards join, catch up and report work; the next epoch opens when it is due.
+  A follower's is due when it has the producer's next block (`network.importer`).
 - *AwaitingLane*: the participants run a lane: lane 1, then 2 and 3 if they are needed.
 - *AwaitingSeals*: the participants make their blocks durable.
 - *WritingRootBlock*: all headers have arrived, and the root block is being written. It may be durable already, so
@@ -21,11 +22,15 @@ from typing import NamedTuple, TypeGuard, Union
 
 from quarkparsec import effects as effect
 from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.commitments import ListRoots, list_roots
+from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.effects import Persisted, Tick
-from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.root.blocks import coinbase_home
+from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Demand, Hash32, ShardId, Wei
 from quarkparsec.wire import epoch as wire
+from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
 
 # --- states
@@ -63,10 +68,22 @@ class AwaitingSeals(NamedTuple):
     list_parts: dict[ShardId, bytes]
     """What each has answered with its summary."""
 
+    @property
+    def credited(self) -> Wei:
+        """What the coinbase gets in this epoch."""
+        return Wei(sum(self.fees.values()))
+
+    def roots(self) -> ListRoots:
+        """Those of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
+        count = sum(each.transaction_count for each in self.summaries.values() if each.outline)
+        return list_roots(count, self.list_parts.values())
+
 
 class WritingRootBlock(NamedTuple):
     block: RootBlock
     token: int
+    skipped: tuple[Hash32, ...] = ()
+    """The empty blocks before it that a follower writes in the same batch."""
 
 
 class Jumping(NamedTuple):
@@ -75,6 +92,17 @@ class Jumping(NamedTuple):
 
 InRound = AwaitingLane | AwaitingSeals
 State = Starting | Between | AwaitingLane | AwaitingSeals | WritingRootBlock | Jumping
+
+
+def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
+    """What follows from the participants' reports, once all have ended the last lane."""
+    tips = {shard_id: from_amount(ended.tips) for shard_id, ended in now.ended.items()}
+    paid = paid_shard(coinbase_home(head), now.ended)
+    total = Wei(head.fees_pending + sum(tips.values()))
+    demand = Demand(max((ended.demand for ended in now.ended.values()), default=Demand.MET))
+    fees = {} if paid is None else {paid: total}
+    outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
+    return AwaitingSeals(now.plan, tips, demand, fees, {}, outlines, {})
 
 
 def takes_part(now: State, shard_id: ShardId) -> TypeGuard[InRound]:
@@ -187,5 +215,15 @@ class Ordered(NamedTuple):
     """What to answer."""
 
 
-Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Rewound, Ordered]
+class Refuted(NamedTuple):
+    """A follower has found the block after its head invalid."""
+
+    blocks: tuple[SignedBlock, ...]
+    """That block, and those after it up to the signature that vouches for it."""
+    words: str
+    is_provable: bool
+    """False if whoever has passed the block on may have changed it."""
+
+
+Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Rewound, Ordered, Refuted]
 Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Told]

@@ -3,6 +3,9 @@
     BLOCK   epoch  → the root block (block_rows.py)
     NUMBER  hash   → epoch
     HASH    epoch  → the hash of a pruned block
+    SIGNED  epoch  → the producer's signature, if a follower got one with this block
+    LAST_SIGNED    → the last of them
+    ROLE           → whether the cluster produces or follows (network/role.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -25,6 +28,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
+from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
@@ -38,6 +42,9 @@ from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 _BLOCK: Final = b"rb"
 _NUMBER: Final = b"rn"
 _HASH: Final = b"ro"
+_SIGNED: Final = b"rs"
+_LAST_SIGNED: Final = b"rz"
+ROLE_ROW: Final = b"rw"
 KEPT_ROW: Final = b"rf"
 HEAD_ROW: Final = b"rh"
 TERM_ROW: Final = b"rt"
@@ -46,7 +53,7 @@ TOPOLOGY_ROW: Final = b"rp"
 POSITION_ROW: Final = b"rl"
 DEVELOPMENT_ROW: Final = b"rd"
 
-_PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW, KEPT_ROW)
+_PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW, KEPT_ROW, ROLE_ROW, _LAST_SIGNED)
 
 _NUMBER_BYTES: Final = 8
 
@@ -111,7 +118,7 @@ class RootStore:
             raise Corrupt(f"root block {epoch} is missing or malformed: {error}") from error
 
     def base_of(self, epoch: int) -> Epoch | None:
-        """The block whose summaries an empty one repeats; None for any other. Raises Corrupt."""
+        """The block whose summaries one without participants repeats; None for any other. Raises Corrupt."""
         try:
             return block_rows.base_of(self._row(epoch) or b"")
         except InvalidInput as error:
@@ -193,6 +200,14 @@ class RootStore:
         found = self._reader.get(_HASH + _encode(epoch))
         return None if found is None else Hash32(found)
 
+    def signature(self, epoch: int) -> BlockSignature | None:
+        """The stored signature of a block. Raises Corrupt."""
+        return _signature_in(self._reader.get(_SIGNED + _encode(epoch)))
+
+    def last_signature(self) -> BlockSignature | None:
+        """The last one that was stored. Raises Corrupt."""
+        return _signature_in(self._reader.get(_LAST_SIGNED))
+
     def tickets_bound(self) -> int:
         """Where the ticket machine continues: all smaller numbers may have been given out."""
         return int.from_bytes(self._reader.get(_TICKETS) or b"", "big")
@@ -220,6 +235,19 @@ def block_batch(block: RootBlock) -> Batch:
     return rows | upgrade_batch() if has_new_rules else rows
 
 
+def signature_batch(signature: BlockSignature | None) -> Batch:
+    """The rows that store a signature, which is the last one."""
+    if signature is None:
+        return {}
+    return dict.fromkeys((_SIGNED + _encode(signature.number), _LAST_SIGNED), signature.encode())
+
+
+def copied_signatures(encoded: Iterable[bytes]) -> Batch:
+    """The rows of signatures from another database. Raises Corrupt."""
+    found = filter(None, map(_signature_in, encoded))
+    return {_SIGNED + _encode(each.number): each.encode() for each in found}
+
+
 def upgrade_batch() -> Batch:
     """The row that lets the chain have true blocks. Older releases refuse it from then on."""
     return {FORMAT_ROW: FORMAT_MARK}
@@ -235,10 +263,18 @@ def kept_batch(first_kept: Epoch) -> Batch:
     return {KEPT_ROW: _encode(first_kept)}
 
 
+def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> Batch:
+    """The rows that make a chain one that is pruned up to its head. `hashes` are those of the blocks before it."""
+    rows: Batch = {
+        _HASH + _encode(number): each for number, each in enumerate(hashes, head - len(hashes))
+    }
+    return rows | kept_batch(Epoch(head + 1)) | upgrade_batch()
+
+
 def prune_batch(epoch: Epoch, row: bytes, *, keeps_hash: bool) -> Batch:
     """The rows that delete a stored block, except perhaps its hash. Raises Corrupt."""
     number, block_hash = _encode(epoch), _hash_in(epoch, row)
-    batch: Batch = {_BLOCK + number: None, _NUMBER + block_hash: None}
+    batch: Batch = dict.fromkeys((_BLOCK + number, _NUMBER + block_hash, _SIGNED + number))
     return batch | {_HASH + number: block_hash} if keeps_hash else batch
 
 
@@ -316,6 +352,7 @@ def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
     yield from ((_BLOCK + _encode(number), row) for number, row in RootStore(reader).kept_rows(0))
     yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
     yield from pruned_hashes(reader).items()
+    yield from reader.scan(_SIGNED, _SIGNED + _encode(RootStore(reader).head_number() + 1))
 
 
 def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Batch:
@@ -324,7 +361,9 @@ def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Batch
     The audit finds blocks that are missing.
     """
     chain = RootStore(reader)
-    others = {key: value for key, value in rows if key in _PORTABLE or key.startswith(_HASH)}
+    others = {
+        key: value for key, value in rows if key in _PORTABLE or key.startswith((_HASH, _SIGNED))
+    }
     blocks = {key: value for key, value in rows if key not in others}
     head = chain.head_number() if chain.is_begun() else -1
     batch = copied_batch((value for key, value in rows if key in blocks), head)
@@ -338,6 +377,13 @@ def _is_landmark(epoch: int, row: bytes) -> bool:
         return block_rows.is_landmark(row)
     except InvalidInput as error:
         raise Corrupt(f"root block {epoch}: {error}") from error
+
+
+def _signature_in(row: bytes | None) -> BlockSignature | None:
+    try:
+        return None if row is None else BlockSignature.decode(row)
+    except InvalidInput as error:
+        raise Corrupt(str(error)) from error
 
 
 def _hash_in(epoch: int, row: bytes) -> Hash32:

@@ -35,9 +35,10 @@ from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard import invariants
 from quarkparsec.shard.blocks import rows
-from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run, seal_block
+from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run, seal_block, with_list_parts
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.checks.importing import import_round, report_of
 from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
@@ -49,7 +50,7 @@ from quarkparsec.shard.events import (
     Told,
 )
 from quarkparsec.shard.join_attempts import JoinAttempts
-from quarkparsec.shard.lanes.open_round import OpenRound
+from quarkparsec.shard.lanes.open_round import SHORT_JOB_PAYMENTS_MAX, OpenRound
 from quarkparsec.shard.lanes.run import LaneRun, lane_ended, run_first
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.states import (
@@ -252,6 +253,9 @@ class ShardMachine:
             return now
         self._round = event.round
         open_round = self._chain.begin(event, self.pool)
+        if (given := event.given) is not None:
+            work = partial(import_round, self._genesis, self.shard_state, open_round, given)
+            return Executing(open_round, self._run(open_round, lambda _: work()))
         job = partial(run_first, self.shard_state, open_round)
         return Executing(open_round, self._run(open_round, job))
 
@@ -276,14 +280,26 @@ class ShardMachine:
     def _end_first_lane(self, executing: Executing, event: JobDone) -> State:
         if event.job_id != executing.job_id:
             return executing
-        ended = lane_ended(executing.open_round, Lane.IN_SHARD)
+        open_round, result = executing.open_round, event.result
+        is_given = open_round.is_given
+        ended = (
+            report_of(open_round, result) if is_given else lane_ended(open_round, Lane.IN_SHARD)
+        )
         self._effects.send(ended)
-        return AtBarrier(executing.open_round, ended)
+        return AtBarrier(open_round, ended, result if is_given and not ended.fault else None)
 
     def _seal(self, now: AtBarrier | Crossing, event: wire.Seal) -> State:
         open_round = now.open_round
         if event.round != open_round.round or now.ended is None:
             return now
+        if isinstance(now, AtBarrier) and (imported := now.imported) is not None:
+            is_short = (
+                len(imported.receipts) <= SHORT_JOB_PAYMENTS_MAX and not imported.summary.log_count
+            )
+            job_id = self._effects.run(
+                lambda _: with_list_parts(imported, event.outlines), is_short=is_short
+            )
+            return Building(open_round, job_id)
         draft, opening = open_round.draft, open_round.opening
         job_id = self._run(
             open_round, lambda _: seal_block(self.shard_state, draft, opening, event)
@@ -356,7 +372,7 @@ class ShardMachine:
 
     def _decide(self, now: Idle | InRound, event: wire.Commit) -> State:
         """The epoch's root block is durable: apply our block, or drop it if the root block doesn't contain it."""
-        if event.term != self._term or event.epoch > self.root_head.epoch + 1:
+        if event.term != self._term or event.epoch - len(event.skipped) > self.root_head.epoch + 1:
             return now
         if event.epoch <= self.root_head.epoch:
             if isinstance(now, Idle):
@@ -367,7 +383,7 @@ class ShardMachine:
             return self._commit(head, (head.root_hash,), now.built)
         if event.block_hash != self._chain.block_hash:
             raise Corrupt("the root chain has a block of this shard that is missing here")
-        return self._commit(head, (head.root_hash,), None)
+        return self._commit(head, (*map(Hash32, event.skipped), head.root_hash), None)
 
     def _commit(
         self, head: RootHead, hashes: tuple[Hash32, ...], built: BuiltBlock | None

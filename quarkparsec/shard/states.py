@@ -18,7 +18,7 @@ Idle.
   came later, also if it was away meanwhile.
 - *Idle*: the shard has applied the root chain's head, and is between epochs or left out of this one.
 - *Executing*: a job runs lane 1. *AtBarrier*: the lane has ended here. Once it has ended in all shards, the master
-  says what comes next.
+  says what comes next. In a follower, that job runs all lanes of the producer's block.
 - *Crossing*: lane 2 or 3 runs, in jobs that process the messages of other shards. The shard keeps answering them
   after its own part has ended, until the next lane opens or the block is sealed.
 - *Building*: a job builds the block. *Storing*: the block is being made durable. *InDoubt*: the block is durable, and
@@ -83,6 +83,8 @@ class Executing(NamedTuple):
 class AtBarrier(NamedTuple):
     open_round: OpenRound
     ended: wire.LaneEnded
+    imported: BuiltBlock | None = None
+    """The producer's block, if it is valid."""
 
 
 class Crossing(NamedTuple):

@@ -34,6 +34,7 @@ from quarkparsec.wire.epoch import FromMaster, FromShard
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.member_status import MemberStatusMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
+from quarkparsec.wire.network import NetworkMessage
 from quarkparsec.wire.operations import OperationMessage
 from quarkparsec.wire.queries import QueryMessage
 from quarkparsec.wire.replication import ReplicationMessage
@@ -74,6 +75,7 @@ Message = (
     | RootQueryMessage
     | SimulationMessage
     | MemberStatusMessage
+    | NetworkMessage
     | DevelopmentMessage
     | TraceMessage
     | Failure

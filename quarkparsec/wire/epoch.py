@@ -17,6 +17,8 @@
       │ <──────────── Commit ───────────────── │   to every shard, participant or not
       │ ───────────── Committed ─────────────> │
 
+A follower's `Open` brings the producer's block, and the shard runs all its lanes at once.
+
 `Abort` can end a round until its root block is being written. Messages may be lost, repeated, delayed and reordered.
 The master repeats messages without an answer, and the shard repeats Join and HasWork. A shard that is still working
 on a repeated message answers `Working`, so that a slow shard isn't taken for a dead one. If a shard has stopped, its
@@ -39,7 +41,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from quarkparsec.types import Demand, Epoch, ShardId
-from quarkparsec.wire.amounts import AmountField
+from quarkparsec.wire.amounts import AmountField, to_amount
 from quarkparsec.wire.development import AccountChange
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
@@ -129,6 +131,12 @@ class LaneEnded(Struct, frozen=True, tag=True):
     coinbase_shard: ShardId | None = None
     """From the coinbase's home, in a true block: where the coinbase lives, if it is a contract in another shard."""
 
+    fault: str = ""
+    """Why the given block is invalid."""
+
+    credited: AmountField = to_amount(0)
+    """What the given block credits the coinbase."""
+
 
 class Committed(Struct, frozen=True, tag=True):
     """The shard has applied all root blocks up to `epoch`. `work`: what waits now."""
@@ -196,6 +204,16 @@ class Tickets(Struct, frozen=True, array_like=True):
     count: CountField
 
 
+class GivenBlock(Struct, frozen=True, array_like=True):
+    """The producer's block of a shard, which a follower is to execute. All fields are in RLP."""
+
+    header: bytes
+    entries: bytes
+    fees: bytes
+    legs: dict[ShardId, bytes]
+    """Those of all participants."""
+
+
 class Open(Struct, frozen=True, tag=True):
     """An epoch begins: run lane 1."""
 
@@ -219,6 +237,8 @@ class Open(Struct, frozen=True, tag=True):
 
     rules: bytes = b""
     """Those of a true block, encoded."""
+
+    given: GivenBlock | None = None
 
 
 class OpenLane(Struct, frozen=True, tag=True):
@@ -258,6 +278,9 @@ class Commit(Struct, frozen=True, tag=True):
 
     first_kept: CountField = 0
     """Earlier blocks may be pruned. 0 says nothing."""
+
+    skipped: tuple[HashField, ...] = ()
+    """The hashes of the empty root blocks that a follower has committed together with this one, just before it."""
 
 
 class Abort(Struct, frozen=True, tag=True):

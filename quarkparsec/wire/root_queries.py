@@ -107,6 +107,9 @@ class RootChain(BusMessage, frozen=True):
     position: bytes
     """The position in the root log that belongs to them."""
 
+    signatures: tuple[bytes, ...] = ()
+    """Those that a follower has stored with these blocks."""
+
 
 RootQueryMessage = (
     Leading

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from quarkparsec.audit.loans import Loans
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import Watch
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.shard.lanes.opening import BlockHash, open_block_again
 from quarkparsec.state.account import Account
 from quarkparsec.state.tables import ACCOUNT, storage_prefix
@@ -106,7 +106,7 @@ class Replicas:
         self, blocks: Mapping[ShardId, ShardBlock], root_hash: BlockHash
     ) -> dict[ShardId, Reexecution]:
         """Execute the shards' blocks of one epoch."""
-        loans = Loans(blocks, self.shard_count)
+        loans = Loans({each: block.legs for each, block in blocks.items()}, self.shard_count)
         return {
             shard_id: self.shards[shard_id].apply(
                 block, root_hash, loans.of_shard(shard_id, blame).watch

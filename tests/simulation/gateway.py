@@ -117,7 +117,7 @@ class Gateway:
             self._admit(transaction, submission)
 
     def _admit(self, transaction: Transaction, submission: Submission) -> None:
-        shard = self._world.shards.get(ShardId(submission.shard_id))
+        shard = self._world.pools.get(ShardId(submission.shard_id))
         if shard is None or shard.machine is None:
             return
         to_key = ShardKey(submission.frame_key)

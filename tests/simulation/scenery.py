@@ -55,10 +55,12 @@ def genesis_of(
     *,
     is_free: bool = False,
     has_hogs: bool = False,
+    keys: tuple[Recipient, ...] = (),
 ) -> Genesis:
     """A genesis with one group per shard: a few rich accounts, a ledger, a relay and a factory.
 
-    With `groups`, there is a group for each shard that will exist after the splits.
+    With `groups`, there is a group for each shard that will exist after the splits. `keys`: the producer and the
+    owner.
     """
     groups = groups or shard_count
     alloc = {
@@ -97,6 +99,7 @@ def genesis_of(
             TILL: GenesisEntry(home_key(TILL), 1, 0, TILL_CODE, {}),
         },
         everywhere=frozenset({DEPLOYER}),
+        **dict(zip(("producer", "owner"), keys, strict=False)),
     )
 
 
@@ -108,9 +111,12 @@ def contents_of(
     *,
     is_free: bool = False,
     has_hogs: bool = False,
+    keys: tuple[Recipient, ...] = (),
 ) -> tuple[MemoryStore, tuple[MemoryStore, ...]]:
     """New disks for the master and each shard."""
-    genesis = genesis_of(shard_count, 0, 0, groups, shuffle, is_free=is_free, has_hogs=has_hogs)
+    genesis = genesis_of(
+        shard_count, 0, 0, groups, shuffle, is_free=is_free, has_hogs=has_hogs, keys=keys
+    )
     master = MemoryStore()
     master.write(first_batch(genesis, SLAVES), sync=True)
     shards = []

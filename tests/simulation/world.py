@@ -95,8 +95,12 @@ class World:
 
     has_lookups = True
     """Whether clients look up transactions."""
+    has_waits = True
+    """Whether every waiting payment must soon be executed. One in the pool of a follower never is."""
     sends_every_ms = (30, 300)
     """How often a client may send what has no receipt yet."""
+    keys = ()
+    """The producer and the owner of the genesis file."""
 
     def __init__(
         self,
@@ -141,6 +145,7 @@ class World:
             shuffle or SHUFFLES[seed % 2],
             is_free=is_free,
             has_hogs=traffic.has_hogs,
+            keys=self.keys,
         )
         self._greed: Final = greed if traffic.has_hogs else None
         self._machines: Final = machines
@@ -166,6 +171,7 @@ class World:
             genesis.shuffle,
             is_free=not genesis.base_fee,
             has_hogs=traffic.has_hogs,
+            keys=self.keys,
         )
         self.master = Process(
             self,
@@ -195,6 +201,11 @@ class World:
         """Start the new half of a split shard. It joins like a shard that was away."""
         process = self._put(shard_id, disk)
         self.at(self.now_ms + self.random.randint(0, 50), lambda: self._restart(process))
+
+    @property
+    def pools(self) -> dict[ShardId, Process]:
+        """The shards to which clients send."""
+        return self.shards
 
     # --- the run
 
@@ -332,7 +343,8 @@ class World:
             self._applied[process.name] = machine, machine.root_head.epoch
             self.checker.shard_at(shard_id, machine)
             root = self.checker.roots[machine.root_head.epoch]
-            self._waits.shard_at(shard_id, machine, root, is_calm=self._is_calm)
+            if self.has_waits:
+                self._waits.shard_at(shard_id, machine, root, is_calm=self._is_calm)
 
     @property
     def _is_calm(self) -> bool:

@@ -41,7 +41,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.progress import Track
-from quarkparsec.root.store import RootStore, copied_batch, pruning_rows
+from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.store import MemoryStore, Reader
@@ -182,7 +182,7 @@ def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[byte
         part = client.root_chain_after(last)
         if not (part.blocks or part.rows):
             raise Corrupt(f"the master has no root block {last + 1}")
-        put(store, copied_batch(part.blocks, last))
+        put(store, copied_batch(part.blocks, last) | copied_signatures(part.signatures))
         later = part.rows
     if RootStore(MemoryStore(later)).first_kept() > head.number:
         raise Unavailable(

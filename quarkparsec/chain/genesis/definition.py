@@ -98,6 +98,10 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Whether its owner may change accounts and the time, and go back to earlier blocks."""
     migration: Migration | None = None
     permissions: Permissions = USUAL_PERMISSIONS
+    producer: Recipient | None = None
+    """Whose key signs the first blocks."""
+    owner: Recipient | None = None
+    """Whose key can appoint another producer."""
 
     @property
     def first_block(self) -> Epoch:
@@ -115,6 +119,8 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             self.coinbase,
             Epoch(0),
             *self.permissions,
+            self.producer,
+            self.owner,
         )
 
     @property
@@ -145,6 +151,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             self.transaction_gas_limit,
             self.base_fee,
         )
+        is_usual = self.permissions == USUAL_PERMISSIONS and not self.producer
         choices = (self.fork, self.contract_calls, self.contract_key, self.shuffle)
         return keccak(
             rlp.encode(
@@ -157,7 +164,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
                     digest_of(self.well_known),
                     *sorted(self.everywhere),
                     *([b"development"] if self.development else ()),
-                    *([] if self.permissions == USUAL_PERMISSIONS else [self.rules.encode()]),
+                    *([] if is_usual else [self.rules.encode()]),
                 ]
             )
         )
@@ -205,5 +212,6 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
     return InvalidInput(
         f"the genesis file isn't the one with which this chain began: {words}. "
         "Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change there. "
-        "`quarkparsec change-rules` changes the fork, the limits, the coinbase and the permissions of a running chain"
+        "`quarkparsec change-rules` changes the fork, the limits, the coinbase, the permissions "
+        "and the producer of a running chain"
     )

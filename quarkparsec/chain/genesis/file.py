@@ -70,7 +70,7 @@ _FIELDS: Final = (
         "shuffle",
         "extra_data",
     ),
-    *(*Permissions._fields, "alloc", "well_known", "development", "migrated"),
+    *(*Permissions._fields, "producer", "owner", "alloc", "well_known", "development", "migrated"),
 )
 _CONTRACT_FIELDS: Final = ("name", "code", "nonce", "has_storage", "balance", "storage")
 
@@ -113,6 +113,8 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
             file.get("senders", _read_allowed, USUAL_PERMISSIONS.senders),
             file.get("deployers", _read_allowed, USUAL_PERMISSIONS.deployers),
         ),
+        producer=file.get("producer", read_address, None),
+        owner=file.get("owner", read_address, None),
         alloc=known or sum_up(read_alloc(file.inner("alloc"), track), track),
     )
     _check(genesis)
@@ -147,6 +149,13 @@ def encode_file(fields: Mapping[str, object]) -> bytes:
 def with_fields(text: bytes, changes: Mapping[str, object]) -> bytes:
     """A file with other values in some fields. Raises InvalidInput."""
     return encode_file({**raw_fields(text), **changes})
+
+
+def without_producer(text: bytes) -> bytes:
+    """A file that names neither a producer nor an owner. Raises InvalidInput."""
+    fields = raw_fields(text)
+    kept = {name: value for name, value in fields.items() if name not in ("producer", "owner")}
+    return text if len(kept) == len(fields) else encode_file(kept)
 
 
 def without_accounts(text: bytes) -> bytes:

@@ -10,7 +10,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.store import RootStore, kept_batch
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Batch, Overlay, Reader
 from quarkparsec.types import Epoch
 
 KEPT_BLOCKS_MIN: Final = 32
@@ -51,20 +51,21 @@ class Window:
 
     def __init__(self, genesis: Genesis, reader: Reader, retention: Retention | None) -> None:
         """A development chain keeps everything, because it may go back to any block."""
-        self._chain: Final = RootStore(reader)
+        self._reader: Final = reader
         self._retention: Final = None if genesis.development else retention
         self._first_block: Final = genesis.first_block
 
-    def batch(self, head: RootBlock, *, is_whole: bool) -> Batch:
-        """What to write with a new head. `is_whole`: no shard is away.
+    def batch(self, head: RootBlock, *, is_whole: bool, rows: Batch | None = None) -> Batch:
+        """What to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
 
-        One that is may have to be repaired from a backup and all blocks since, so the window waits for it. It also
-        waits for true blocks: older releases know nothing of pruning.
+        `is_whole`: no shard is away. One that is may have to be repaired from a backup and all blocks since, so the
+        window waits for it. It also waits for true blocks: older releases know nothing of pruning.
         """
         if self._retention is None or head.rules is None or not is_whole:
             return {}
-        first = self._retention.first_kept(self._chain, head)
-        has_moved = first > max(self._chain.first_kept(), self._first_block + 1)
+        chain = RootStore(Overlay(self._reader, rows or {}))
+        first = self._retention.first_kept(chain, head)
+        has_moved = first > max(chain.first_kept(), self._first_block + 1)
         return kept_batch(first) if has_moved else {}
 
 

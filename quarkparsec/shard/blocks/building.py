@@ -6,11 +6,11 @@ same function and must get the same header.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from quarkparsec.broker.broker import TicketCounts
-from quarkparsec.chain.block import ShardBlock, ShardSummary
+from quarkparsec.chain.block import ShardBlock, ShardSummary, extra_data_of
 from quarkparsec.chain.block_order import BlockOrder
 from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
@@ -24,7 +24,7 @@ from quarkparsec.shard.lanes.legs import apply_credits, credit_fees
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.shard_state import SealedState, ShardState
 from quarkparsec.trie.lists import ordered_root
-from quarkparsec.types import Epoch, Gas, Hash32, Wei
+from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Seal
 
@@ -61,7 +61,8 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     credit_fees(draft.journal, context.coinbase, fees)
     sealed = state.seal(draft.journal, Epoch(context.number), draft.swept)
     legs = draft.legs
-    header = _header(opening, draft, legs.commitment(sealed.sweep, opening.rules), sealed.root)
+    extra_data = extra_data_of(draft.entries, legs, fees, sealed.sweep, opening.rules)
+    header = _header(opening, draft, extra_data, sealed.root)
     block = ShardBlock(header, tuple(draft.entries), legs, fees, sealed.sweep, opening.rules)
     summary = ShardSummary(
         shard_id=state.shard_id,
@@ -90,13 +91,20 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
 
 def seal_block(state: ShardState, draft: BlockDraft, opening: Opening, order: Seal) -> BuiltBlock:
     """Build the block that the master asks for, with this shard's parts of the cluster's roots."""
-    built = build_block(state, draft, from_amount(order.fees), opening)
+    return with_list_parts(
+        build_block(state, draft, from_amount(order.fees), opening), order.outlines
+    )
+
+
+def with_list_parts(built: BuiltBlock, outlines: Mapping[ShardId, bytes]) -> BuiltBlock:
+    """A block with its parts of the cluster's roots. `outlines` are those of all shards with transactions."""
     if not built.summary.outline:
         return built
-    if len(order.outlines) == 1:
+    if len(outlines) == 1:
         return built._replace(list_parts=whole_lists(built.block))
-    own = BlockOrder(order.outlines, only=state.shard_id)
-    parts = list_parts(own, state.shard_id, draft.entries, draft.receipts)
+    shard_id = built.summary.shard_id
+    own = BlockOrder(outlines, only=shard_id)
+    parts = list_parts(own, shard_id, built.block.entries, built.receipts)
     return built._replace(list_parts=parts)
 
 

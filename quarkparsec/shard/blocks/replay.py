@@ -2,20 +2,20 @@
 
 This restores a sealed block after a crash, and lets anyone check a shard. The work of other shards is in the block's
 legs. If anything differs (a root, a bloom filter, one unit of gas), the disk is wrong or the node isn't
-deterministic: Corrupt.
+deterministic.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.legs import Call, Intervention, TicketLeg
 from quarkparsec.chain.transaction import Transaction, decode_transaction
-from quarkparsec.errors import Corrupt, InvalidInput, InvariantBroken, Rejected
+from quarkparsec.errors import InvalidBlock, InvalidInput, InvariantBroken, Rejected
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.outcome import Done, Outcome
+from quarkparsec.runners.outcome import Done, Failed, Outcome
 from quarkparsec.runners.transfer import debit
 from quarkparsec.runners.trial import Trial
 from quarkparsec.runners.validity import check
@@ -33,6 +33,8 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Lane, ShardKey
 from quarkparsec.wire.borrowing import EntryCopy
+
+_NOT_BORROWED: Final = "it needs something of another shard that it hasn't borrowed"
 
 Watch = Callable[[Journal, TicketLeg | None], None]
 """Looks at the state after each leg of lane 2, and before the first (None). It must not change anything."""
@@ -58,7 +60,7 @@ class Due(NamedTuple):
 def replay(
     state: ShardState, block: ShardBlock, opening: Opening, watch: Watch | None = None
 ) -> BuiltBlock:
-    """Build `block` again on top of `state`. Raises Corrupt unless the result is the same block."""
+    """Build `block` again on top of `state`. Raises InvalidBlock unless the result is the same block."""
     draft = BlockDraft(state.journal(), opening.context)
     sweep(draft, state)
     try:
@@ -67,18 +69,21 @@ def replay(
         draft.credits = {each.source: each.credits for each in block.legs.credits}
         built = build_block(state, draft, block.fees, opening)
     except (Rejected, InvariantBroken) as error:
-        raise Corrupt(f"replay of block {block.header.number} fails: {error}") from error
+        raise InvalidBlock(f"replay of block {block.header.number} fails: {error}") from error
     if built.block != block:
-        raise Corrupt(f"replay of block {block.header.number} gives another block")
+        raise InvalidBlock(f"replay of block {block.header.number} gives another block")
     return built._replace(tickets=None)
 
 
-def run_lanes(draft: BlockDraft, block: ShardBlock, watch: Watch | None = None) -> Iterator[Due]:
+def run_lanes(
+    draft: BlockDraft, block: ShardBlock, watch: Watch | None = None, *, recovers: bool = False
+) -> Iterator[Due]:
     """Run the transactions of a block. Stops before each one, so that others can look at it first.
 
-    Raises Rejected and Corrupt if the block isn't valid.
+    `recovers`: whether the senders are checked against the signatures. Raises Rejected and InvalidBlock if the block
+    isn't valid.
     """
-    entries = iter([_decode(entry, draft.context.chain_id) for entry in block.entries])
+    entries = iter([_decode(entry, draft.context.chain_id, recovers) for entry in block.entries])
     for _ in range(block.in_shard_count):
         signed = _next(entries)
         yield Due(signed, Lane.IN_SHARD)
@@ -128,19 +133,24 @@ def _run_transfer(draft: BlockDraft, signed: BodyTransaction) -> None:
 def _next(entries: Iterator[BodyTransaction]) -> BodyTransaction:
     signed = next(entries, None)
     if signed is None:
-        raise Corrupt("a block has fewer transactions than its legs refer to")
+        raise InvalidBlock("a block has fewer transactions than its legs refer to")
     return signed
 
 
 def _done(outcome: Outcome) -> Done:
     if not isinstance(outcome, Done):
-        raise Corrupt(f"a block contains an invalid transaction: {outcome}")
+        words = outcome.reason if isinstance(outcome, Failed) else _NOT_BORROWED
+        raise InvalidBlock(f"a block contains an invalid transaction: {words}")
     return outcome
 
 
-def _decode(entry: BodyEntry, chain_id: int) -> BodyTransaction:
+def _decode(entry: BodyEntry, chain_id: int, recovers: bool) -> BodyTransaction:
     try:
-        transaction = decode_transaction(entry.raw, entry.sender, cluster=chain_id)
-        return BodyTransaction(transaction, entry.frame_key, Trial(entry.abandoned_gas))
+        transaction = decode_transaction(
+            entry.raw, None if recovers else entry.sender, cluster=chain_id
+        )
     except (InvalidInput, Rejected) as error:
-        raise Corrupt(f"a block contains a malformed transaction: {error}") from error
+        raise InvalidBlock(f"a block contains a malformed transaction: {error}") from error
+    if transaction.sender != entry.sender:
+        raise InvalidBlock(f"transaction 0x{transaction.hash.hex()} was signed by another sender")
+    return BodyTransaction(transaction, entry.frame_key, Trial(entry.abandoned_gas))

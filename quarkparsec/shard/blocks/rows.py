@@ -22,7 +22,7 @@ it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -187,6 +187,18 @@ def crossings_in(row: bytes) -> Crossings:
         return Crossings.skim(legs)
     except (InvalidInput, ValueError) as error:
         raise Corrupt(f"header row: {error}") from error
+
+
+def body_in(row: bytes, entry_rows: Iterable[bytes]) -> bytes:
+    """`ShardBlock.body` from the rows of a block, without decoding them. Raises Corrupt."""
+    try:
+        _, legs, fees, count, sweep, *_ = rlp.split_list(row)
+        entries = [rlp.split_list(each)[1] for each in entry_rows]
+    except (InvalidInput, ValueError, IndexError) as error:
+        raise Corrupt(f"the rows of a block: {error}") from error
+    if rlp.encode_scalar(len(entries)) != count:
+        raise Corrupt("some transactions of a block are missing")
+    return rlp.encode_sequence(entries) + legs + fees + sweep
 
 
 def entry_row(stored: StoredTransaction) -> bytes:

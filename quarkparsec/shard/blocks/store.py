@@ -95,6 +95,12 @@ class BlockStore:
             raise Corrupt(f"the transaction count of block {epoch} is {len(entries)}, not {count}")
         return entries
 
+    def body(self, epoch: Epoch) -> bytes | None:
+        """The encoded body of a block. That is much faster than the whole one."""
+        row = self._header_row(epoch)
+        start, stop = rows.epoch_key(rows.ENTRY, epoch), rows.epoch_key(rows.ENTRY, epoch + 1)
+        return row and rows.body_in(row, (each for _, each in self._reader.scan(start, stop)))
+
     def crossings(self, epoch: Epoch) -> Crossings | None:
         """What connects a block with other shards."""
         row = self._header_row(epoch)

@@ -68,6 +68,9 @@ class OpenRound(NamedTuple):
     changes: Sequence[AccountChange] = ()
     """What the owner of a development chain changes."""
 
+    is_given: bool = False
+    """Whether a follower executes the producer's block. Then the pool has no part in it."""
+
     @property
     def is_small(self) -> bool:
         """Whether there are only a few payments so far, none with gas for any code."""
@@ -75,7 +78,7 @@ class OpenRound(NamedTuple):
         return (
             len(candidates) + sum(map(len, draft.credits.values())) <= SHORT_JOB_PAYMENTS_MAX
             and all(each.transaction.gas_limit == TRANSACTION_GAS for each in candidates)
-            and not (self.changes or draft.ticket_legs)
+            and not (self.changes or draft.ticket_legs or self.is_given)
         )
 
     def keep_for_later(self, message: LaneMessages) -> None:
@@ -96,7 +99,7 @@ def begin_round(
     context = opening.context
     # The block's gas can't pay for more transactions than this.
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
-    is_ordinary = event.changes is None
+    is_ordinary = event.changes is None and event.given is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
     return OpenRound(
         event.round,
@@ -109,4 +112,5 @@ def begin_round(
         hints,
         [],
         event.changes or (),
+        event.given is not None,
     )

@@ -18,7 +18,7 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
-from quarkparsec.crypto.signatures import sign
+from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_bytes
@@ -153,8 +153,7 @@ async def _signed(
 
 async def eth_sign(_owner: DevApi, recipient: Recipient, message: bytes) -> str:
     """Sign a message with the key of a development account (EIP-191)."""
-    prefix = f"\x19Ethereum Signed Message:\n{len(message)}".encode()
-    return _sign(recipient, keccak(prefix + message))
+    return _sign(recipient, hash_message(message))
 
 
 async def personal_sign(
@@ -173,8 +172,7 @@ def _sign(recipient: Recipient, message_hash: Hash32) -> str:
     key = keys().get(recipient)
     if key is None:
         raise Rejected(f"unknown account {data(recipient)}: the node has no key of it")
-    parity, r, s = sign(message_hash, key)
-    return data(r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((27 + parity,)))
+    return data(sign_hash(message_hash, key))
 
 
 # --- impersonation

@@ -20,11 +20,10 @@ from collections.abc import Mapping
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from quarkparsec.audit.findings import ReportFinding
-from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.legs import Call, TicketLeg, WriteSet
+from quarkparsec.chain.legs import Call, Legs, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
-from quarkparsec.state.account import Account
+from quarkparsec.errors import ReportFinding
+from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Address, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
@@ -39,7 +38,7 @@ class _Loan(NamedTuple):
     @property
     def address(self) -> Address:
         """Where it was borrowed: references and accounts that don't exist, at home."""
-        account = _account(self.copy)
+        account = account_of(self.copy)
         is_there = account is not None and not self.copy.is_reference
         key = account.shard_key if account and is_there else home_key(self.copy.recipient)
         return Address(self.copy.recipient, key)
@@ -48,14 +47,14 @@ class _Loan(NamedTuple):
 class Loans:
     """What the calls of one epoch have borrowed and returned."""
 
-    def __init__(self, blocks: Mapping[ShardId, ShardBlock], shard_count: int) -> None:
-        """`blocks`: those of all participants."""
-        self._legs: Final = {each: block.legs.tickets for each, block in blocks.items()}
+    def __init__(self, legs: Mapping[ShardId, Legs], shard_count: int) -> None:
+        """`legs`: those of all participants."""
+        self._legs: Final = {shard_id: each.tickets for shard_id, each in legs.items()}
         self._loans: Final[dict[ShardId, list[_Loan]]] = defaultdict(list)
         """By lender."""
         self._taken_back: Final[dict[int, list[EntryCopy]]] = defaultdict(list)
         """By ticket, what all write sets together say."""
-        for leg in (leg for legs in self._legs.values() for leg in legs):
+        for leg in (leg for some in self._legs.values() for leg in some):
             if isinstance(leg, WriteSet):
                 self._taken_back[leg.ticket] += leg.returned
             elif isinstance(leg, Call):
@@ -64,9 +63,13 @@ class Loans:
 
     def of_shard(self, shard_id: ShardId, report: ReportFinding) -> ShardLoans:
         """The check of one shard, for one replay of its block."""
+        if shard_id == min(self._legs):  # one shard reports what concerns none
+            for absent in sorted(self._loans.keys() - self._legs.keys()):
+                ticket = self._loans[absent][0].call.ticket
+                report(f"ticket {ticket} borrowed from shard {absent}, which took no part")
         order = [_place(leg) for leg in self._legs[shard_id]]
         due: dict[int, list[_Loan]] = defaultdict(list)
-        for loan in self._loans[shard_id]:
+        for loan in self._loans.get(shard_id, ()):
             due[bisect_left(order, _place(loan.call))].append(loan)
         return ShardLoans(due, self._taken_back, report)
 
@@ -120,10 +123,6 @@ def _place(leg: TicketLeg) -> tuple[int, int]:
 
 def _facts(copy: EntryCopy) -> EntryCopy:
     """A copy without code and storage root."""
-    account = _account(copy)
+    account = account_of(copy)
     bare = account._replace(storage_root=EMPTY_TRIE_ROOT).encode() if account else b""
     return EntryCopy(copy.recipient, bare, copy.is_reference, copy.slots)
-
-
-def _account(copy: EntryCopy) -> Account | None:
-    return Account.decode(copy.account) if copy.account else None

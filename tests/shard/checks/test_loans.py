@@ -10,10 +10,10 @@ from random import Random
 import pytest
 from msgspec import structs
 
-from quarkparsec.audit.loans import Loans
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import Call, TicketLeg, WriteSet
 from quarkparsec.shard.blocks.replay import replay
+from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.state.account import Account
 from quarkparsec.types import ShardId, Slot, Wei
 from quarkparsec.wire.borrowing import EntryCopy
@@ -51,6 +51,10 @@ def blocks(seed: int = 0) -> Blocks:
     return {shard_id: built.block for shard_id, built in settled.blocks.items()}
 
 
+def loans_of(blocks):
+    return Loans({each: block.legs for each, block in blocks.items()}, SHARD_COUNT)
+
+
 def noted(loans: Loans, shard_id: ShardId, seed: int = 0) -> list[str]:
     """The findings of a replay of one shard's block, which is as it was made."""
     shards, words = fresh(), list[str]()
@@ -62,12 +66,12 @@ def noted(loans: Loans, shard_id: ShardId, seed: int = 0) -> list[str]:
 
 @pytest.mark.parametrize("seed", range(10))
 def test_true_loans_pass_whatever_the_order_of_messages(seed: int) -> None:
-    loans = Loans(blocks(seed), SHARD_COUNT)
+    loans = loans_of(blocks(seed))
     assert [noted(loans, shard_id, seed) for shard_id in blocks(seed)] == [[]] * SHARD_COUNT
 
 
 def test_a_replay_is_the_same_if_it_is_watched() -> None:
-    loans, shards = Loans(blocks(), SHARD_COUNT), fresh()
+    loans, shards = loans_of(blocks()), fresh()
     shards.epoch = 1
     for shard_id, block in blocks().items():
         watch = loans.of_shard(shard_id, pytest.fail).watch
@@ -112,7 +116,7 @@ def nothing(_: EntryCopy) -> None:
 @pytest.mark.parametrize("change", [a_wei_more, another_word])
 def test_a_lie_of_the_lender_is_found(change: Callable[[EntryCopy], EntryCopy]) -> None:
     lying, ticket = _with_copy(Call, change)
-    assert noted(Loans(lying, SHARD_COUNT), LENDER) == [
+    assert noted(loans_of(lying), LENDER) == [
         f"ticket {ticket} borrowed account {FAR.hex()} as it never was here"
     ]
 
@@ -124,13 +128,11 @@ def nothing_known(copy: EntryCopy) -> EntryCopy:
 def test_a_copy_that_says_nothing_is_no_lie() -> None:
     """The call's shard asks elsewhere, and wouldn't have finished the call without the account."""
     empty, _ = _with_copy(Call, nothing_known)
-    assert noted(Loans(empty, SHARD_COUNT), LENDER) == []
+    assert noted(loans_of(empty), LENDER) == []
 
 
 @pytest.mark.parametrize("change", [a_wei_more, another_word, nothing])
 def test_a_wrong_write_set_is_found(change: Callable[[EntryCopy], EntryCopy | None]) -> None:
     wrong, ticket = _with_copy(WriteSet, change)
-    found = [
-        words for shard_id in blocks() for words in noted(Loans(wrong, SHARD_COUNT), shard_id)
-    ]
+    found = [words for shard_id in blocks() for words in noted(loans_of(wrong), shard_id)]
     assert found == [f"the call under ticket {ticket} returned something else than was taken back"]

@@ -1,0 +1,144 @@
+"""Checks a follower's evidence against a producer, with nothing but this node's own chain.
+
+An accused block is executed on this node's state before it, by the code with which a follower imports it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from quarkparsec.audit.findings import Findings
+from quarkparsec.audit.replaying import ClusterReplay
+from quarkparsec.audit.tables import oldest_shown
+from quarkparsec.chain.block import SWEPT, RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import (
+    BlockSignature,
+    SignedBlock,
+    is_bound,
+    is_succession,
+    rules_after,
+)
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory, Rejected, Unavailable
+from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max, vouch
+from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
+from quarkparsec.network.producers import Producers
+from quarkparsec.progress import Track
+from quarkparsec.root.network.importer import given_plan, lane_fault, result_fault, root_fault
+from quarkparsec.root.orders import open_order
+from quarkparsec.root.states import AwaitingLane, awaiting_seals
+from quarkparsec.root.store import RootStore
+from quarkparsec.shard.blocks.building import BuiltBlock, with_list_parts
+from quarkparsec.shard.checks.importing import import_round, report_of
+from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.open_round import begin_round
+from quarkparsec.shard.lanes.opening import open_block
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.rules import rules_of
+from quarkparsec.state.shard_state import ShardState
+from quarkparsec.store import Reader, Store
+from quarkparsec.types import Epoch, Lane, Recipient, ShardId
+from quarkparsec.wire.epoch import Round
+
+
+class Accusations:
+    """The judgement of one node. Its shards must be at the head of its root chain."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        root: Reader,
+        shards: Mapping[ShardId, Reader],
+        empty_store: Callable[[ShardId], Store],
+        track: Track,
+    ) -> None:
+        self._genesis, self._chain, self._shards = genesis, RootStore(root), shards
+        self._empty_store, self._track = empty_store, track
+
+    def check(self, evidence: Evidence, trusted: Recipient | None = None) -> Evidence:
+        """The evidence as this node finds it. `trusted` signs the blocks whose rules name no producer.
+
+        Raises Rejected if it proves nothing, and Unavailable if this node can't tell.
+        """
+        if evidence.chain != data(self._genesis.hash):
+            raise Unavailable("the evidence is about another chain than this node's")
+        try:
+            batch = Batch.unpack(evidence.batch, batch_bytes_max(len(self._shards)))
+            producers = self._producers(trusted)
+            if evidence.kind == "invalid block":
+                return self._check_block(batch, producers.of(0))
+            ours = BlockSignature.decode(evidence.signature)
+            signer, _ = common_signer(self._genesis, ours, batch)
+            if signer not in producers:
+                raise Rejected(f"{data(signer)} has never been the producer of this chain")
+            return two_histories(self._genesis, ours, batch)
+        except InvalidInput as error:
+            raise Rejected(str(error)) from error
+
+    def _producers(self, trusted: Recipient | None) -> Producers:
+        changes = [block for block in self._chain.landmarks(1) if is_succession(block)]
+        named = (rules_after(self._genesis, block).producer for block in changes)
+        producers = Producers(self._genesis, self._genesis.producer or next(named, trusted))
+        for block in changes:
+            producers.add(block)
+        return producers
+
+    def _check_block(self, batch: Batch, trusted: Recipient) -> Evidence:
+        header = vouch(self._genesis, batch).headers[0]
+        parent = self._chain.block_by_hash(header.parent_hash)
+        if parent is None or parent.number < self._chain.oldest():
+            raise Unavailable(
+                f"this node doesn't have the block before the accused block {header.number}"
+            )
+        blocks = authenticate(self._genesis, trusted, parent, batch, with_bodies=1)
+        fault = root_fault(self._genesis, blocks[0].root, parent)
+        if not fault and not is_bound(blocks[0].root):
+            raise Rejected(f"block {header.number} names no producer, so its bodies aren't signed")
+        fault = fault or self._execute(blocks[0], parent)
+        if not fault:
+            raise Rejected(f"block {header.number} is valid")
+        return invalid_block(self._genesis, blocks, fault)
+
+    def _execute(self, given: SignedBlock, parent: RootBlock) -> str:
+        """The epoch of a follower, without its messages. Returns why the block is invalid."""
+        try:
+            plan = given_plan(given, parent, Round(given.root.number, 0, 0))
+        except InvalidInput as error:
+            return str(error)
+        states, genesis = self._states_after(parent), self._genesis
+        lane, built = AwaitingLane(plan, Lane.IN_SHARD, {}), dict[ShardId, BuiltBlock]()
+        for shard_id in plan.participants:
+            order, state = open_order(parent, plan, shard_id), states[shard_id]
+            opening = open_block(
+                genesis, parent.summaries[shard_id].block_hash, order, self._chain.hash_of
+            )
+            open_round = begin_round(order, opening, state, Pool(rules_of(genesis)), Hints(), 1)
+            outcome = import_round(genesis, state, open_round, plan.blocks[shard_id])
+            lane.ended[shard_id] = report_of(open_round, outcome)
+            if not isinstance(outcome, str):
+                built[shard_id] = outcome
+        seals = awaiting_seals(parent, lane)
+        if fault := lane_fault(lane, seals):
+            return fault
+        for shard_id, block in built.items():
+            seals.summaries[shard_id] = block.summary
+            seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
+        return result_fault(given.root, parent, seals.summaries, seals.credited, seals.roots())
+
+    def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
+        """From the history of the shards if they show that block, and otherwise by running all blocks again."""
+        chain, findings = self._chain, Findings()
+        is_swept = all(each.sweep == SWEPT for each in block.summaries)
+        oldest = oldest_shown(chain, self._shards)
+        first = block.number if is_swept and oldest <= block.number else self._genesis.first_block
+        if chain.first_kept() and first != block.number:
+            raise PrunedHistory(f"this node doesn't have the state after block {block.number}")
+        replay = ClusterReplay(
+            self._genesis, chain, self._shards, self._empty_store, findings, Epoch(first)
+        )
+        for number in self._track("blocks run again", range(first + 1, block.number + 1)):
+            replay.follow(chain.require(number), chain.require(number - 1))
+        if findings.count:
+            raise Corrupt(f"this node's own chain is faulty {findings.first()}")
+        return replay.states

@@ -1,0 +1,88 @@
+"""Who may sign which block, for whoever doesn't have all blocks: a light client, or a follower that joins late.
+
+It begins with the producer and the owner of the genesis file. Each block that changes them must be signed by the
+producer before it, or bear the owner's appointment. A source can hide the latest of these blocks. So whoever has once
+been the producer can deceive those who ask nobody else.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import appointer, is_appointed, is_succession, rules_after
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import InvalidInput
+from quarkparsec.network.batch import Batch, read_root, vouch
+from quarkparsec.types import Epoch, Recipient
+
+NO_PRODUCER: Final = (
+    "the genesis file names no producer; if the chain has got one since, "
+    "ask its operator for the first one's address, and name it with --trust"
+)
+
+
+class Producers:
+    """The producers of one chain, as far as they are known."""
+
+    def __init__(self, genesis: Genesis, trusted: Recipient | None = None) -> None:
+        """`trusted`: the first one, if the genesis file names none. Raises InvalidInput."""
+        first = genesis.producer or trusted
+        if first is None:
+            raise InvalidInput(NO_PRODUCER)
+        if trusted not in (None, first):
+            raise InvalidInput(
+                f"the genesis file names the producer {data(first)}; leave out --trust"
+            )
+        self.last = Epoch(0)
+        """The last block that has changed the producer or the owner."""
+        self._genesis: Final = genesis
+        self._owner = genesis.owner
+        self._since: Final = [(0, first)]
+        """Each producer's first block."""
+
+    def __contains__(self, address: Recipient) -> bool:
+        return any(address == producer for _, producer in self._since)
+
+    def of(self, number: int) -> Recipient:
+        """The producer of a block."""
+        return next(producer for first, producer in reversed(self._since) if first <= number)
+
+    def take(self, batch: Batch) -> None:
+        """Follow the next block that changes the producer or the owner. Raises InvalidInput."""
+        headers, _, signer = vouch(self._genesis, batch)
+        block = read_root(batch.roots[-1], headers[-1])
+        if block.rules is None or block.number <= self.last or not is_succession(block):
+            raise InvalidInput(f"block {block.number} isn't the next change of the producer")
+        is_owners = is_appointed(block) and self._owner is not None
+        is_owners &= appointer(self._genesis, block.rules, block.header.parent_hash) == self._owner
+        self._check(
+            block.number, signer, block.rules.producer if is_owners else self.of(block.number)
+        )
+        self.add(block)
+
+    def add(self, block: RootBlock) -> None:
+        """The same for a block that is known to be valid."""
+        after = rules_after(self._genesis, block)
+        if block.rules and block.rules.producer and is_appointed(block):
+            self._since.append((block.number, block.rules.producer))
+        if after.producer is not None:
+            self._since.append((block.number + 1, after.producer))
+        self._owner, self.last = after.owner, block.number
+
+    def first_of(self, batch: Batch) -> RootBlock:
+        """The first root block of a batch, if its producer vouches for it. Raises InvalidInput."""
+        headers, _, signer = vouch(self._genesis, batch)
+        self.check(headers[0].number, signer)
+        return read_root(batch.roots[0], headers[0])
+
+    def check(self, number: int, signer: Recipient) -> None:
+        """Raise InvalidInput unless `signer` is the producer of a block."""
+        self._check(number, signer, self.of(number))
+
+    def _check(self, number: int, signer: Recipient, producer: Recipient | None) -> None:
+        if signer != producer:
+            raise InvalidInput(
+                f"block {number} is signed by {data(signer)}, but its producer is {data(producer or b'')}"
+            )

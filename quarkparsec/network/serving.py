@@ -1,0 +1,74 @@
+"""How a gateway puts a batch together for a follower: the master signs the root blocks, and shards read the
+bodies."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any, Final, Protocol
+
+from quarkparsec.errors import InvalidInput, TooManyResults
+from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.network.batch import Batch
+from quarkparsec.queries.network import ReadBodies
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.network import NetworkQuery, ReadSignedRoots, SignedRoots
+
+BATCH_BODY_BYTES_MAX: Final = FRAME_BYTES_MAX
+"""Larger batches are halved, as long as a signature allows that."""
+
+
+class Serving(Protocol):
+    """What that needs of a cluster."""
+
+    async def ask_master(self, query: NetworkQuery) -> Message:
+        """Raises PrunedHistory, Unavailable."""
+
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        """Ask several shards at once."""
+
+
+async def read_roots(cluster: Serving, first: int, count: int) -> SignedRoots:
+    """The root blocks from `first` up to a signature. Raises PrunedHistory, Unavailable."""
+    roots = await cluster.ask_master(ReadSignedRoots(first, count))
+    if not isinstance(roots, SignedRoots):
+        raise InvalidInput(f"the master answered with {type(roots).__name__}")
+    return roots
+
+
+def without_bodies(roots: SignedRoots) -> bytes:
+    """The packed batch of some root blocks; b"" if there are none."""
+    return Batch(roots.blocks, [], roots.signature).pack() if roots.blocks else b""
+
+
+async def read_batch(cluster: Serving, first: int, count: int) -> Batch | None:
+    """About `count` blocks from `first` on; None if no signature vouches for that one yet."""
+    while (roots := await read_roots(cluster, first, count)).blocks:
+        is_shortest = count == 1 or len(roots.blocks) == 1
+        count = max(1, min(count, len(roots.blocks)) // 2)
+        try:
+            bodies = await _bodies(cluster, first, roots.participants)
+        except TooManyResults:
+            if is_shortest:
+                raise
+            continue
+        if (
+            is_shortest
+            or sum(len(body) for some in bodies for body in some) <= BATCH_BODY_BYTES_MAX
+        ):
+            return Batch(roots.blocks, bodies, roots.signature)
+    return None
+
+
+async def _bodies(
+    cluster: Serving, first: int, participants: Sequence[Sequence[ShardId]]
+) -> list[list[bytes]]:
+    epochs: dict[ShardId, list[Epoch]] = defaultdict(list)
+    for number, shards in enumerate(participants, first):
+        for shard_id in shards:
+            epochs[shard_id].append(Epoch(number))
+    found = await cluster.request_all([ReadBodies(*each) for each in epochs.items()])
+    by_shard = dict(zip(epochs, map(iter, found), strict=True))
+    return [[next(by_shard[shard_id]) for shard_id in shards] for shards in participants]

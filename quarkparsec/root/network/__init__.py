@@ -1,0 +1,7 @@
+"""The master's part in a network of clusters.
+
+role        whether this cluster produces blocks or follows, and how that changes
+successor   whether a root block follows from its parent; audits share it
+importer    a follower's epochs, which must give the producer's blocks
+serving     the signed root blocks that followers ask for
+"""

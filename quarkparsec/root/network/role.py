@@ -1,0 +1,231 @@
+"""Whether a cluster produces the chain's blocks or follows them, and when it may sign.
+
+    producer ── a block names a producer whose key it lacks ──> follower
+    follower ── a block names a producer whose key it has, the owner appoints it, or its operator resumes ──> producer
+
+The role is a row of the root chain, written with the block that changes it.
+
+A key must never sign two histories. So a follower takes over by itself only if it was already following when the
+handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
+restored producer signs nothing until its operator resumes, and neither does one that is shown its own signature on a
+block that it doesn't have.
+
+A producer without the key still makes blocks, which nobody can follow. One later signature vouches for them all.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.signed import (
+    BlockSignature,
+    appointer,
+    appointment_text,
+    is_appointed,
+    rules_after,
+)
+from quarkparsec.codec.quantities import data
+from quarkparsec.effects import Effects
+from quarkparsec.errors import MALFORMED, Corrupt, Rejected
+from quarkparsec.root.network.importer import Importer
+from quarkparsec.root.store import ROLE_ROW, RootStore
+from quarkparsec.store import Batch, Reader
+from quarkparsec.types import Epoch, Recipient
+
+Keys = Mapping[Recipient, bytes]
+"""Private keys by their addresses."""
+
+RESUME: Final = "`quarkparsec handover --resume`"
+
+
+class NetworkSettings(NamedTuple):
+    """What a master is told when it starts."""
+
+    sources: tuple[str, ...]
+    """The URLs that it is to follow."""
+    keys: Keys
+
+
+ALONE: Final = NetworkSettings((), {})
+
+
+class StoredRole(msgspec.Struct, frozen=True):
+    """The row."""
+
+    follows: bool | None = None
+    """None: it does if it has sources."""
+    sources: tuple[str, ...] = ()
+    """Those that a handover has named."""
+    since_s: int = 0
+    """Since when this database has followed, by the wall clock; 0 if it never has."""
+    doubt: str = ""
+    """Why it signs nothing."""
+
+    def batch(self) -> Batch:
+        """The write that stores it."""
+        return {ROLE_ROW: msgspec.json.encode(self)}
+
+    @classmethod
+    def read(cls, reader: Reader) -> StoredRole:
+        """The role in a root chain. Raises Corrupt."""
+        try:
+            return msgspec.json.decode(reader.get(ROLE_ROW) or b"{}", type=cls)
+        except MALFORMED as error:
+            raise Corrupt(f"the role of the cluster: {error}") from error
+
+
+def restored_batch(genesis: Genesis, reader: Reader) -> Batch:
+    """The role of a root chain from a backup. A follower stays one."""
+    role, head = StoredRole.read(reader), RootStore(reader).head()
+    if role.follows:
+        return StoredRole(follows=True, sources=role.sources).batch()
+    if rules_after(genesis, head).producer is None:
+        return {}
+    doubt = f"it was restored from a backup of block {head.number}, and may have signed later ones"
+    return StoredRole(doubt=doubt).batch()
+
+
+class Role:
+    """The role of one leading master. Its writes are in order with the blocks, so a change counts at once."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        reader: Reader,
+        settings: NetworkSettings,
+        importer: Importer,
+        effects: Effects[Any],
+    ) -> None:
+        self.keys = settings.keys
+        self.appointed: ChainRules | None = None
+        """The rules of the next block, if the owner has just appointed this cluster."""
+        self._genesis: Final = genesis
+        self._chain: Final = RootStore(reader)
+        self._configured: Final = settings.sources
+        self._importer: Final = importer
+        self._effects: Final = effects
+        self._stored = StoredRole.read(reader)
+        self._has_resumed = False
+
+    @property
+    def follows(self) -> bool:
+        """Whether the next block comes from elsewhere."""
+        stored = self._stored.follows
+        return self.appointed is None and (bool(self._configured) if stored is None else stored)
+
+    @property
+    def sources(self) -> tuple[str, ...]:
+        """The URLs to follow, the best one first."""
+        return tuple(dict.fromkeys((*self._stored.sources, *self._configured)))
+
+    @property
+    def doubt(self) -> str:
+        """Why this cluster signs nothing; "" if it may."""
+        return self._stored.doubt
+
+    def check_produces(self) -> None:
+        """Raise Rejected if only another cluster can change the chain."""
+        if self.follows:
+            raise Rejected("this cluster follows the chain; only its producer can change it")
+
+    def note_time(self, clock_ms: int) -> None:
+        """The wall clock has been read."""
+        if self.follows and not self._stored.since_s:
+            self._store(since_s=max(1, clock_ms // 1_000))
+
+    def batch(self, parent: RootBlock, block: RootBlock) -> Batch:
+        """What to write with a new block."""
+        before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
+        old, followed, self.appointed = self._stored, self.follows, None
+        if followed:
+            is_handed = after != before and after in self.keys and not is_appointed(block)
+            is_news = (
+                0 < old.since_s <= block.header.timestamp
+                and self._importer.is_last(block)
+                and not old.doubt
+            )
+            self._stored = replace(old, follows=not (is_handed and is_news))
+        elif is_appointed(block):
+            self._stored = replace(old, follows=False, doubt="")
+        elif after != before and after not in self.keys:
+            self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
+        return {} if self._stored == old else self._stored.batch()
+
+    def witness(self, head: RootBlock, shown: BlockSignature) -> None:
+        """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""
+        is_ours = shown.signer(self._genesis) in self.keys
+        has_block = self._chain.hash_of(shown.number) == shown.block_hash
+        is_known = shown.number > head.number or shown.number >= self._chain.oldest()
+        if (
+            is_ours
+            and is_known
+            and not (has_block or self.follows or self.doubt or self._has_resumed)
+        ):
+            self._store(doubt=f"its key has signed a block {shown.number} that this chain lacks")
+
+    # --- operators' requests
+
+    def expect_source(self, url: str) -> None:
+        """Follow this URL first, once a handover is complete."""
+        self._store(sources=(url,))
+
+    def resume(self, head: RootBlock) -> None:
+        """Produce and sign from the head on, whatever was signed before. Raises Rejected."""
+        producer = rules_after(self._genesis, head).producer
+        if producer is None:
+            raise Rejected("this chain has no producer")
+        if producer not in self.keys:
+            raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
+        if not (self.follows or self.doubt):
+            raise Rejected("this cluster produces and signs already")
+        self._check_is_idle()
+        self._store(follows=False, doubt="")
+        self._has_resumed = True
+
+    def appointment(self, head: RootBlock) -> str:
+        """What the owner must sign to appoint this cluster. Raises Rejected."""
+        if not self.follows:
+            raise Rejected("this cluster produces already")
+        if rules_after(self._genesis, head).owner is None:
+            raise Rejected("this chain has no owner who could appoint a producer")
+        if self.candidate is None:
+            raise Rejected("this cluster has no key to produce with")
+        self._check_is_idle()
+        if head.number and self._chain.signature(head.number) is None:
+            raise Rejected(
+                f"no source has sent the signature that vouches for block {head.number}"
+            )
+        return appointment_text(self._genesis, head.number, head.hash, self.candidate)
+
+    def appoint(self, head: RootBlock, signature: bytes) -> None:
+        """Produce the next block, as the owner's signature allows. Raises Rejected."""
+        text, number = self.appointment(head), Epoch(head.number + 1)
+        rules = head.next_rules or self._genesis.rules.made_true(number)
+        rules = rules.appointed(number, self.candidate or Recipient(b""), signature)
+        if appointer(self._genesis, rules, head.hash) != rules.owner:
+            raise Rejected(
+                f"that is not the signature of the owner, {data(rules.owner or b'')}, of {text!r}"
+            )
+        self.appointed = rules
+
+    @property
+    def candidate(self) -> Recipient | None:
+        """The address under which this cluster would produce: that of its newest key."""
+        return list(self.keys)[-1] if self.keys else None
+
+    def _check_is_idle(self) -> None:
+        if self._importer.batches:
+            raise Rejected(
+                "this cluster is still importing blocks; try again when it has them all"
+            )
+
+    def _store(self, **changes: Any) -> None:
+        self._stored = replace(self._stored, **changes)
+        self._effects.persist(self._stored.batch(), sync=True)

@@ -1,0 +1,144 @@
+"""Does a root block follow from its parent, and from what its shards reported?
+
+A root header is computed, not chosen. Its rules, base fee and seed come from the parent, and its state root, bloom
+and gas from the summaries. So a block is checked by computing its header again and comparing the fields. The money
+follows the equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the
+summaries, which follow from those that the block would have had without it.
+
+Up to the first block of a migrated chain, base fees and gas limits followed other rules. They are taken as they are,
+and the genesis file has the hash of that block.
+"""
+
+from __future__ import annotations
+
+from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.commitments import ListRoots
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.header import differences
+from quarkparsec.chain.rules import check_change
+from quarkparsec.chain.signed import appointer, is_appointed
+from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
+from quarkparsec.root.blocks import (
+    check_split,
+    check_summary,
+    divide,
+    root_header,
+    undivided,
+)
+from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
+from quarkparsec.types import Epoch, Wei
+from quarkparsec.wire.epoch import Round
+
+
+def check_successor(
+    block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
+) -> None:
+    """Report all in which a block doesn't follow from its parent. Raises InvalidInput for a malformed summary."""
+    if not is_successor(block, parent):
+        report(
+            f"a block with {block.shard_count} shards and these participants "
+            f"can't follow one with {parent.shard_count} shards"
+        )
+        return
+    summaries = undivided(block, parent)
+    if block.shard_count != parent.shard_count:
+        try:
+            check_split(parent, block.shard_count)
+        except Rejected as refusal:
+            report(f"the shards were split too early: {refusal}")
+        _check_halves(block, divide(summaries), report)
+    plan = plan_of(block, parent)
+    _check_rules(block, parent, genesis, report)
+    if block.number <= genesis.first_block:
+        plan = plan._replace(base_fee=block.header.base_fee)
+    if genesis.migration is None or block.number != genesis.first_block:
+        for summary in summaries:
+            _check_summary(summary, plan, parent, report)
+    elif block.hash != genesis.migration.first_hash:
+        report("the block of the migration isn't the one that the genesis file names")
+    roots = ListRoots(block.header.transactions_root, block.header.receipts_root)
+    wanted = root_header(
+        parent, plan, block.summaries, block.fees_pending, block.supply, roots, block.upcoming
+    )
+    for words in differences(block.header, wanted):
+        report(words)
+    _check_money(block, parent, genesis, report)
+
+
+def _check_halves(
+    block: RootBlock, wanted: tuple[ShardSummary, ...], report: ReportFinding
+) -> None:
+    for found, due in zip(block.summaries, wanted, strict=True):
+        if found != due:
+            report(f"shard {due.shard_id} doesn't start as the split left it")
+
+
+def plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
+    """What the master must have decided when it opened the epoch."""
+    epoch_round = Round(Epoch(parent.number + 1), 0, 0)
+    plan = plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
+    return plan._replace(rules=block.rules)
+
+
+def _check_rules(
+    block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
+) -> None:
+    rules = block.rules
+    is_first_true = parent.rules is None and (rules or genesis.producer) is not None
+    due = genesis.rules.made_true(block.number) if is_first_true else parent.next_rules
+    if due and rules and rules.producer and is_appointed(block):
+        if due.owner is None or appointer(genesis, rules, parent.hash) != due.owner:
+            report("the owner hasn't appointed the block's producer")
+        due = due.appointed(block.number, rules.producer, rules.appointment)
+    if rules != due:
+        report("the block's rules aren't those that the blocks before it have recorded")
+    if rules is None:
+        return
+    last = block.number
+    for change in block.upcoming:
+        if change.block <= last:
+            report(f"a change of rules for block {change.block} is recorded too late, or twice")
+        try:
+            check_change(rules, change)
+        except Rejected as refusal:
+            report(f"the block records rules that no chain can have: {refusal}")
+        rules, last = rules.changed(change), change.block
+
+
+def _check_summary(
+    summary: ShardSummary, plan: EpochPlan, parent: RootBlock, report: ReportFinding
+) -> None:
+    shard_id = summary.shard_id
+    if shard_id not in plan.participants:
+        if summary != parent.summaries[shard_id].carried_over():
+            report(f"shard {shard_id} took no part, but its summary isn't carried over")
+        return
+    try:
+        check_summary(summary, plan, parent, summary.tips)
+    except InvalidInput as error:
+        report(f"shard {shard_id}: {error}")
+
+
+def _check_money(
+    block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
+) -> None:
+    if not genesis.development and any(each.minted for each in block.summaries):
+        report("money was minted, as only a development chain may")
+    supply = parent.supply + sum(each.minted - each.burned for each in block.summaries)
+    if block.supply != supply:
+        report(f"the supply is {block.supply}, but {supply} is left after what was burned")
+    if fees_credited(block, parent) < 0:
+        report("more fees are pending than were paid")
+
+
+def is_successor(block: RootBlock, parent: RootBlock) -> bool:
+    """Whether the shard counts allow `block` after `parent`: the same number, or twice as many."""
+    count = parent.shard_count
+    is_count = block.shard_count in (count, 2 * count)
+    return is_count and all(shard_id < count for shard_id in block.participants)
+
+
+def fees_credited(block: RootBlock, parent: RootBlock) -> Wei:
+    """What the coinbase must have been credited in the epoch."""
+    tips = sum(each.tips for each in block.summaries)
+    return Wei(parent.fees_pending + tips - block.fees_pending)

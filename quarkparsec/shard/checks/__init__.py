@@ -1,0 +1,6 @@
+"""Checks of blocks that were made elsewhere. Audits and followers share them.
+
+legs        the shards' blocks of an epoch agree about the transactions between them
+loans       what shards lent each other was true, and came back as the transactions had changed it
+importing   a follower's shard executes the producer's block, with both of these checks
+"""

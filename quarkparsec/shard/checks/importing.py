@@ -1,0 +1,180 @@
+"""A follower's shard executes the producer's block in place of its own pool's transactions.
+
+It is a replay that believes nothing. Each sender is recovered, and each transaction must be one that a pool admits
+and that its lane can take. The legs must agree with those of the other shards, which the master sends along. In the
+end, the header must be the one in the signed root block.
+
+A producer may give a transaction up if it runs too long (`runners.trial`), and only the producer has seen the clock.
+So that is refused only for a payment to an account that has never had code.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Final, NoReturn
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import BodyEntry, ShardBlock
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.header import Header, differences
+from quarkparsec.chain.legs import Credit, Intervention, Legs
+from quarkparsec.codec import rlp
+from quarkparsec.errors import Damaged, InvalidBlock, Unavailable
+from quarkparsec.runners.trial import is_given_up
+from quarkparsec.shard.blocks.building import BuiltBlock, build_block
+from quarkparsec.shard.blocks.replay import Due, run_lanes
+from quarkparsec.shard.checks.legs import LegAgreement
+from quarkparsec.shard.checks.loans import Loans
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.legs import sweep
+from quarkparsec.shard.lanes.open_round import OpenRound
+from quarkparsec.shard.lanes.opening import Opening
+from quarkparsec.shard.lanes.run import lane_ended
+from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.shard_state import ShardState
+from quarkparsec.types import Address, Lane, Recipient, ShardId, Wei, home_key, shard_of
+from quarkparsec.wire.amounts import to_amount
+from quarkparsec.wire.epoch import GivenBlock, LaneEnded
+
+FAULT_CHARACTERS_MAX: Final = 500
+"""Of the reason why a block is invalid. It may quote the block."""
+
+
+def import_round(
+    genesis: Genesis, state: ShardState, open_round: OpenRound, given: GivenBlock
+) -> BuiltBlock | str:
+    """Execute a block in a round that has just begun. Returns it, or why it is invalid. `state` doesn't change."""
+    try:
+        return _Import(genesis, state, open_round.draft, open_round.opening).run(given)
+    except (Damaged, Unavailable, MemoryError, OSError):
+        raise  # that says nothing about the block
+    except KeysNeeded:
+        return "it changes an account that lives in another shard"
+    except Exception as error:  # noqa: BLE001 - forged legs can break any assumption of the journal
+        return str(error) or type(error).__name__
+
+
+def report_of(open_round: OpenRound, outcome: BuiltBlock | str) -> LaneEnded:
+    """What the master is told about it."""
+    if isinstance(outcome, BuiltBlock):
+        return replace(
+            lane_ended(open_round, Lane.IN_SHARD), credited=to_amount(outcome.block.fees)
+        )
+    shard_id, words = open_round.lane_router.shard_id, outcome[:FAULT_CHARACTERS_MAX]
+    return LaneEnded(shard_id, open_round.round, Lane.IN_SHARD, to_amount(0), (), (), fault=words)
+
+
+class _Import:
+    """The import of one block."""
+
+    def __init__(
+        self, genesis: Genesis, state: ShardState, draft: BlockDraft, opening: Opening
+    ) -> None:
+        self._state, self._draft, self._opening = state, draft, opening
+        self._admission = rules_of(genesis, opening.rules)
+        self._sent: list[Credit] = []
+        """The money of lane 3."""
+
+    def run(self, given: GivenBlock) -> BuiltBlock:
+        state, draft = self._state, self._draft
+        legs, loans = _read_legs(tuple(given.legs.items()), state.shard_count)
+        entries = tuple(map(BodyEntry.from_item, rlp.decode_list(given.entries)))
+        fees = Wei(rlp.scalar(rlp.decode(given.fees)))
+        block = ShardBlock(Header.decode(given.header), entries, legs[state.shard_id], fees)
+        if block.in_shard_count < 0:
+            _refuse("it has more calls and transfers than transactions")
+        if any(isinstance(leg, Intervention) for leg in block.legs.tickets):
+            _refuse("it sets accounts, as only a development chain may")
+        sweep(draft, state)
+        watch = loans.of_shard(state.shard_id, _refuse).watch
+        for due in run_lanes(draft, block, watch, recovers=True):
+            self._check(due)
+        LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
+        self._take_credits(block.legs)
+        built = build_block(state, draft, fees, self._opening)
+        if built.block.legs != block.legs:
+            _refuse("its transactions give other legs")
+        for words in differences(block.header, built.block.header):
+            _refuse(words)
+        return built._replace(tickets=None)
+
+    def _check(self, due: Due) -> None:
+        transaction, frame_key, trial = due.signed
+        check_admissible(transaction, self._admission)
+        if due.lane == Lane.TRANSFERS:
+            self._check_transfer(due)
+        elif not self._state.place.owns(frame_key):
+            _blame(due, "ran under a key of another shard")
+        if due.borrowed:
+            self._check_places(due)
+        if is_given_up(transaction, trial.abandoned_gas) and self._is_payment(due):
+            _blame(due, "was given up, but runs no code")
+
+    def _check_transfer(self, due: Due) -> None:
+        transaction, frame_key, _ = due.signed
+        to, named = transaction.to, transaction.to_key
+        if (
+            to is None
+            or transaction.authorizations
+            or (transaction.data and to != transaction.sender)
+        ):
+            _blame(due, "is taken for a transfer, but is none")
+        if frame_key != (home_key(to) if named is None else named):
+            _blame(due, "pays under another shard key than its recipient's")
+        self._sent.append(Credit(to, frame_key, Wei(transaction.value)))
+
+    def _check_places(self, due: Due) -> None:
+        """Anybody can open an account for a recipient under another key. It must not stand in for the one at home."""
+        transaction, count = due.signed.transaction, self._state.shard_count
+        for copy in due.borrowed:
+            account, recipient = account_of(copy), copy.recipient
+            if account is None or copy.is_reference:
+                continue
+            is_home = shard_of(account.shard_key, count) == shard_of(home_key(recipient), count)
+            is_named = Address(recipient, account.shard_key) in transaction.named
+            may_be_contract = recipient != transaction.sender and (
+                account.nonce or account.has_code
+            )
+            if not (is_home or is_named or may_be_contract):
+                _blame(due, f"borrowed an account of {recipient.hex()} that isn't the one at home")
+
+    def _is_payment(self, due: Due) -> bool:
+        """Whether no run of a transaction can ever have run code."""
+        transaction, state = due.signed.transaction, self._state
+        to = transaction.to
+        if to is None or transaction.authorizations or not state.place.owns(home_key(to)):
+            return False
+        entry = self._draft.journal.entries.get(to) or state.account(to)
+        return not (self._runs_code(to) or (entry is not None and entry.nonce))
+
+    def _take_credits(self, legs: Legs) -> None:
+        self._draft.credits = {each.source: each.credits for each in legs.credits}
+        for credit in (credit for each in legs.credits for credit in each.credits):
+            if isinstance(credit, Credit) and self._runs_code(credit.recipient):
+                _refuse(f"a transfer pays contract {credit.recipient.hex()} without running it")
+
+    def _runs_code(self, recipient: Recipient) -> bool:
+        draft = self._draft
+        return recipient in PRECOMPILES[draft.context.fork] or draft.journal.runs_code(recipient)
+
+
+@lru_cache(maxsize=1)
+def _read_legs(
+    encoded: tuple[tuple[ShardId, bytes], ...], shard_count: int
+) -> tuple[Mapping[ShardId, Legs], Loans]:
+    """Cached, because all shards of a slave need them."""
+    legs = {shard_id: Legs.from_item(rlp.decode(each)) for shard_id, each in encoded}
+    return legs, Loans(legs, shard_count)
+
+
+def _blame(due: Due, words: str) -> NoReturn:
+    _refuse(f"transaction 0x{due.signed.transaction.hash.hex()} {words}")
+
+
+def _refuse(words: str) -> NoReturn:
+    raise InvalidBlock(words)

@@ -1,0 +1,141 @@
+"""Do the shards' blocks of an epoch agree about the transactions between shards?
+
+*Lane 3*: the credits that a shard sent are those that the destination took from it, in the same order. Money comes
+from its transfers, and row credits are listed in its block.
+
+*Lane 2*: each write set belongs to a call in another shard, with the same ticket and the same position in the serial
+order. It returns accounts that the call has borrowed, and each lives in the shard that took it back. There is one
+exception: if the call created a contract at an address, the address's home gets a reference to it. (`loans` checks
+what was lent and returned, which needs a replay.)
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.legs import Call, Credit, Legs, WriteSet
+from quarkparsec.errors import ReportFinding
+from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.types import Recipient, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.wire.borrowing import EntryCopy, RowCredit
+
+
+class Executed(NamedTuple):
+    """A call, and the shard that executed it."""
+
+    shard_id: ShardId
+    call: Call
+
+    @property
+    def lent(self) -> Mapping[Recipient, EntryCopy]:
+        """The accounts that it borrowed, references aside."""
+        return {copy.recipient: copy for copy in self.call.borrowed if not copy.is_reference}
+
+
+class _TakenBack(NamedTuple):
+    """A write set, and the shard that it changed."""
+
+    shard_id: ShardId
+    leg: WriteSet
+
+
+class LegAgreement:
+    """The legs of all participants of one epoch."""
+
+    def __init__(
+        self,
+        legs: Mapping[ShardId, Legs],
+        transfers: Mapping[ShardId, Iterable[Credit]],
+        shard_count: int,
+    ) -> None:
+        """`transfers`: the money that each shard sent in lane 3. Only these shards are checked."""
+        self._legs: Final = legs
+        self._checked: Final = transfers.keys()
+        self._shard_count: Final = shard_count
+        self._calls: Final = {
+            call.ticket: Executed(shard_id, call)
+            for shard_id, each in legs.items()
+            for call in each.calls
+        }
+        self._write_sets: Final = [
+            _TakenBack(shard_id, leg)
+            for shard_id in transfers
+            for leg in legs[shard_id].tickets
+            if isinstance(leg, WriteSet)
+        ]
+        self._shipped: Final = defaultdict[tuple[ShardId, ShardId], list[Credit | RowCredit]](list)
+        """The credits that were sent, by source and destination."""
+        for shard_id, credits_ in transfers.items():
+            for credit in credits_:
+                self._shipped[shard_id, self._shard_of(credit.shard_key)].append(credit)
+            for addition in legs[shard_id].row_credits:
+                destination = self._shard_of(addition.need.shard_key)
+                self._shipped[shard_id, destination].append(addition)
+
+    def check(self, report: ReportFinding) -> None:
+        """Note everything on which two shards disagree."""
+        self._check_credits(report)
+        self._check_order(report)
+        for taken_back in self._write_sets:
+            self._check_write_set(taken_back, report)
+
+    def _check_credits(self, report: ReportFinding) -> None:
+        taken = {
+            (arrived.source, shard_id): list(arrived.credits)
+            for shard_id, legs in self._legs.items()
+            for arrived in legs.credits
+            if arrived.source in self._checked or arrived.source not in self._legs
+        }
+        for pair in sorted(taken.keys() | self._shipped.keys()):
+            if taken.get(pair, []) != self._shipped.get(pair, []):
+                report(f"shard {pair[0]} shipped other credits than shard {pair[1]} took")
+
+    def _check_order(self, report: ReportFinding) -> None:
+        for shard_id in self._checked:
+            order = [(leg.position, leg.ticket) for leg in self._legs[shard_id].tickets]
+            if any(later <= earlier for earlier, later in pairwise(order)):
+                report(f"the legs of shard {shard_id} aren't in their serial order")
+        count = sum(legs.call_count for legs in self._legs.values())
+        if count != len(self._calls):
+            report(f"{count} calls were executed under {len(self._calls)} tickets")
+
+    def _check_write_set(self, taken_back: _TakenBack, report: ReportFinding) -> None:
+        shard_id, leg = taken_back
+        executed = self._calls.get(leg.ticket)
+        if executed is None or executed.shard_id == shard_id:
+            report(f"shard {shard_id} has a leg of ticket {leg.ticket}, which no other executed")
+            return
+        if executed.call.position != leg.position:
+            report(f"the legs of ticket {leg.ticket} have different positions")
+        lent = executed.lent
+        for copy in leg.returned:
+            before = lent.get(copy.recipient)
+            if before is None or not self._lives_in(shard_id, before):
+                report(f"{_name(leg, copy)} wasn't borrowed from shard {shard_id}")
+            elif not (self._lives_in(shard_id, copy) or self._refers(shard_id, copy, executed)):
+                report(f"{_name(leg, copy)} doesn't live in shard {shard_id}")
+
+    def _lives_in(self, shard_id: ShardId, copy: EntryCopy) -> bool:
+        """Whether an account belongs to a shard. One that doesn't exist belongs to any."""
+        account = account_of(copy)
+        return account is None or self._shard_of(account.shard_key) == shard_id
+
+    def _refers(self, shard_id: ShardId, copy: EntryCopy, executed: Executed) -> bool:
+        """Whether a home gets a reference to a contract that the call has created."""
+        account = account_of(copy)
+        return (
+            account is not None
+            and (account.nonce, account.balance) == (1, 0)
+            and self._shard_of(account.shard_key) == executed.shard_id
+            and self._shard_of(home_key(copy.recipient)) == shard_id
+        )
+
+    def _shard_of(self, key: ShardKey) -> ShardId:
+        return shard_of(key, self._shard_count)
+
+
+def _name(leg: WriteSet, copy: EntryCopy) -> str:
+    return f"account {copy.recipient.hex()}, which ticket {leg.ticket} returned,"

@@ -1,0 +1,114 @@
+"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/network)."""
+
+from __future__ import annotations
+
+import msgspec
+
+from quarkparsec.types import ShardId
+from quarkparsec.wire.queries import BusMessage
+
+# --- from the master to gateways
+
+
+class SourceStatus(msgspec.Struct, frozen=True, array_like=True):
+    """A cluster that this one follows."""
+
+    url: str
+    head: int
+    """The last block that it claims to have."""
+    hops: int | None
+    """How many followers lie between it and the producer, itself included; None if it doesn't reach one."""
+    trouble: str
+    """Why it isn't asked at present; "" if it is."""
+    is_current: bool
+    """Whether blocks are fetched from it."""
+
+
+class NetworkStatus(BusMessage, frozen=True):
+    """The cluster's place in the network. Sent after every change."""
+
+    follows: bool = False
+    candidate: bytes | None = None
+    """The address under which it would produce."""
+    sources: tuple[SourceStatus, ...] = ()
+    starting: int = 0
+    """The head when it began to catch up."""
+    highest: int = 0
+    is_syncing: bool = False
+    trouble: str = ""
+    """Why a follower doesn't get on, or why a producer doesn't sign."""
+    has_evidence: bool = False
+    """Whether a follower has stopped because it has caught the producer in a lie."""
+
+
+# --- from gateways to the master, for other clusters
+
+
+class ReadSignedRoots(BusMessage, frozen=True):
+    """Read about `count` root blocks from `first` on, up to a signature: SignedRoots."""
+
+    first: int
+    count: int
+
+
+class SignedRoots(BusMessage, frozen=True):
+    """Encoded root blocks in order, and the signature of the last one."""
+
+    blocks: list[bytes]
+    participants: list[list[ShardId]]
+    signature: bytes
+
+
+class ReadSuccessions(BusMessage, frozen=True):
+    """Read some of the blocks after this one that change the producer or the owner: Successions."""
+
+    after: int
+
+
+class Successions(BusMessage, frozen=True):
+    """One block each."""
+
+    blocks: list[SignedRoots]
+
+
+class ReadLandmarks(BusMessage, frozen=True):
+    """Read a signed page of what a chain that begins after `pivot` needs (network/snapshot.py): Encoded."""
+
+    pivot: int
+    first: int
+
+
+class Witness(BusMessage, frozen=True):
+    """A follower has this signature on a block that this chain seems to lack: Nothing."""
+
+    signature: bytes
+
+
+# --- from operators
+
+
+class HandOverTo(BusMessage, frozen=True):
+    """Record a change of the producer, and follow `url` from then on: RulesChanged."""
+
+    producer: bytes
+    url: str
+    block: int
+    is_dry_run: bool
+
+
+class Resume(BusMessage, frozen=True):
+    """Produce and sign from the head on: Nothing."""
+
+
+class Appoint(BusMessage, frozen=True):
+    """Produce from the head on, as the owner allows: Encoded, the text that is to be signed.
+
+    Without a signature, nothing changes.
+    """
+
+    signature: bytes
+
+
+NetworkQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness
+NetworkOrder = HandOverTo | Resume | Appoint
+NetworkMessage = NetworkQuery | NetworkOrder | NetworkStatus | SignedRoots | Successions

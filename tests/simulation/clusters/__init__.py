@@ -1,0 +1,1 @@
+"""Several clusters in one simulation: a producer and its followers."""

@@ -1,0 +1,172 @@
+"""A further cluster of a simulation, with a master, shards and a network of its own. Its processes crash, too."""
+
+from functools import partial
+from heapq import heappop, heappush
+from itertools import count
+from random import Random
+
+from quarkparsec.effects import STOPPED
+from quarkparsec.root.genesis import first_batch
+from quarkparsec.root.states import LinkDown, LinkUp
+from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.events import HandOver, SplitDatabase, StartDryRun
+from quarkparsec.shard.machine import ShardMachine
+from quarkparsec.shard.states import Settling, Splitting
+from quarkparsec.store import MemoryStore
+from tests.serializability.violation import require
+from tests.simulation.clusters.node import Node
+from tests.simulation.disk import Disk
+from tests.simulation.faults import Faults
+from tests.simulation.halves import Halves
+from tests.simulation.network import Network
+from tests.simulation.process import Process
+from tests.simulation.scenery import SLAVES
+
+
+class Cluster:
+    """To its processes, this is the world. The clock, the faults and the random numbers are those of `stage`."""
+
+    def __init__(self, stage, name, sources, trusted=None, disks=None):
+        """`disks`: the master's and the shards', unless it begins at genesis."""
+        self._stage = stage
+        self.network, self._halves = Network(self), Halves(self)
+        self.node = Node(stage, self, name, sources, trusted)
+        root, shards = disks or first_disks(stage.genesis)
+        self.master = Process(self, f"{name} master", Disk(root), self.node.boot)
+        self.shards = {}
+        self._restart_soon(self.master)
+        for shard_id, store in enumerate(shards):
+            self.add_shard(shard_id, Disk(store))
+
+    def __getattr__(self, name):
+        return getattr(self._stage, name)
+
+    def at(self, at_ms, act):
+        """What happens here doesn't shorten the phase with faults."""
+        self._stage.watch(at_ms, act)
+
+    def add_shard(self, shard_id, disk):
+        genesis = self._stage.genesis
+
+        def boot(disk):
+            return ShardMachine(genesis, shard_id, disk, open_shard(disk, genesis, shard_id))
+
+        self.shards[shard_id] = Process(self, f"{self.node.name} shard {shard_id}", disk, boot)
+        self._restart_soon(self.shards[shard_id])
+
+    def has_applied(self, block):
+        """Whether the master and all shards are at a root block."""
+        machines = [process.machine for process in self.shards.values()]
+        return (
+            len(machines) == block.shard_count
+            and all(machines)
+            and all(each.root_head.root_hash == block.hash for each in machines)
+            and not any(isinstance(each.state, Splitting | Settling) for each in machines)
+        )
+
+    def step(self, process, event):
+        if process.runner is None:
+            return
+        if self.random.random() >= self.faults.crash:
+            process.step(event)
+            return
+        process.crash(power_cut=self.random.random() < self.faults.power_cut)
+        self._restart_soon(process, self.random.choice((1, 20, 2_000)))
+        self._tell_master(process, LinkDown)
+
+    def disk_delay_ms(self, _):
+        return self.random.randint(0, self.faults.disk_ms_max)
+
+    def stopwatch(self):
+        return STOPPED
+
+    def announced(self, process, effect):
+        if isinstance(effect, SplitDatabase):
+            self._halves.divide(process, effect)
+        elif isinstance(effect, HandOver):
+            self._halves.hand_over(process, effect)
+        elif isinstance(effect, StartDryRun):
+            ended = partial(self._end_dry_run, effect.candidate.transaction.hash)
+            process.at(self.now_ms + 1, process.do, ended)
+        else:
+            self.node.announced(effect)
+
+    def stepped(self, process):
+        """A shard shows only what its root chain has."""
+        machine = process.machine
+        if isinstance(machine, ShardMachine) and machine.root_head.epoch:
+            summary = self.node.chain.require(machine.root_head.epoch).summaries[machine.shard_id]
+            require(
+                machine.shard_state.root == summary.shard_header().state_root,
+                "a follower's state is another",
+            )
+
+    def _end_dry_run(self, transaction_hash, machine):
+        return machine.dry_run_ended(self.now_ms, transaction_hash, ())
+
+    def _restart_soon(self, process, within_ms=50):
+        def restart():
+            process.start()
+            self._tell_master(process, LinkUp)
+
+        self.at(self.now_ms + self.random.randint(1, within_ms), restart)
+
+    def _tell_master(self, process, kind):
+        master = self.master.machine
+        for shard_id, each in self.shards.items():
+            if (
+                each is process
+                and master
+                and shard_id < len(master.members)
+                and self.faults.links_tell
+            ):
+                self.master.step(kind(shard_id))
+
+
+def first_disks(genesis):
+    shards = [MemoryStore() for _ in range(genesis.shard_count)]
+    for shard_id, store in enumerate(shards):
+        open_shard(store, genesis, shard_id)
+    return MemoryStore(first_batch(genesis, SLAVES)), shards
+
+
+class Stage:
+    """A clock for clusters whose sources are scripted."""
+
+    has_liar = True
+
+    def __init__(self, genesis, seed=0, faults=None):
+        self.genesis, self.random, self.faults = genesis, Random(seed), faults or Faults()
+        self.now_ms, self.nodes, self.network = 1_000, {}, Network(self)
+        self.shown_blocks = []
+        self._queue, self._sequence = [], count()
+
+    def watch(self, at_ms, act):
+        heappush(self._queue, (at_ms, next(self._sequence), act))
+
+    at = watch
+
+    def note(self, _):
+        """Nothing is traced."""
+
+    def shown(self, _, block):
+        self.shown_blocks.append(block)
+
+    def run(self, holds, limit_ms=600_000):
+        """Until `holds`, which must happen within the time."""
+        deadline_ms = self.now_ms + limit_ms
+        while not holds():
+            require(self.now_ms <= deadline_ms, f"no liveness: {self._complaints()}")
+            self.now_ms, _, act = heappop(self._queue)
+            act()
+
+    def run_for(self, duration_ms):
+        end_ms = self.now_ms + duration_ms
+        self.run(lambda: self.now_ms >= end_ms)
+
+    def _complaints(self):
+        return {
+            name: node.complaints[-1:]
+            for name, node in self.nodes.items()
+            if isinstance(node, Node)
+        }

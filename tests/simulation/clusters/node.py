@@ -1,0 +1,190 @@
+"""The side of a simulated cluster that faces the others: it serves batches, and its master follows sources.
+
+Requests and answers are lost, doubled and delayed like all other messages.
+"""
+
+from functools import partial
+
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.network.evidence import Evidence
+from quarkparsec.network.follower import Follower
+from quarkparsec.network.serving import read_batch, read_roots, without_bodies
+from quarkparsec.network.sources import Answer, read_answer
+from quarkparsec.queries.shard import Shard
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.network.role import NetworkSettings
+from quarkparsec.root.network.serving import SignedChain
+from quarkparsec.root.states import ClockRead, EpochCommitted, Refuted
+from quarkparsec.root.store import RootStore
+from tests.serializability.violation import require
+
+LOOK_MS = 100
+TIMEOUT_MS = 4_000
+
+
+def key_of(name):
+    return keccak(f"the key of {name}".encode())
+
+
+def address_of(name):
+    return recipient_of(key_of(name))
+
+
+def finish(coroutine):
+    """The result of a coroutine that never has to wait."""
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        return stop.value
+    raise AssertionError("it waits")
+
+
+class Node:
+    """`cluster` has the master and the shards. `stage` has the clock, and all nodes by name."""
+
+    def __init__(self, stage, cluster, name, sources=(), trusted=None):
+        self.name, self.cluster = name, cluster
+        self.settings = NetworkSettings(tuple(sources), {address_of(name): key_of(name)})
+        self.evidence = None
+        self.complaints = []
+        """Why sources were left alone."""
+        self.follower = None
+        self._stage, self._trusted = stage, trusted
+        self._genesis = stage.genesis
+        self._asked = {}
+        """By source, the request that is under way."""
+        stage.nodes[name] = self
+
+    def boot(self, disk):
+        """The machine of a master that starts."""
+        stage, directory = self._stage, Directory(disk, self._genesis)
+        for block in directory.missing(RootStore(disk)):
+            disk.write(directory.take(block), sync=False)
+        machine = RootMachine(self._genesis, disk, None, self.settings)
+        self.follower, self._asked = Follower(stage.now_ms, self._genesis, machine, disk), {}
+        self.follower.accusation = str(self.evidence or "")
+        stage.at(stage.now_ms, partial(self._read_clock, self.follower))
+        stage.watch(stage.now_ms + 1, partial(self._look, self.follower))
+        return machine
+
+    @property
+    def machine(self):
+        return self.cluster.master.machine
+
+    @property
+    def chain(self):
+        """What would survive a power cut."""
+        return RootStore(self.cluster.master.disk.safe)
+
+    def announced(self, effect):
+        if isinstance(effect, EpochCommitted):
+            disk = self.cluster.master.disk
+            disk.write(Directory(disk, self._genesis).take(effect.block), sync=False)
+            self._stage.shown(self, effect.block)
+        elif isinstance(effect, Refuted):
+            self.complaints.append(effect.words)
+            self._accuse(self.follower.refuted(self._stage.now_ms, effect))
+
+    # --- as a source
+
+    def answer(self, request):
+        """Raises Unavailable."""
+        if self.machine is None:
+            raise Unavailable("it is away")
+        head, known = self.machine.head.number, request.known
+        hops = 1 if self.machine.role.follows else 0
+        if known and known.number <= head and self.chain.hash_of(known.number) != known.block_hash:
+            return Answer(
+                head, hops, without_bodies(finish(read_roots(self, known.number, 1))), True
+            )
+        count = min(request.blocks, self._stage.random.choice((1, 3, 256)))
+        batch = finish(read_batch(self, request.first, count)) if count else None
+        if batch is None:
+            return Answer(min(head, request.first - 1) if count else head, hops)
+        return Answer(head, hops, batch.pack())
+
+    async def ask_master(self, query):
+        disk = self.cluster.master.disk.snapshot()
+        if RootStore(disk).head_number() != self.machine.head.number:
+            raise Unavailable("a block is being written")
+        return SignedChain(self._genesis, disk, self.machine.role).roots(query.first, query.count)
+
+    async def request_all(self, queries):
+        return [each.read(each.handle(self._shard(each))) for each in queries]
+
+    def _shard(self, query):
+        process = self.cluster.shards.get(query.shard_id)
+        if (
+            process is None
+            or process.machine is None
+            or process.machine.root_head.epoch < query.since
+        ):
+            raise Unavailable("a shard is catching up")
+        return Shard(self._genesis, query.shard_id, None, process.disk, 0)
+
+    # --- as a follower
+
+    def _is_alive(self, follower):
+        return follower is self.follower and self.machine is not None
+
+    def _read_clock(self, follower):
+        if self._is_alive(follower) and self.machine.role.follows:
+            self.cluster.master.step(ClockRead(0))
+
+    def _look(self, follower):
+        stage = self._stage
+        if not self._is_alive(follower):
+            return
+        stage.watch(stage.now_ms + LOOK_MS, partial(self._look, follower))
+        if follower.update(stage.now_ms):
+            self._asked = {}
+        follower.look(stage.now_ms, stage.now_ms)
+        for url in follower.urls:
+            if url not in self._asked and follower.due_ms(url) <= stage.now_ms:
+                asked = self._asked[url] = (follower, url, follower.request(url), follower.tip)
+                self._carry(self.name, url, partial(self._serve, asked))
+                stage.watch(
+                    stage.now_ms + TIMEOUT_MS, partial(self._hear, asked, Unavailable("no answer"))
+                )
+
+    def _carry(self, sender, receiver, act):
+        stage = self._stage
+        if not stage.network.is_lost(sender, receiver):
+            for _ in range(2 if stage.random.random() < stage.faults.repetition else 1):
+                stage.watch(stage.now_ms + stage.random.randint(1, stage.faults.delay_ms_max), act)
+
+    def _serve(self, asked):
+        _, url, request, _ = asked
+        try:
+            answer = self._stage.nodes[url].answer(request)
+        except Unavailable as error:
+            answer = error
+        self._carry(url, self.name, partial(self._hear, asked, answer))
+
+    def _hear(self, asked, answer):
+        follower, url, request, tip = asked
+        if self._asked.get(url) is not asked or not self._is_alive(follower):
+            return
+        del self._asked[url]
+        now_ms = self._stage.now_ms
+        if isinstance(answer, Unavailable):
+            follower.fail(now_ms, url, str(answer))
+            return
+        try:
+            found = read_answer(self._genesis, self._trusted, tip, request, answer)
+        except InvalidInput as rubbish:
+            self.complaints.append(str(rubbish))
+            follower.fail(now_ms, url, str(rubbish))
+            return
+        if isinstance(found, Evidence):
+            self._accuse(found)
+        else:
+            self.cluster.master.do(lambda _: follower.take(now_ms, url, request, answer, found))
+
+    def _accuse(self, evidence):
+        if evidence is not None:
+            require(self._stage.has_liar, f"an honest producer is accused: {evidence}")
+            self.evidence, self.follower.accusation = evidence, str(evidence)

@@ -1,0 +1,193 @@
+"""A producer and its followers keep their promises in every simulated run, and each lie of a producer is caught.
+
+QUARKPARSEC_NETWORK_SEEDS=2000 runs that many seeds instead of 8.
+"""
+
+import re
+from dataclasses import replace
+
+import pytest
+from msgspec.structs import replace as with_values
+
+from quarkparsec.audit.accusations import Accusations
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.signed import appointment_text
+from quarkparsec.crypto.signatures import hash_message, sign_hash
+from quarkparsec.errors import Rejected
+from quarkparsec.network.evidence import Evidence, invalid_block
+from quarkparsec.progress import untracked
+from quarkparsec.store import MemoryStore
+from quarkparsec.types import Demand
+from tests.settings import amount
+from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.forger import Epoch, Script, honest, honest_block, signed
+from tests.simulation.clusters.forgeries import FORGERIES
+from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.clusters.world import NetworkWorld
+from tests.simulation.faults import Faults
+
+SEEDS = amount("NETWORK_SEEDS", 8, quick=1)
+ROUGH = Faults(loss=0.02, repetition=0.1, delay_ms_max=20, crash=0.002, power_cut=0.5)
+
+
+@pytest.mark.parametrize("seed", range(1, SEEDS + 1))
+def test_followers_show_the_producers_blocks_despite_crashes_splits_and_handovers(seed):
+    assert NetworkWorld(seed).run().acknowledged > 0
+
+
+def honest_blocks(stop=None):
+    return [honest_block(number) for number in range(1, stop or len(honest().checker.roots))]
+
+
+def judged(evidence):
+    """What a node of the honest chain makes of a file."""
+    world = honest()
+    shards = {each: process.disk for each, process in world.shards.items()}
+    judge = Accusations(
+        world.genesis, world.master.disk, shards, lambda _: MemoryStore(), untracked
+    )
+    return judge.check(Evidence.decode(evidence.encode()))
+
+
+def forged(name):
+    """The honest blocks up to the first epoch that the forgery can use, and that one as it is forged."""
+    for number in range(1, len(honest().checker.roots)):
+        epoch = Epoch(number)
+        if epoch.blocks and (root := FORGERIES[name][0](epoch)):
+            assert root.hash != epoch.honest.hash
+            return [
+                *honest_blocks(number),
+                signed(root, [epoch.blocks[each].body for each in root.participants]),
+            ]
+    pytest.fail(f"no epoch has what {name!r} needs")
+
+
+@pytest.mark.parametrize("name", FORGERIES)
+def test_a_forgery_is_caught_by_name_and_proved_to_another_node(name):
+    blocks, stage = forged(name), Stage(honest().genesis, len(name), ROUGH)
+    Script(stage, "liar", blocks)
+    node = Cluster(stage, "B", ["liar"]).node
+    stage.run(lambda: node.evidence)
+    stage.run_for(3_000)
+    assert re.search(FORGERIES[name][1], node.evidence.reason), node.evidence.reason
+    assert node.chain.head_number() == len(blocks) - 1 == node.evidence.block - 1
+    assert blocks[-1].root not in stage.shown_blocks
+    assert judged(node.evidence) == node.evidence
+
+
+def test_there_are_more_than_twenty_forgeries():
+    assert len(FORGERIES) > 20
+
+
+def test_an_honest_block_is_no_evidence():
+    for block in honest_blocks(5):
+        with pytest.raises(Rejected, match=f"block {block.root.number} is valid"):
+            judged(invalid_block(honest().genesis, [block], "it is said to be wrong"))
+
+
+def test_a_forgery_that_a_stranger_has_signed_is_no_evidence():
+    *_, block = forged("a larger supply")
+    with pytest.raises(Rejected, match="but the producer is"):
+        judged(invalid_block(honest().genesis, [signed(block.root, block.bodies, "stranger")], ""))
+
+
+@pytest.mark.parametrize(
+    "sources", [["first", "second"], ["first"]], ids=["two sources", "one source"]
+)
+def test_two_signed_blocks_of_one_number_are_caught(sources):
+    stage, blocks = Stage(honest().genesis), honest_blocks(3)
+    other = [blocks[0], signed(Epoch(2).with_fields(timestamp=10**6), blocks[1].bodies)]
+    first, second = Script(stage, "first", blocks), Script(stage, "second", [])
+    node = Cluster(stage, "B", sources).node
+    stage.run(lambda: node.chain.head_number() == 2)
+    (second if "second" in sources else first).blocks = other
+    stage.run(lambda: node.evidence)
+    assert str(node.evidence) == f"the producer 0x{address_of('A').hex()} has signed two blocks 2"
+    assert node.chain.head() == blocks[1].root
+    assert judged(node.evidence) == node.evidence
+
+
+def _in_first_body(change):
+    def tamper(batch):
+        bodies = [list(each) for each in batch.bodies]
+        bodies[0][:1] = change(bodies[0][0])
+        return with_values(batch, bodies=bodies)
+
+    return tamper
+
+
+def _in_root(index, **fields):
+    def tamper(batch):
+        roots = list(batch.roots)
+        roots[index] = replace(RootBlock.decode(roots[index]), **fields).encode()
+        return with_values(batch, roots=roots)
+
+    return tamper
+
+
+def _signed_by_a_stranger(batch):
+    block = honest_block(len(batch.roots))
+    return with_values(batch, signature=signed(block.root, (), "stranger").signature.encode())
+
+
+RUBBISH = {
+    "a changed body": (
+        _in_first_body(lambda body: [body[:-3] + b"\1" + body[-2:]]),
+        "doesn't fit its header",
+    ),
+    "a missing body": (_in_first_body(lambda _: []), "too few"),
+    "another supply": (_in_root(0, supply=1), "doesn't fit its state root"),
+    "other participants": (_in_root(0, participants=()), "other participants"),
+    "another demand within": (_in_root(0, demand=Demand.UNMET), "than its successor shows"),
+    "another demand at the end": (_in_root(-1, demand=Demand.UNMET), "than was signed"),
+    "a block left out": (
+        lambda it: with_values(it, roots=it.roots[1:], bodies=it.bodies[1:]),
+        "doesn't follow",
+    ),
+    "a block cut off": (lambda it: with_values(it, roots=it.roots[:1]), "for another block"),
+    "a stranger's signature": (_signed_by_a_stranger, "but the producer is"),
+    "no signature": (lambda it: with_values(it, signature=b""), "signature has 106 bytes"),
+}
+
+
+@pytest.mark.parametrize("name", RUBBISH)
+def test_rubbish_only_costs_its_source_the_turn(name):
+    (tamper, words), stage, blocks = RUBBISH[name], Stage(honest().genesis), honest_blocks(5)
+    Script(stage, "vandal", blocks, tamper)
+    Script(stage, "honest", blocks)
+    node = Cluster(stage, "B", ["vandal", "honest"]).node
+    stage.run(lambda: node.chain.head_number() == 4)
+    assert words in node.complaints[0]
+    assert node.evidence is None
+
+
+def test_a_source_that_stays_behind_is_replaced():
+    stage, blocks = Stage(honest().genesis), honest_blocks(5)
+    Script(stage, "stale", blocks[:1])
+    Script(stage, "honest", blocks)
+    node = Cluster(stage, "B", ["stale", "honest"]).node
+    stage.run(lambda: node.chain.head_number() == 4, limit_ms=6_000)
+
+
+def test_the_owner_appoints_a_follower_and_the_others_follow_that_one():
+    stage, blocks = Stage(honest().genesis), honest_blocks(4)
+    Script(stage, "lost", blocks)
+    heir, other = Cluster(stage, "B", ["lost"]), Cluster(stage, "C", ["lost", "B"])
+    stage.run(lambda: heir.has_applied(blocks[-1].root) and other.has_applied(blocks[-1].root))
+    machine, head = heir.master.machine, blocks[-1].root
+
+    def appoint(name, number=head.number):
+        text = appointment_text(stage.genesis, number, head.hash, address_of("B"))
+        signature = sign_hash(hash_message(text.encode()), key_of(name))
+        heir.master.do(
+            lambda _: machine.request(stage.now_ms, machine.role.appoint, head, signature)
+        )
+
+    for wrong in (("A",), ("B",), ("owner", 2)):
+        with pytest.raises(Rejected, match="not the signature of the owner"):
+            appoint(*wrong)
+    appoint("owner")
+    stage.run(lambda: other.node.chain.head_number() > head.number)
+    assert other.node.chain.require(head.number + 1).rules.producer == address_of("B")
+    assert not machine.role.follows
+    assert other.node.complaints == []
