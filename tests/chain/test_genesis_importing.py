@@ -130,6 +130,8 @@ def test_a_configuration_of_pyquarkchain():
     assert "balances in QI" in said
     with pytest.raises(InvalidInput, match="GENESIS_DIR: data has neither"):
         imported(file)
+    without = imported(file | {"GENESIS_DIR": "/dev/null"})[0]
+    assert accounts(without).keys() == {USER, OPERATOR, CONTRACT}
 
 
 @pytest.mark.parametrize(

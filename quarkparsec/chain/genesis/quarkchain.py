@@ -32,6 +32,9 @@ ReadFile = Callable[[str], bytes | None]
 _GRANT: Final = 10**24
 """What pyquarkchain gives each account in the files of GENESIS_DIR, in each of its shards."""
 
+_NO_FOLDER: Final = ("", "/dev/null")
+"""How configurations say that there is no GENESIS_DIR."""
+
 _NOTHING: Final = GenesisEntry(ShardKey(0), 0, 0, b"", {})
 
 
@@ -60,7 +63,7 @@ def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> N
     balances = _Balances(config.get("GENESIS_TOKEN", read_text, "QKC"))
     for chain in chains:
         balances.read(chain.inner("GENESIS").inner("ALLOC"))
-    if folder := file.get("GENESIS_DIR", read_text, ""):
+    if (folder := file.get("GENESIS_DIR", read_text, "")) not in _NO_FOLDER:
         _grant(balances, folder, len(chains), shards, read_file)
     draft.leave_out(f"balances in {named(token)}" for token in sorted(balances.other_tokens))
     if balances.is_joined:
