@@ -100,7 +100,13 @@ def test_a_file_of_besu(file):
 
 
 @pytest.mark.parametrize(
-    "pack", [bytes, gzip.compress, lambda dump: b'"0x%b"\n' % gzip.compress(dump).hex().encode()]
+    "pack",
+    [
+        bytes,
+        gzip.compress,
+        lambda dump: b'"0x%b"\n' % gzip.compress(dump).hex().encode(),
+        lambda dump: {"jsonrpc": "2.0", "id": 1, "result": f"0x{gzip.compress(dump).hex()}"},
+    ],
 )
 def test_a_dump_of_anvil(pack):
     genesis, said = imported(pack(json.dumps(ANVIL).encode()))
@@ -192,6 +198,7 @@ def test_a_gas_limit_of_our_own_format_is_lowered_too():
         (GETH | {"config": {"chainId": 2**60}}, "chain_id must be between"),
         (ANVIL | {"accounts": {USER: []}}, f"accounts.{USER}: expected an object"),
         ({"engine": {}, "params": {}, "accounts": {}}, "none of these formats"),
+        ({"jsonrpc": "2.0", "id": 1, "error": {}}, "result: this field is missing"),
         (fields(config={}), "config: unknown field"),
         (text().replace(b'"0x64"', b"1e999999999"), "balance: expected a whole number"),
         (b'{"alloc": {\n"a": 1,}}', "line 2"),

@@ -18,7 +18,7 @@ from quarkparsec.chain.genesis.file import (
     with_fields,
 )
 from quarkparsec.chain.genesis.translation import Translation, gas_limit_max, lowered_gas
-from quarkparsec.chain.genesis.values import Fields, load_object, one_of, read_number
+from quarkparsec.chain.genesis.values import Fields, load_object, one_of, read_number, read_text
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput
 
@@ -52,8 +52,11 @@ def import_genesis(
 
     `shards` replaces the number of shards. Raises InvalidInput.
     """
-    text = plain_json(_unpacked(text))
-    names = {name.lower() for name in raw_fields(text)}
+    text, names = _opened(text)
+    if "jsonrpc" in names:  # the whole answer to anvil_dumpState
+        text, names = _opened(
+            Fields(load_object(text)).get("result", read_text).encode(errors="replace")
+        )
     if names & _OURS or not names & {*_OF_ETHEREUM, "genesis", "quarkchain", "accounts"}:
         return _of_ours(text, shards)
     file, draft = Fields(load_object(text)), Translation(template)
@@ -92,6 +95,12 @@ def _of_ours(text: bytes, shards: int | None) -> Imported:
             changes |= {"gas_limit": hex(most), "transaction_gas_limit": hex(for_one)}
             report.append(f"Note: {lowered_gas(wanted, most)}")
     return Imported(for_new_chain(with_fields(text, changes) if changes else text), report)
+
+
+def _opened(text: bytes) -> tuple[bytes, set[str]]:
+    """Plain JSON, and the names of its members in lower case."""
+    text = plain_json(_unpacked(text))
+    return text, {name.lower() for name in raw_fields(text)}
 
 
 def _unpacked(text: bytes) -> bytes:
