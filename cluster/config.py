@@ -60,7 +60,7 @@ from typing import Final, Literal, TypeVar
 import msgspec
 
 from cluster.disk.durable import write_file
-from quarkparsec.codec.text import plain_json
+from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
@@ -232,6 +232,7 @@ class _AnyConfig(msgspec.Struct):
 
 def load_config(path: Path) -> ClusterConfig:
     """Read and check a cluster file. Raises InvalidInput, Incompatible."""
+    text = b""
     try:
         text = current_config(plain_json(path.read_bytes()))
         check_format(
@@ -242,7 +243,8 @@ def load_config(path: Path) -> ClusterConfig:
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     except (InvalidInput, *MALFORMED) as error:
-        raise InvalidInput(f"{path}: {error}") from error
+        allowed = "; replicas is 1, 3 or 5" if str(error).endswith("`$.replicas`") else ""
+        raise InvalidInput(f"{path}: {with_line(error, text)}{allowed}") from error
     return config
 
 

@@ -15,6 +15,7 @@ _OPEN_OR_CLOSE: Final = bytes.maketrans(b"[{]}", b"(())")
 _NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[{]}"))
 _DEPTH: Final = 16
 _DEEP_BRACKETS: Final = 500
+_OFFSET: Final = re.compile(r"\(byte (\d+)\)$")
 
 
 def as_utf8(text: bytes) -> bytes:
@@ -47,3 +48,13 @@ def plain_json(text: bytes) -> bytes:
     if brackets.count(b"(") > _DEEP_BRACKETS:
         raise InvalidInput("the file's JSON is nested too deeply")
     return text
+
+
+def with_line(error: Exception, text: bytes) -> str:
+    """The words of an error that msgspec has found in a text, with a line number instead of a byte offset."""
+
+    def line(offset: re.Match[str]) -> str:
+        number = text.count(b"\n", 0, int(offset[1])) + 1
+        return f"(line {number})"
+
+    return _OFFSET.sub(line, str(error))

@@ -202,6 +202,7 @@ def test_a_gas_limit_of_our_own_format_is_lowered_too():
         (fields(config={}), "config: unknown field"),
         (text().replace(b'"0x64"', b"1e999999999"), "balance: expected a whole number"),
         (b'{"alloc": {\n"a": 1,}}', "line 2"),
+        (b'{"comment": "NaN",\n\n"gasLimit": NaN}', "line 3"),
         (gzip.compress(text())[:-9], "compressed file is damaged"),
         (b'{"alloc":' * 10**5, "nested too deeply"),
     ],

@@ -103,6 +103,7 @@ def edited(tmp_path, change):
             lambda f: f.update(replicas=3),
             "replicas is 3, which needs as many slaves, but there are 2",
         ),
+        (lambda f: f.update(replicas=2), "replicas is 1, 3 or 5"),
         (lambda f: f.update(keep_blocks=0), "keep_blocks is '0'"),
         (lambda f: f.update(keep_block="30d"), "unknown field `keep_block`"),
     ],
@@ -132,3 +133,9 @@ def test_a_file_from_another_editor_says_the_same(tmp_path, encoding):
     text = path.read_text().replace('"port": 2', '"port": "2"').replace("{", "{ // ours", 1)
     path.write_bytes(text.replace("\n", "\r\n").encode(encoding))
     assert load_config(path) == CONFIG
+
+
+def test_malformed_json_is_refused_with_its_line(tmp_path):
+    (tmp_path / "cluster.json").write_text('{ /* one\ntwo */\n"replicas": NaN}')
+    with pytest.raises(InvalidInput, match=r"\(line 3\)"):
+        load_config(tmp_path / "cluster.json")

@@ -42,7 +42,7 @@ from quarkparsec.chain.genesis.values import (
 )
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, AllowList, Permissions
 from quarkparsec.codec.quantities import data
-from quarkparsec.codec.text import plain_json
+from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.migration.files import current_genesis
 from quarkparsec.progress import Track, untracked
@@ -135,8 +135,8 @@ def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
     try:
         return msgspec.json.decode(text, type=dict[str, msgspec.Raw])
     except MALFORMED as error:
-        load_object(text)  # its error names the line
-        raise InvalidInput(f"genesis: {error}") from error
+        load_object(text)  # its error says more, but it accepts NaN
+        raise InvalidInput(f"genesis: {with_line(error, text)}") from error
 
 
 def encode_file(fields: Mapping[str, object]) -> bytes:
