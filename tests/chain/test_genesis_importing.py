@@ -220,3 +220,19 @@ def test_a_user_has_at_most_one_account_in_a_shard():
     assert [each and each.balance for each in balances] == [None, 1, 2, None]
     with pytest.raises(InvalidInput, match="shard 1 can hold only one account"):
         parse_genesis(text(alloc=home | {f"{USER}00000005": {"balance": 2}}))
+
+
+@pytest.mark.parametrize(
+    ("file", "label", "words"),
+    [
+        (ANVIL, "taken", "the timestamp 100"),
+        (GETH, "chosen", "the timestamp 0"),
+        (GETH, "chosen", "a gas limit of 30,000,000 for a transaction"),
+        (GETH | {"config": {"osakaTime": 0}}, "chosen", "16,777,216 for a transaction"),
+        (GETH | {"gasLimit": None}, "chosen", "a gas limit of 30,000,000 for each shard"),
+        (GETH | {"gasLimit": "0x1388"}, "changed", "raised from 5,000"),
+    ],
+)
+def test_the_report_says_where_a_value_comes_from(file, label, words):
+    lines = imported(file)[1].splitlines()
+    assert [line.split()[0] for line in lines if words in line] == [label]

@@ -9,7 +9,6 @@ from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import (
     Fields,
-    number_of,
     read_address,
     read_data,
     read_flag,
@@ -66,7 +65,7 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     else:
         draft.choose("chain_id", 1337, "chain id 1337")
     _take_fork(config, draft)
-    draft.fields["timestamp"] = hex(top.get("timestamp", number_of(64), 0))
+    draft.take_timestamp(top, "timestamp")
     draft.take_gas_limit(top.get("gaslimit", read_number, 0))
     if limit := config.get("contractsizelimit", read_number, 0):
         draft.take_code_size_limit(limit)
@@ -90,7 +89,7 @@ def translate_dump(file: Fields, draft: Translation) -> None:
     block = file.inner("block")
     draft.choose("chain_id", ANVIL_CHAIN_ID, f"chain id {ANVIL_CHAIN_ID}")
     draft.chosen.append(f"the fork {draft.fields['fork']}")
-    draft.fields["timestamp"] = hex(block.get("timestamp", number_of(64), 0))
+    draft.take_timestamp(block, "timestamp")
     draft.take_gas_limit(block.get("gas_limit", read_number, 0))
     _take_base_fee(block.get("basefee", read_number, _FIRST_BASE_FEE), draft)
     _take_coinbase(block, "coinbase" if "coinbase" in block.members else "beneficiary", draft)

@@ -57,7 +57,7 @@ def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> N
     draft.chosen.append(f"the fork {draft.fields['fork']}")
     draft.chosen.append("a base fee as in EIP-1559")
     first = chains[0].inner("GENESIS")
-    draft.fields["timestamp"] = hex(first.get("TIMESTAMP", number_of(64), 0))
+    draft.take_timestamp(first, "TIMESTAMP")
     draft.take_gas_limit(first.get("GAS_LIMIT", read_number, 0))
     draft.leave_out(["consensus, rewards, ports and slaves"])
     balances = _Balances(config.get("GENESIS_TOKEN", read_text, "QKC"))

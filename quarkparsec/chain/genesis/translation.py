@@ -8,7 +8,7 @@ from typing import Any, Final
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis.accounts import read_account, write_account
 from quarkparsec.chain.genesis.file import write_well_known
-from quarkparsec.chain.genesis.values import Fields, named, read_address, read_data
+from quarkparsec.chain.genesis.values import Fields, named, number_of, read_address, read_data
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
 from quarkparsec.limits import (
@@ -23,6 +23,9 @@ from quarkparsec.types import Recipient, ShardKey
 
 _NAMES_MAX: Final = 20
 """Of fields that don't apply, so many are listed."""
+
+_USUAL_GAS_LIMIT: Final = 30_000_000
+"""For a file that has no usable one."""
 
 
 class Translation:
@@ -49,20 +52,32 @@ class Translation:
         """Note fields that mean nothing here."""
         self._left_out.extend(map(named, names))
 
+    def take_timestamp(self, fields: Fields, name: str) -> None:
+        """Take the time of block 0 from a member of the other file."""
+        seconds = fields.get(name, number_of(64), 0)
+        note = self.take if name in fields.members else self.choose
+        note("timestamp", hex(seconds), f"the timestamp {seconds}")
+
     def take_gas_limit(self, wanted: int) -> None:
         """Give each shard the gas limit of the other node's blocks. The fork must have been set."""
         fork = self.fields["fork"]
         limit = min(wanted, gas_limit_max(fork))
-        if wanted < TRANSACTION_GAS_MIN:
-            limit = 30_000_000
+        if not wanted:
+            limit = _USUAL_GAS_LIMIT
             self.chosen.append(f"a gas limit of {limit:,} for each shard")
+        elif wanted < TRANSACTION_GAS_MIN:
+            limit = _USUAL_GAS_LIMIT
+            self.changed.append(
+                f"the gas limit is raised from {wanted:,}, which is too low for a payment, to {limit:,}"
+            )
         elif limit < wanted:
             self.changed.append(lowered_gas(wanted, limit))
         else:
             self.taken.append(f"a gas limit of {limit:,} for each shard")
         self.fields["gas_limit"] = hex(limit)
-        self.fields["transaction_gas_limit"] = hex(
-            min(limit, OSAKA_TRANSACTION_GAS_MAX) if fork == "osaka" else limit
+        for_one = min(limit, OSAKA_TRANSACTION_GAS_MAX) if fork == "osaka" else limit
+        self.choose(
+            "transaction_gas_limit", hex(for_one), f"a gas limit of {for_one:,} for a transaction"
         )
 
     def take_code_size_limit(self, wanted: int) -> None:
