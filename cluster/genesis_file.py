@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import time
 from pathlib import Path
 from typing import Any, Final
 
@@ -33,6 +34,9 @@ DEVNET: Final = GENESIS_FILES / "devnet.json"
 TESTNET: Final = GENESIS_FILES / "testnet.json"
 
 DEVNET_CHAIN_ID: Final = 20_803
+
+FUTURE_S_MAX: Final = 86_400
+"""How far a new chain's timestamp may be ahead of the clock. This allows for any time zone."""
 
 
 class Summary(msgspec.Struct, frozen=True):
@@ -102,6 +106,18 @@ def import_file(
 
     template = template or plain_fields(read_genesis(DEVNET))
     return import_genesis(read_genesis(path), template, shards, read_named)
+
+
+def check_timestamp(genesis: Genesis, advice: str) -> None:
+    """Raise InvalidInput if a new chain would begin in the future: the time of its blocks could never go back."""
+    now = int(time.time())
+    if genesis.timestamp > now + FUTURE_S_MAX:
+        is_ms = now // 2 < genesis.timestamp // 1000 < 2 * now
+        raise InvalidInput(
+            f"genesis: timestamp: {genesis.timestamp} "
+            f"{'seems to be in milliseconds' if is_ms else 'is more than a day in the future'}, "
+            f"and no block could have an earlier time. It counts seconds since 1970, now {now}; {advice}"
+        )
 
 
 def is_included(path: Path) -> bool:

@@ -14,7 +14,7 @@ from cluster.command import Command
 from cluster.commands.allow_lists import allow_option, edited, how_many
 from cluster.disk.durable import write_file
 from cluster.gateway.page.faucet import faucet_key_beside
-from cluster.genesis_file import import_file, is_included
+from cluster.genesis_file import check_timestamp, import_file, is_included
 from cluster.options import GenesisPath, UserPath, check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
@@ -95,6 +95,12 @@ class _Gift(click.ParamType[Gift]):
 @allow_option("deployer", "create contracts")
 @click.option("--code-size-limit", type=int, help="Bytes of code that a new contract may have.")
 @click.option(
+    "--timestamp",
+    type=int,
+    help="Time of block 0, in seconds since 1970.",
+    show_default="the base file's",
+)
+@click.option(
     "--base",
     type=GenesisPath(),
     default="testnet",
@@ -125,6 +131,7 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     _choose_coinbase(fields, options["coinbase"], gifts)
     text = encode_file(fields)
     genesis = parse_genesis(text)
+    check_timestamp(genesis, "choose another with --timestamp")
     _check_is_usable(genesis)
     write_file(output, text, replace=False)
     if faucet:
@@ -167,7 +174,7 @@ def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
 
 
 def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
-    for name in ("chain_id", "code_size_limit"):
+    for name in ("chain_id", "code_size_limit", "timestamp"):
         if options[name] is not None:
             fields[name] = options[name]
     if options["free_gas"]:

@@ -11,7 +11,14 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.advice import as_typed
-from cluster.genesis_file import TESTNET, import_file, is_included, read_genesis, save_genesis
+from cluster.genesis_file import (
+    TESTNET,
+    check_timestamp,
+    import_file,
+    is_included,
+    read_genesis,
+    save_genesis,
+)
 from cluster.options import check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.definition import SETTINGS
@@ -28,13 +35,23 @@ _UNUSABLE: Final = (
 )
 
 
-def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tuple[bytes, Genesis]:
-    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput."""
+def new_chain(
+    path: Path, shards: int | None, *, dev: bool, track: Track, for_restore: bool = False
+) -> tuple[bytes, Genesis]:
+    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput.
+
+    `for_restore`: the chain has begun elsewhere, so it is too late to refuse its timestamp.
+    """
     check_shards_max(shards or 1)
     text, report, _ = import_file(path, shards)
     text = for_development(text, int(time.time())) if dev else text
     genesis = parse_genesis(text, track=track)
     check_shards_max(genesis.shard_count)
+    if not for_restore:
+        check_timestamp(
+            genesis,
+            "correct the file, or copy it with `new-genesis --base FILE --timestamp SECONDS`",
+        )
     for line in report:
         click.echo(line)
     if path.resolve() == TESTNET.resolve() and not dev:

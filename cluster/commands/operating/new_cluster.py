@@ -64,6 +64,11 @@ CERTIFICATE_DAYS: Final = 36_500
     help="Prune blocks that are older, such as 30d or 100000.",
     show_default="all",
 )
+@click.option(
+    "--for-restore",
+    is_flag=True,
+    help="The genesis file is that of a backup, so it may have any timestamp.",
+)
 def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
 
@@ -77,19 +82,19 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
     config = with_retention(config, options["keep_blocks"])
     with progress_bars() as track:
-        directory.create(*_chain(genesis, track), genesis)
+        directory.create(*_chain(genesis, track, for_restore=options["for_restore"]), genesis)
     if config.etcd is not None:
         _write_etcd(directory.path, config.etcd)
     save_config(directory.config, config)
     click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
 
 
-def _chain(path: Path, track: Track) -> tuple[bytes, Genesis]:
+def _chain(path: Path, track: Track, *, for_restore: bool) -> tuple[bytes, Genesis]:
     """A migrated chain keeps the record of its migration, because a restore into the new cluster needs it."""
     text = read_genesis(path)
     if b'"migrated"' in text and "migrated" in raw_fields(text):
         return text, parse_genesis(text, track=track)
-    return new_chain(path, None, dev=False, track=track)
+    return new_chain(path, None, dev=False, track=track, for_restore=for_restore)
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:

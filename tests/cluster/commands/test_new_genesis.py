@@ -78,6 +78,8 @@ def run(tmp_path, *flags):
         (("--fund", f"{RICH}=1", "--allow-sender", CHECKED), "no allowed sender would have ether"),
         (("--free-gas", "--allow-sender", ""), "names no address"),
         (("--free-gas", "--allow-sender", "@nowhere"), "cannot read nowhere"),
+        (("--free-gas", "--timestamp", "1800000000000"), "in milliseconds"),
+        (("--free-gas", "--timestamp", "9000000000"), "a day in the future"),
         (("--free-gas", "--code-size-limit", "1000000"), "code_size_limit must be between"),
     ],
 )
@@ -111,3 +113,10 @@ def test_a_foreign_base_keeps_its_chain_and_its_accounts(tmp_path):
     )
     assert (genesis.chain_id, genesis.supply) == (3_151_908, 1_002 * 10**18)
     assert ("qbft" in said, f"0x{genesis.coinbase.hex()}") == (True, OPERATOR)
+
+
+def test_a_timestamp_in_the_future_can_be_replaced(tmp_path):
+    (tmp_path / "besu.json").write_text(json.dumps(BESU | {"timestamp": 9 * 10**9}))
+    base = "--base", str(tmp_path / "besu.json")
+    assert "choose another with --timestamp" in run(tmp_path, *base)[1]
+    assert run(tmp_path, *base, "--timestamp", "7")[2].timestamp == 7

@@ -10,8 +10,10 @@ from pathlib import Path
 import msgspec
 import orjson
 import pytest
+from click.testing import CliRunner
 
 from cluster import data_lock
+from cluster.commands.operating.new_cluster import main as new_cluster
 from cluster.config import SlaveConfig, load_config, load_secret, save_config
 from cluster.data_lock import DataLock, slave_lock
 from cluster.genesis_file import load_genesis
@@ -299,3 +301,18 @@ def test_the_kept_blocks_stay_until_they_are_changed(tmp_path):
     ]
     assert kept == [None, (32, 3_600), (32, 3_600), None]
     assert "keep_blocks" not in directory.config.read_text()
+
+
+def test_only_a_new_chain_is_refused_for_a_timestamp_in_the_future(tmp_path, monkeypatch):
+    path, directory = tmp_path / "late.json", DataDirectory(tmp_path / "data")
+    path.write_bytes(orjson.dumps({**orjson.loads(DEVNET.read_bytes()), "timestamp": 9 * 10**9}))
+    options = ORDINARY._replace(genesis=path)
+    with pytest.raises(InvalidInput, match="9000000000 is more than a day in the future"):
+        directory.prepare(options)
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr("cluster.genesis_file.FUTURE_S_MAX", 2**64)
+        config = directory.prepare(options)
+    assert directory.prepare(options) == config
+    hosts = f"--genesis={path}", f"--data-dir={tmp_path / 'hosts'}", "--replicas=1", "127.0.0.1"
+    assert CliRunner().invoke(new_cluster, hosts).exit_code == 2
+    assert CliRunner().invoke(new_cluster, [*hosts, "--for-restore"]).exit_code == 0
