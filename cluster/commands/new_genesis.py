@@ -128,7 +128,7 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     _set_rules(fields, options)
     if faucet and fields.get("senders"):
         fields["senders"] = edited(fields["senders"], [[data(recipient_of(key))]])
-    _choose_coinbase(fields, options["coinbase"], gifts)
+    of_coinbase = _choose_coinbase(fields, options["coinbase"], gifts)
     text = encode_file(fields)
     genesis = parse_genesis(text)
     check_timestamp(genesis, "choose another with --timestamp")
@@ -136,7 +136,7 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     write_file(output, text, replace=False)
     if faucet:
         write_file(key_file, f"{data(key)}\n".encode(), private=True, replace=False)
-    _describe(output, genesis, key_file if faucet else None)
+    _describe(output, genesis, of_coinbase, key_file if faucet else None)
 
 
 def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dict[str, Any]:
@@ -184,8 +184,11 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
             fields[f"{role}s"] = edited(fields.get(f"{role}s") or (), allowed)
 
 
-def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gift]) -> None:
-    """Tips that go to a placeholder are lost. So without a real coinbase, the first account with ether gets them."""
+def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gift]) -> str:
+    """Tips that go to a placeholder are lost. So without a real coinbase, an account with ether gets them.
+
+    Returns words for an account that the user hasn't named.
+    """
     if wanted is not None:
         fields["coinbase"] = data(read_checked_address(wanted))
     elif int(fields["coinbase"], 16) in _PLACEHOLDERS:
@@ -198,8 +201,15 @@ def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gif
         )
         found = (read_long_address(name).recipient for name in users)
         senders = map(read_checked_address, map(str.lower, fields.get("senders") or ()))
-        first = gifts[0][0] if gifts else next(found, None) or next(senders, None)
-        fields["coinbase"] = fields["coinbase"] if first is None else data(first)
+        for first, words in (
+            (gifts[0][0] if gifts else None, "the first account that was funded"),
+            (next(found, None), "the first account with ether that the base file lists"),
+            (next(senders, None), "one of the allowed senders"),
+        ):
+            if first is not None:
+                fields["coinbase"] = data(first)
+                return f", {words}; --coinbase names another"
+    return ""
 
 
 def _check_is_usable(genesis: Genesis) -> None:
@@ -217,7 +227,7 @@ def _check_is_usable(genesis: Genesis) -> None:
         )
 
 
-def _describe(output: Path, genesis: Genesis, key_file: Path | None) -> None:
+def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path | None) -> None:
     ether, (_, senders, deployers) = genesis.supply / WEI_PER_ETHER, genesis.permissions
     click.echo(
         f"{output}: chain {genesis.chain_id}, {genesis.shard_count} shards, {ether:,} ether, "
@@ -225,7 +235,7 @@ def _describe(output: Path, genesis: Genesis, key_file: Path | None) -> None:
     )
     is_lost = int.from_bytes(genesis.coinbase, "big") in _PLACEHOLDERS
     click.echo(
-        f"Tips go to {_shown(genesis.coinbase)}{', whose key nobody has' if is_lost else ''}"
+        f"Tips go to {_shown(genesis.coinbase)}{', whose key nobody has' if is_lost else of_coinbase}"
     )
     if senders or deployers:
         click.echo(f"Who may send: {how_many(senders)}. Who may deploy: {how_many(deployers)}")

@@ -43,7 +43,7 @@ def new_chain(
     `for_restore`: the chain has begun elsewhere, so it is too late to refuse its timestamp.
     """
     check_shards_max(shards or 1)
-    text, report, _ = import_file(path, shards)
+    text, report, is_foreign = import_file(path, shards)
     text = for_development(text, int(time.time())) if dev else text
     genesis = parse_genesis(text, track=track)
     check_shards_max(genesis.shard_count)
@@ -54,6 +54,8 @@ def new_chain(
         )
     for line in report:
         click.echo(line)
+    if is_foreign and not any(genesis.coinbase):
+        click.echo("Tips go to the zero address, whose key nobody has")
     if path.resolve() == TESTNET.resolve() and not dev:
         click.echo(as_typed(_UNUSABLE), err=True)
     return text, genesis

@@ -116,11 +116,9 @@ def _take_base_fee(wei: int, draft: Translation) -> None:
 
 def _take_coinbase(fields: Fields, name: str, draft: Translation) -> None:
     coinbase = data(fields.get(name, read_address, bytes(20)))
-    draft.take(
-        "coinbase",
-        coinbase,
-        f"tips to {coinbase}" if int(coinbase, 16) else "tips to the zero address",
-    )
+    draft.fields["coinbase"] = coinbase
+    if int(coinbase, 16):  # zero is a placeholder, which `new-genesis` replaces
+        draft.taken.append(f"the coinbase {coinbase}")
 
 
 def _take_extra_data(top: Fields, draft: Translation) -> None:

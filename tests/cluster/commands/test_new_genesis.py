@@ -120,3 +120,12 @@ def test_a_timestamp_in_the_future_can_be_replaced(tmp_path):
     base = "--base", str(tmp_path / "besu.json")
     assert "choose another with --timestamp" in run(tmp_path, *base)[1]
     assert run(tmp_path, *base, "--timestamp", "7")[2].timestamp == 7
+
+
+def test_a_replaced_coinbase_is_named_once_with_its_reason(tmp_path):
+    rich = {"balance": hex(10**18)}
+    dump = {"block": {"beneficiary": "0x" + "00" * 20}, "accounts": {RICH: rich, CHECKED: rich}}
+    (tmp_path / "anvil.json").write_text(json.dumps(dump))
+    _, said, _ = run(tmp_path, "--base", str(tmp_path / "anvil.json"))
+    assert f"Tips go to {RICH}, the first account with ether that the base file lists" in said
+    assert said.lower().count("tips") == 1
