@@ -12,6 +12,7 @@ import click
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import as_utf8
+from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import InvalidInput
 
 EVERYBODY: Final = "everybody"
@@ -70,6 +71,18 @@ def edited(
 def how_many(listed: Collection[object]) -> str:
     """Whom an allow-list allows."""
     return {0: EVERYBODY, 1: "1 account"}.get(len(listed), f"{len(listed):,} accounts")
+
+
+def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list[str]:
+    """A note if some deployers may not send. That is right for a factory, so it isn't refused."""
+    unable = sorted({*deployers} - {*senders}) if senders else []
+    if not unable:
+        return []
+    more = f" and {len(unable) - 1:,} more" if unable[1:] else ""
+    return [
+        f"Note: 0x{with_checksum(unable[0][2:])}{more} may deploy, but not send. "
+        "Unless a deployer is a factory, it also needs --allow-sender"
+    ]
 
 
 def _read(path: Path) -> str:

@@ -11,7 +11,7 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command
-from cluster.commands.allow_lists import allow_option, edited, how_many
+from cluster.commands.allow_lists import allow_option, deployer_notes, edited, how_many
 from cluster.disk.durable import write_file
 from cluster.gateway.page.faucet import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included
@@ -239,6 +239,8 @@ def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path |
     )
     if senders or deployers:
         click.echo(f"Who may send: {how_many(senders)}. Who may deploy: {how_many(deployers)}")
+    for note in deployer_notes([*map(data, senders)], [*map(data, deployers)]):
+        click.echo(note)
     if key_file is not None:
         click.echo(
             f"{key_file} is the faucet's key. Keep it secret, and beside the file until the chain has begun"

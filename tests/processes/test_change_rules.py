@@ -35,6 +35,12 @@ def cluster(tmp_path_factory):
         (("--coinbase", PAYEE.replace("aA", "AA")), 2, "wrong checksum"),
         (("--fork", "Prague"), 1, "can't go back from osaka to prague"),
         (("--gas-limit", "0x5208"), 1, "transaction_gas_limit must be between"),
+        (("--gas-limit", "10,000,000"), 1, "lower that too, with --transaction-gas-limit"),
+        (
+            ("--allow-sender", BOB.address, "--allow-deployer", PAYEE, "--dry-run"),
+            0,
+            f"{PAYEE} may deploy, but not send",
+        ),
         (("--gas-limit", "50,000,000", "--at-block", "1"), 1, "block 1 is too soon"),
         (("--gas-limit", "50_000_000", "--dry-run"), 0, "→ 50,000,000\nNothing was changed"),
     ],

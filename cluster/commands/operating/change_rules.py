@@ -12,7 +12,7 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command
-from cluster.commands.allow_lists import Accounts, allow_option, edited, how_many
+from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes, edited, how_many
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.local.admin_port import admin_client
 from cluster.options import data_dir_option
@@ -146,13 +146,19 @@ def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
     try:
         plan = _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
     except Rejected as error:
+        if "transaction_gas_limit must be" in str(error) and not change["transactionGasLimit"]:
+            raise Rejected(f"{error}; lower that too, with --transaction-gas-limit") from error
         if "admin_changeRules does not exist" not in str(error):
             raise
         raise Rejected(
             f"rules can change once every process runs release {RELEASE} or a later one, "
             "but the gateway is older; `quarkparsec status` shows who runs which"
         ) from error
-    return "\n".join(_differences(plan["before"], plan["after"]))
+    before, after = plan["before"], plan["after"]
+    lines = [*_differences(before, after)]
+    if "senders" in change or "deployers" in change:
+        lines += deployer_notes(after["senders"], after["deployers"])
+    return "\n".join(lines)
 
 
 def _ask_running(data_dir: Path, method: str, *params: object) -> Any:

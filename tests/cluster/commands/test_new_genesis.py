@@ -129,3 +129,12 @@ def test_a_replaced_coinbase_is_named_once_with_its_reason(tmp_path):
     _, said, _ = run(tmp_path, "--base", str(tmp_path / "anvil.json"))
     assert f"Tips go to {RICH}, the first account with ether that the base file lists" in said
     assert said.lower().count("tips") == 1
+
+
+@pytest.mark.parametrize(
+    ("senders", "is_noted"), [(RICH, True), (f"{RICH},{CHECKED}", False), ("everybody", False)]
+)
+def test_a_deployer_that_may_not_send_is_noted(tmp_path, senders, is_noted):
+    lists = "--allow-sender", senders, "--allow-deployer", CHECKED
+    code, said, _ = run(tmp_path, "--chain-id", "5", "--free-gas", *lists)
+    assert (code, f"{CHECKED} may deploy, but not send" in said) == (0, is_noted)
