@@ -121,7 +121,11 @@ class Export:
             )
 
     def notes(self) -> Iterator[str]:
-        """What geth's format can't say."""
+        """What the file doesn't say."""
+        for change in self.block.upcoming:
+            if change.block > self.block.number + 1:
+                names = ", ".join(change.values)
+                yield f"the file lacks the change of {names} that is scheduled for block {change.block:,}"
         if not self._for_geth:
             return
         if self._joined:

@@ -87,6 +87,8 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
         operator.request("admin_changeRules", {"gasLimit": 20_000_000, "atBlock": hex(first + 9)})
         assert f"from block {first} on, the rules have changed" in _master_log(cluster)
         assert operator.run_script("backup", str(tmp_path / "backup"))[0] == 0
+        said = operator.run_script("export_genesis", "--output", str(tmp_path / "again.json"))[1]
+        assert f"lacks the change of gas_limit that is scheduled for block {first + 9}" in said
     restored = RunningCluster(tmp_path / "restored")
     status, said = Operator(restored).run_script("restore", str(tmp_path / "backup"))
     assert status == 0, said
