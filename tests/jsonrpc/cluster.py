@@ -26,7 +26,7 @@ from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import QuarkparsecError, Rejected
+from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
@@ -289,6 +289,8 @@ class MemoryCluster:
         return [await self.request(query) for query in queries]
 
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
+        if any(0 < epoch < self.first_kept for epoch in epochs):
+            raise PrunedHistory("that block is no longer kept")
         return [self.roots[epoch] for epoch in epochs]
 
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
@@ -354,6 +356,8 @@ class MemoryCluster:
     async def logs(
         self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
     ) -> Sequence[MinedLog]:
+        if first < self.first_kept:
+            raise PrunedHistory("those logs are no longer kept")
         found = [
             MinedLog(mined.block, mined.transaction_index, log_index, transaction_hash, log)
             for transaction_hash, mined in self.mined.items()

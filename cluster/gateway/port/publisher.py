@@ -26,7 +26,7 @@ from cluster.limits import (
 from cluster.logs import REPORT_BUG
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.json_text import to_json
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import PrunedHistory, QuarkparsecError
 from quarkparsec.jsonrpc.node import NewArrivals
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 from quarkparsec.jsonrpc.pubsub.frames import notifications
@@ -159,19 +159,32 @@ class Publisher:
     ) -> None:
         """Tell about every block after a filter position."""
         while self._subscriptions.kinds(kind):
-            told = await _patiently(partial(self._tell_next, told, tell))
+            told = await _patiently(partial(self._tell_next, kind, told, tell))
 
     async def _tell_next(
-        self, told: FilterPosition, tell: Callable[[RootBlock], Awaitable[None]]
+        self,
+        kind: type[SubscriptionKind],
+        told: FilterPosition,
+        tell: Callable[[RootBlock], Awaitable[None]],
     ) -> FilterPosition:
         """Wait for the block after a filter position, and tell about it. Returns its own filter position."""
         filter_positions = self._node.filter_positions
         while filter_positions.find(told) >= self._node.last_seen_head().number:
             await self._node.until_head_changed()
         following = filter_positions.at(Epoch(filter_positions.find(told) + 1))
-        (block,) = await self._node.root_blocks([following.epoch])
-        await tell(block)
+        try:
+            (block,) = await self._node.root_blocks([following.epoch])
+            await tell(block)
+        except PrunedHistory:
+            return self._give_up(kind, Epoch(max(following.epoch, self._node.first_kept - 1)))
         return following
+
+    def _give_up(self, kind: type[SubscriptionKind], last: Epoch) -> FilterPosition:
+        """Go on after pruned blocks. Those who would miss one are disconnected, so that they know."""
+        for each in self._subscriptions.kinds(kind):
+            for subscription in self._audience(each, last):
+                subscription.listener.disconnect()
+        return self._node.filter_positions.at(last)
 
     async def _tell_head(self, block: RootBlock) -> None:
         await self._tell(Heads(), [head_report(block)], block.number)

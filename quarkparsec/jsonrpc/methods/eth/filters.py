@@ -7,7 +7,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Rejected, TooManyResults
+from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
@@ -55,7 +55,11 @@ async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list
     while True:
         stored = await _find(node, filter_id)
         before = decode_filter(stored.value)
-        after, changes = await _changes(node, client, before)
+        try:
+            after, changes = await _changes(node, client, before)
+        except PrunedHistory:  # it could never go on. If it is gone, clients make a new one
+            await _remove(node, client, filter_id, stored)
+            continue
         if after == before or await _write(node, client, filter_id, stored.version + 1, after):
             if isinstance(changes, TooManyResults):
                 raise changes
@@ -75,9 +79,7 @@ async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
     stored = await node.read_filter(filter_id.encode())
     if stored is None or stored.value == _GONE:
         return False
-    return await node.write_filter(
-        _order(client, filter_id, StoredFilter(stored.version + 1, _GONE))
-    )
+    return await _remove(node, client, filter_id, stored)
 
 
 async def _changes(
@@ -134,6 +136,12 @@ async def _find(node: Node, filter_id: str) -> StoredFilter:
 async def _write(node: Node, client: Client, filter_id: str, version: int, state: Filter) -> bool:
     return await node.write_filter(
         _order(client, filter_id, StoredFilter(version, encode_filter(state)))
+    )
+
+
+async def _remove(node: Node, client: Client, filter_id: str, stored: StoredFilter) -> bool:
+    return await node.write_filter(
+        _order(client, filter_id, StoredFilter(stored.version + 1, _GONE))
     )
 
 

@@ -205,3 +205,26 @@ def test_the_subscribers_of_a_reporter_that_fails_are_disconnected(
 
     run(scene)
     assert [message.split(";")[0] for message in caplog.messages] == ["a reporter has failed"]
+
+
+@pytest.mark.parametrize("kind", ["newHeads", "logs"])
+def test_only_those_who_would_miss_a_pruned_block_are_disconnected(monkeypatch, kind):
+    async def away(_):
+        raise Unavailable("the master can't be reached")
+
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as behind, calling(url) as in_time:
+            with monkeypatch.context() as meanwhile:
+                meanwhile.setattr(cluster, "root_blocks", away)
+                await behind.request("eth_subscribe", kind)
+                for amount in (1, 2):
+                    seal_log(cluster, amount)
+                await in_time.request("eth_subscribe", kind)
+                seal_log(cluster, 3)
+                cluster.first_kept = 3
+            ((_, told),) = await in_time.hear_notifications(1)
+            assert told["number" if kind == "newHeads" else "blockNumber"] == "0x3"
+            await behind.socket.receive(timeout=20)
+            assert behind.socket.closed
+
+    run(scene)

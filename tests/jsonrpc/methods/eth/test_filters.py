@@ -133,3 +133,15 @@ def test_the_answers_are_those_of_the_specification(door: Door, cluster: MemoryC
         logs = door.request(method, filter_id)
         assert logs
         assert execution_apis.complaint(method, logs) is None
+
+
+@pytest.mark.parametrize("creation", [("eth_newBlockFilter",), ("eth_newFilter", {})])
+def test_a_filter_whose_next_block_is_pruned_is_gone(door, cluster, creation):
+    behind = door.request(*creation)
+    seal_logs(cluster, 6)
+    in_time = door.request(*creation)
+    seal_logs(cluster, 7)
+    cluster.first_kept = cluster.head().number
+    assert door.refusal("eth_getFilterChanges", behind) == NOT_FOUND
+    assert door.request("eth_uninstallFilter", behind) is False
+    assert len(door.request("eth_getFilterChanges", in_time)) == 1
