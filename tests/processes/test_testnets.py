@@ -170,6 +170,8 @@ def test_a_faucet_pays_on_a_chain_whose_id_looks_like_that_of_a_key(tmp_path):
             cluster.rpc("page_requestFunds", PUPIL.address)
         counter = send(w3, PUPIL, data=deploying(COUNTER), **FEES)["contractAddress"]
         assert send(w3, STRANGER, to=counter, **FEES)["status"] == 1
+        for _ in range(2):  # a contract that takes no money hasn't had any
+            assert cluster.rpc("page_requestFunds", CREATEX)["status"] == "0x0"
         assert cluster.rpc("ots_getTransactionBySenderAndNonce", STRANGER.address, 0)
         assert int(cluster.rpc("qp_getCluster")["chainId"], 16) == w3.eth.chain_id == chain_id
         with pytest.raises(RuntimeError, match="allow-unprotected-txs"):

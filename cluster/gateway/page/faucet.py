@@ -66,8 +66,8 @@ class GiftLimiter:
     """A sliding window of the gifts in the last period."""
 
     def __init__(self) -> None:
-        self._gifts: Final[deque[tuple[int, Recipient, str]]] = deque()
-        self._recipients: Final[set[Recipient]] = set()
+        self._gifts: Final[deque[tuple[int, Recipient | None, str]]] = deque()
+        self._recipients: Final[set[Recipient | None]] = set()
         self._clients: Final[Counter[str]] = Counter()
 
     def take(self, at_ms: int, recipient: Recipient, client: str) -> None:
@@ -92,7 +92,13 @@ class GiftLimiter:
         """The last gift wasn't made."""
         self._forget(*self._gifts.pop()[1:])
 
-    def _forget(self, recipient: Recipient, client: str) -> None:
+    def refused(self) -> None:
+        """The last gift's recipient hasn't taken it. It still counts for the client, because it has cost gas."""
+        at_ms, recipient, client = self._gifts.pop()
+        self._recipients.discard(recipient)
+        self._gifts.append((at_ms, None, client))
+
+    def _forget(self, recipient: Recipient | None, client: str) -> None:
         self._recipients.discard(recipient)
         self._clients[client] -= 1
         if not self._clients[client]:
@@ -114,12 +120,15 @@ def faucet_method(cluster: Node, key: bytes) -> Method:
             fees = 0, 2 * head.header.base_fee
             gift = Unsigned(cluster.chain_id, nonce, *fees, _GAS_LIMIT, recipient, GIFT_WEI)
             try:
-                return await send_raw_transaction_sync(
+                receipt = await send_raw_transaction_sync(
                     cluster, client, sign_dynamic_fee(gift, key), 0
                 )
             except QuarkparsecError as error:
                 limiter.undo()
                 raise Rejected(f"the faucet can't pay: {error}") from error
+            if receipt is not None and receipt["status"] != "0x1":
+                limiter.refused()
+            return receipt
 
     arguments = (Argument("address", parse_recipient),)
     return Method("page_requestFunds", request_funds, arguments, Cost.TRACE, sees_client=True)

@@ -23,3 +23,15 @@ def test_a_client_gets_a_limited_number_and_a_failed_gift_does_not_count():
     limiter.undo()
     limiter.take(99, b"new", "here")
     limiter.take(99, b"other", "elsewhere")
+
+
+def test_a_refused_gift_counts_for_the_client_but_not_for_the_address():
+    limiter = GiftLimiter()
+    for _ in range(CLIENT_GIFTS_MAX):
+        limiter.take(0, b"a", "here")
+        limiter.refused()
+    with pytest.raises(RpcError, match="you have asked"):
+        limiter.take(1, b"a", "here")
+    limiter.take(1, b"a", "elsewhere")
+    with pytest.raises(RpcError, match="this address has had"):
+        limiter.take(PERIOD_MS, b"a", "here")
