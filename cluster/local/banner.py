@@ -41,7 +41,7 @@ def banner(
     yield f"block      {int(cluster['epoch'], 16)}"
     yield f"shards     {shard_count}: {_holdings(cluster)}"
     if config.retention is not None:
-        yield f"history    older blocks are pruned (--keep-blocks {config.keep_blocks})"
+        yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
     yield f"data       {directory.path}"
     accounts = list(_accounts(balances, shard_count))
     if accounts:

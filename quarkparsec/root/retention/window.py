@@ -17,6 +17,7 @@ KEPT_BLOCKS_MIN: Final = 32
 """Fee suggestions read twenty blocks, and a wallet needs a moment to fetch its receipt."""
 
 _UNITS_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400, "w": 7 * 86_400, "y": 365 * 86_400}
+_UNIT_NAMES: Final = ("second", "minute", "hour", "day", "week", "year")
 _WINDOW: Final = re.compile(r"([0-9]{1,12}|[0-9]{1,3}(?:[,_][0-9]{3}){1,3})([smhdwy]?)")
 
 
@@ -25,6 +26,14 @@ class Retention(NamedTuple):
 
     blocks: int
     seconds: int = 0
+
+    def __str__(self) -> str:
+        if not self.seconds:
+            return f"the last {self.blocks:,} blocks"
+        units = zip(_UNITS_S.values(), _UNIT_NAMES, strict=True)
+        size, name = max(unit for unit in units if self.seconds % unit[0] == 0)
+        time = name if self.seconds == size else f"{self.seconds // size:,} {name}s"
+        return f"the last {time}, and at least {self.blocks} blocks"
 
     def first_kept(self, chain: RootStore, head: RootBlock) -> Epoch:
         """The first block to keep once `head`, which `chain` doesn't have yet, is committed. It never goes back."""

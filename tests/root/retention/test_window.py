@@ -55,3 +55,16 @@ def test_the_window_waits_for_a_shard_that_is_away():
     window = Window(made.genesis, made.store, Retention(50))
     assert window.batch(made.following(), is_whole=False) == {}
     assert window.batch(made.following(), is_whole=True) == kept_batch(51)
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("100000", "the last 100,000 blocks"),
+        ("6m", "the last 6 minutes, and at least 32 blocks"),
+        ("90s", "the last 90 seconds, and at least 32 blocks"),
+        ("24h", "the last day, and at least 32 blocks"),
+    ],
+)
+def test_a_window_is_spelled_out(text, words):
+    assert str(parse_retention(text)) == words
