@@ -117,7 +117,10 @@ def test_a_pruned_chain_answers_audits_backs_up_and_repairs(tmp_path):
         "--data-dir",
         cluster.data_dir,
     ]
-    subprocess.run([*restore, "--rpc-port", str(cluster.port)], check=True, timeout=PATIENCE_S)
+    said = subprocess.check_output(
+        [*restore, "--rpc-port", str(cluster.port)], text=True, timeout=PATIENCE_S
+    )
+    assert ("nothing is pruned until" in said, "copy faucet.key" in said) == (True, True)
     with RunningCluster(cluster.data_dir, port=cluster.port) as restored:
         call(restored, contract)
         assert (

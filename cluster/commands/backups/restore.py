@@ -30,6 +30,7 @@ from cluster.disk.durable import copy_file, make_folder, rename, sync_folder, sy
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
+from cluster.gateway.page.faucet import FAUCET_FILE
 from cluster.genesis_file import save_summary, summary_of
 from cluster.identity import load_identity
 from cluster.local.hosts import names_here
@@ -101,6 +102,8 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
             genesis, is_host = genesis_of(backup, track), directory.config.exists()
             restore(backup, genesis, directory, shape, track)
     click.echo(f"Verified and restored {backup.description}")
+    for note in _missing_settings(directory):
+        click.echo(f"Note: {note}")
     if is_host:
         click.echo("Once all hosts have restored this block, start them as a new cluster")
         return
@@ -146,6 +149,14 @@ def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
     replicas, port = shape.replicas or 1, shape.rpc_port or RPC_PORT
     with PortReservations() as ports:
         return new_config(genesis, replicas, shape.slaves, RpcPorts(port, port + 1), ports)
+
+
+def _missing_settings(directory: DataDirectory) -> Iterator[str]:
+    """What the old cluster may have had, and no backup has."""
+    if load_config(directory.config).retention is None:
+        yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
+    if not (directory.path / FAUCET_FILE).exists():
+        yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
 
 
 def _host_config(
