@@ -49,6 +49,10 @@ _LARGE_GAS: Final = KEPT_BYTES // 2
 
 _KEPT_END: Final = at.FRAMES + KEPT_BYTES
 
+_BASE_MAX: Final = at.ARENA_BYTES - at.MEMORY_BYTES_MAX - 3 * at.FRAME_BYTES_MAX
+"""A later frame might not have room for its memory, so it is left to the plain interpreter. No block can pay for
+one."""
+
 # Indexes into `Arena.registers`. A frame's are counted from that of its gas.
 _FRAME, _RESUME, _RETURNED_BYTES, _HAS_CLZ = (
     each // REGISTER for each in (at.FRAME, at.RESUME, at.RETURNED_BYTES, at.HAS_CLZ)
@@ -172,22 +176,21 @@ class _Host:
 
     def run(self, frame: Frame) -> None:
         """Execute a frame on top of those that are running. Raises VMError."""
-        if len(frame.code) > at.CODE_BYTES_MAX or frame.gas > GAS_MAX:
-            interpreter.run(frame)
-            return
-        registers, message, data = self._registers, frame.msg, frame.msg.data[:]
+        registers, message, size = self._registers, frame.msg, len(frame.msg.data)
         below = registers[_FRAME]
         index = below // REGISTER
         start = (
             registers[index + _MEMORY] + registers[index + _MEMORY_BYTES] if below else at.FRAMES
         )
-        base = start + -len(data) % WORD + len(data)
-        self._check_room(base)
-        self._memory[start : start + len(data)] = data
+        base = start + -size % WORD + size
+        if len(frame.code) > at.CODE_BYTES_MAX or frame.gas > GAS_MAX or base > _BASE_MAX:
+            interpreter.run(frame)
+            return
+        self._memory[start : start + size] = message.data[:]
         _MESSAGE.pack_into(
             self._memory,
             base,
-            *(0, 0, 0, start, len(data), message.depth, message.is_static, 0),
+            *(0, 0, 0, start, size, message.depth, message.is_static, 0),
             *(message.storage_address, message.sender, message.value.to_bytes(WORD)),
         )
         self._begin(base, message.depth, frame.code, frame.gas)
@@ -199,15 +202,10 @@ class _Host:
         finally:
             registers[_FRAME] = below
 
-    def _check_room(self, base: int) -> None:
-        self._has_grown |= base > _KEPT_END
-        if base > at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX:
-            raise MemoryError
-
     def _begin(self, base: int, depth: int, code: bytes, gas: int) -> None:
         """Give a frame its code and its gas, and make it the running one."""
         if base > _KEPT_END:
-            self._check_room(base)
+            self._has_grown = True
         memory, registers, size = self._memory, self._registers, len(code)
         end = base + at.CODE + size
         memory[end - size : end] = code
@@ -364,7 +362,7 @@ class _Host:
             self._end_call(frame, gas, b"", has_failed=True)
             return
         is_foreign = code and (code[0] == RESERVED_BYTE or len(code) > at.CODE_BYTES_MAX)
-        if is_foreign or precompile is not None:
+        if is_foreign or precompile is not None or base > _BASE_MAX:
             callee = Frame(world, self._message(base), code, gas)
             fault = world.run_call(callee, precompile, pays=pays)
             self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)

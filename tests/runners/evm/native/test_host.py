@@ -11,7 +11,7 @@ import pytest
 
 from quarkparsec.limits import BLOCK_GAS_MAX, CALL_DEPTH_MAX
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.evm.native import layout
+from quarkparsec.runners.evm.native import host, layout
 from quarkparsec.runners.evm.native.arena import GUARD_BYTES, Arena
 from quarkparsec.runners.outcome import NeedKeys
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
@@ -53,7 +53,7 @@ def test_the_arena_holds_whatever_a_block_can_pay_for():
     frames = CALL_DEPTH_MAX + 1
     words_each = (512 * BLOCK_GAS_MAX / frames) ** 0.5  # equal shares buy the most
     most = frames * (layout.FRAME_BYTES_MAX + 32 * words_each)
-    assert layout.FRAMES + most + 2 * layout.FRAME_BYTES_MAX < layout.ARENA_BYTES
+    assert layout.FRAMES + most < host._BASE_MAX
 
 
 def test_the_memory_of_deep_calls_goes_back_to_the_system():
@@ -64,10 +64,14 @@ def test_the_memory_of_deep_calls_goes_back_to_the_system():
     assert psutil.Process().memory_info().rss - before < 50 * 2**20
 
 
-@pytest.mark.parametrize("size", [2**25, 2**21], ids=["one frame", "all frames"])
-def test_memory_beyond_the_arena_ends_the_transaction_and_not_the_process(size):
+def test_frames_beyond_the_arena_run_in_the_plain_interpreter():
+    counting = f"1 400000 MSTORE 32 0 2000 0 0 ADDRESS GAS CALL POP 0 MLOAD 1 ADD {returning(1)}"
+    assert int.from_bytes(alike(assemble(counting), gas=2**60).output) == CALL_DEPTH_MAX + 1
+
+
+def test_too_much_memory_in_one_frame_ends_the_transaction_and_not_the_process():
     with native():
-        done = run([assemble(f"1 {size} MSTORE 0 0 0 0 0 ADDRESS GAS CALL")], gas=2**60)
+        done = run([assemble(f"1 {layout.MEMORY_BYTES_MAX} MSTORE")], gas=2**60)
         assert "given up" in done.error
         assert run([assemble(f"7 {returning(1)}")]).output == (7).to_bytes(32)
 
