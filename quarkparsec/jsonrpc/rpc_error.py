@@ -10,7 +10,7 @@ Libraries check codes or messages, so both are geth's wherever geth has the same
                                                            3   execution reverted; data is the return data
                                                            4   not committed in time; data is the hash (EIP-7966)
                                                            5   waits for a nonce or money; data is the hash
-                                                        4444   pruned history (execution-apis)
+                                                        4444   pruned history; data is the first kept block
 
 eth_simulateV1 has codes of its own, from -38010 to -38026 (calls/simulation.py).
 """
@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.codec.quantities import data
+from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import (
     InvalidInput,
     PrunedHistory,
@@ -71,8 +71,11 @@ def method_not_found(name: str) -> RpcError:
     return RpcError(METHOD_NOT_FOUND, f"the method {shown} does not exist/is not available")
 
 
-def as_rpc_error(error: QuarkparsecError) -> RpcError | None:
-    """The error that a client gets for an expected exception; None if it is a bug in the node."""
+def as_rpc_error(error: QuarkparsecError, first_kept: int = 0) -> RpcError | None:
+    """The error that a client gets for an expected exception; None if it is a bug in the node.
+
+    `first_kept` is the oldest block of a pruned chain.
+    """
     if isinstance(error, RpcError):
         return error
     if isinstance(error, ExecutionReverted):
@@ -81,7 +84,9 @@ def as_rpc_error(error: QuarkparsecError) -> RpcError | None:
     if isinstance(error, SimulationRefused):
         return RpcError(error.code, str(error))
     if isinstance(error, PrunedHistory):
-        return RpcError(PRUNED_HISTORY, "pruned history unavailable")
+        # Only a number: web3.py takes an object or a longer text for the data of a revert.
+        oldest = quantity(first_kept) if first_kept else None
+        return RpcError(PRUNED_HISTORY, "pruned history unavailable", oldest)
     if isinstance(error, TooManyResults):
         return RpcError(LIMIT_EXCEEDED, str(error))
     if isinstance(error, Unavailable):

@@ -215,7 +215,11 @@ class Service:
         """Return a result unchanged, and an exception as the error that the client gets."""
         if not isinstance(outcome, Exception):
             return outcome
-        told = as_rpc_error(outcome) if isinstance(outcome, QuarkparsecError) else None
+        told = (
+            as_rpc_error(outcome, self._node.first_kept)
+            if isinstance(outcome, QuarkparsecError)
+            else None
+        )
         if told is None:
             self._report_fault(calls[0].method.name, outcome)
             return RpcError(INTERNAL_ERROR, "internal error")

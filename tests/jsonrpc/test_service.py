@@ -269,6 +269,14 @@ def test_expected_errors_are_told(
     assert not door.faults
 
 
+def test_pruned_history_names_the_oldest_block(door: Door, cluster: MemoryCluster) -> None:
+    cluster.outcome = PrunedHistory("gone")
+    assert "data" not in door.refusal("eth_call", CALL)
+    cluster.first_kept = 2
+    expected = {"code": 4444, "message": "pruned history unavailable", "data": "0x2"}
+    assert door.refusal("eth_getBlockByNumber", "0x1", False) == expected
+
+
 def test_a_revert_carries_its_data(door: Door, cluster: MemoryCluster) -> None:
     cluster.outcome = ExecutionReverted(b"\x12\x34")
     expected = {"code": 3, "message": "execution reverted", "data": "0x1234"}
