@@ -88,6 +88,12 @@ def test_the_page_follows_a_development_chain_back(tmp_path: Path, toolbox: Tool
         toolbox.run(cluster, "live_page_development", KEYS[0], CHROMIUM=str(CHROMIUM))
 
 
+def test_the_page_says_what_is_pruned(tmp_path: Path, toolbox: Toolbox) -> None:
+    with RunningCluster(tmp_path / "data", "--keep-blocks", "32") as cluster:
+        toolbox.run(cluster, "live_page_pruned", KEYS[0], CHROMIUM=str(CHROMIUM))
+        assert "the last 32 blocks; earlier" in (tmp_path / "launcher.log").read_text()
+
+
 def test_a_flag_turns_the_page_off(tmp_path: Path) -> None:
     with RunningCluster(tmp_path / "data", "--no-page", "--slaves", "1") as cluster:
         assert "This is a JSON-RPC server" in ask(cluster.port, "/", Accept="text/html")

@@ -1,9 +1,12 @@
 // The WebSocket to the node. It connects again by itself, and is closed while nobody can see the page.
 
+import { number } from "./words.js";
+
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 3_000;
 const ANSWER_TIMEOUT_MS = 30_000;
 const SILENCE_MS_MAX = 10_000; // the page asks something every two seconds, so such a connection is dead
+const PRUNED_HISTORY = 4444;
 const REQUEST_BYTES_MAX = 5 * 2 ** 20; // the node hangs up on more
 
 export const nodeUrl = new URL(".", location.href).href;
@@ -83,6 +86,10 @@ function hangUp() {
 
 function take({ id, params, result, error }) {
   if (params) subscriptions.get(params.subscription)?.(params.result);
-  else if (error) requests.get(id)?.reject(new Error(error.message));
+  else if (error) requests.get(id)?.reject(new Error(wordsOf(error)));
   else requests.get(id)?.resolve(result);
+}
+
+function wordsOf({ code, message, data }) {
+  return code === PRUNED_HISTORY && data ? `${message}: the oldest block is ${number(data)}` : message;
 }

@@ -2,7 +2,7 @@
 
 import { call } from "../node.js";
 import { counted, ether, number } from "../words.js";
-import { PAGE_SIZE, blockLink, bytes, code, facts, foreign, fullLink, later, link, section, shardName, table, transactionCells } from "./parts.js";
+import { PAGE_SIZE, blockLink, bytes, code, facts, foreign, fullLink, later, link, oldestBlock, paragraph, pruned, section, shardName, table, transactionCells } from "./parts.js";
 import { source } from "./source.js";
 import { readToken, tokenSections, units } from "./token.js";
 
@@ -30,7 +30,7 @@ export async function accountView(address, key) {
     token && tokenSections(token),
     isContract && section("Source", source(address, bytecode)),
     isContract && section(`Code, ${counted(bytecode.length / 2 - 1, "byte")}`, bytes(bytecode)),
-    section("Transactions", transactions(address)),
+    section("Transactions", keptTransactions(address)),
   ];
   return { title: (token && "Token") || (isContract && "Contract"), content };
 }
@@ -38,6 +38,11 @@ export async function accountView(address, key) {
 async function creation(address) {
   const found = await call("ots_getContractCreator", address);
   return found ? ["by ", link("address", found.creator), " in ", link("tx", found.hash)] : "without a transaction";
+}
+
+async function keptTransactions(address) {
+  const [found, oldest] = await Promise.all([transactions(address), oldestBlock()]);
+  return [oldest > 0 && paragraph(pruned(oldest)), found];
 }
 
 /** The node's pages end with a block, so one may have thousands. They are shown a few at a time. */

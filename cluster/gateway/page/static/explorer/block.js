@@ -3,11 +3,12 @@
 import { element } from "../dom.js";
 import { call } from "../node.js";
 import { counted, gwei, hex, number } from "../words.js";
-import { PAGE_SIZE, blockLink, code, facts, fullLink, moment, section, shardName, table, transactionCells } from "./parts.js";
+import { PAGE_SIZE, blockLink, code, facts, fullLink, moment, section, shardName, table, transactionCells, unknownHash } from "./parts.js";
 
 export async function blockView(name) {
   const method = name.startsWith("0x") ? "eth_getBlockByHash" : "eth_getBlockByNumber";
   const block = await call(method, /^\d+$/.test(name) ? hex(name) : name, false);
+  if (!block && name.startsWith("0x")) throw await unknownHash();
   if (!block) throw new Error(`there is no block ${name} yet`);
   const height = Number(block.number);
   const neighbour = (step, label) => element("a.button", { href: `#/block/${height + step}` }, label);

@@ -1,6 +1,7 @@
 // What the explorer's views are made of.
 
 import { element, fill } from "../dom.js";
+import { call } from "../node.js";
 import { ether, number, sentence, shortened } from "../words.js";
 
 export const PAGE_SIZE = 25;
@@ -25,6 +26,17 @@ export const blockLink = (height) => element("a", { href: `#/block/${Number(heig
 export const shardName = (id) => element("span.shard.hued", { "--shard": Number(id) }, `shard ${Number(id)}`);
 
 export const moment = (timestamp) => new Date(timestamp * 1000).toLocaleString();
+
+/** The first block that isn't pruned; 0 if all are kept, or the node can't say. */
+export const oldestBlock = () => call("eth_capabilities").then(({ blocks }) => Number(blocks.oldestBlock), () => 0);
+
+export const pruned = (oldest) => `Blocks before ${number(oldest)} are pruned, with their transactions.`;
+
+/** The error for a hash that the node doesn't know, perhaps no longer. */
+export async function unknownHash() {
+  const oldest = await oldestBlock();
+  return new Error(oldest ? `nothing that is kept has this hash. ${pruned(oldest)}` : "no transaction or block has this hash");
+}
 
 /** Names and their values. Those without a value are left out. */
 export function facts(values) {

@@ -2,7 +2,7 @@
 
 import { call } from "../node.js";
 import { decimal, hex, number } from "../words.js";
-import { PAGE_SIZE, addressField, blockLink, foreign, form, link, paragraph, section, table } from "./parts.js";
+import { PAGE_SIZE, addressField, blockLink, foreign, form, link, oldestBlock, paragraph, section, table } from "./parts.js";
 
 const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef";
 const [NAME, SYMBOL, DECIMALS, TOTAL_SUPPLY, BALANCE_OF] = ["0x06fdde03", "0x95d89b41", "0x313ce567", "0x18160ddd", "0x70a08231"];
@@ -10,6 +10,7 @@ const WORD_DIGITS = 64;
 const DECIMALS_MAX = 77n; // a word has no more digits
 const CALL_GAS = hex(1_000_000); // a name takes far less, and a hostile one should end soon
 const SEARCHED_BLOCKS = [10, 100, 1_000, 10_000];
+const PRUNING_MARGIN = 8; // blocks that may be pruned during the search
 
 /** What a contract says about itself as a token; null if it isn't one. */
 export async function readToken(address) {
@@ -64,11 +65,13 @@ function balanceCall(holder) {
 /** Looks further back until there are enough, because a busy token has too many for one wide search. */
 async function latestTransfers(token) {
   const head = Number(await call("eth_blockNumber"));
+  const oldest = await oldestBlock();
+  const floor = oldest && Math.min(head, oldest + PRUNING_MARGIN);
   let [found, first] = [[], head];
   for (const count of SEARCHED_BLOCKS) {
-    first = Math.max(0, head - count + 1);
+    first = Math.max(floor, head - count + 1);
     found = await call("eth_getLogs", { address: token.address, topics: [TRANSFER], fromBlock: hex(first), toBlock: hex(head) });
-    if (found.length >= PAGE_SIZE || first === 0) break;
+    if (found.length >= PAGE_SIZE || first === floor) break;
   }
   const cells = (log) => [blockLink(log.blockNumber), link("tx", log.transactionHash), ...parties(log), amountOf(log, token)];
   const rows = found.filter(isTransfer).slice(-PAGE_SIZE).reverse().map(cells);

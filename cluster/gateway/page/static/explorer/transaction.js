@@ -3,7 +3,7 @@
 import { element } from "../dom.js";
 import { call } from "../node.js";
 import { counted, ether, gwei, number } from "../words.js";
-import { PAGE_SIZE, blockLink, bytes, code, facts, foreign, fullLink, later, link, moment, paragraph, section, table } from "./parts.js";
+import { PAGE_SIZE, blockLink, bytes, code, facts, foreign, fullLink, later, link, moment, paragraph, section, table, unknownHash } from "./parts.js";
 import { amountOf, isTransfer, parties, readString, readToken } from "./token.js";
 
 const ERROR = "0x08c379a0"; // Error(string)
@@ -14,7 +14,7 @@ export async function transactionView(hash) {
   const methods = ["eth_getTransactionByHash", "eth_getTransactionReceipt", "qp_getTransactionStatus"];
   const [transaction, receipt, status] = await Promise.all(methods.map((method) => call(method, hash)));
   if (status?.reason) throw new Error(`this transaction was refused: ${status.reason}`);
-  if (!transaction) throw new Error("no transaction or block has this hash");
+  if (!transaction) throw await unknownHash();
   const transfers = receipt?.logs.filter(isTransfer) ?? [];
   return [
     facts({
