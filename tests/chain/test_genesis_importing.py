@@ -100,7 +100,13 @@ def test_a_file_of_besu(file):
 
 
 @pytest.mark.parametrize(
-    "pack", [bytes, gzip.compress, lambda dump: b'"0x%b"\n' % gzip.compress(dump).hex().encode()]
+    "pack",
+    [
+        bytes,
+        gzip.compress,
+        lambda dump: b'"0x%b"\n' % gzip.compress(dump).hex().encode(),
+        lambda dump: {"jsonrpc": "2.0", "id": 1, "result": f"0x{gzip.compress(dump).hex()}"},
+    ],
 )
 def test_a_dump_of_anvil(pack):
     genesis, said = imported(pack(json.dumps(ANVIL).encode()))
@@ -130,6 +136,8 @@ def test_a_configuration_of_pyquarkchain():
     assert "balances in QI" in said
     with pytest.raises(InvalidInput, match="GENESIS_DIR: data has neither"):
         imported(file)
+    without = imported(file | {"GENESIS_DIR": "/dev/null"})[0]
+    assert accounts(without).keys() == {USER, OPERATOR, CONTRACT}
 
 
 @pytest.mark.parametrize(
@@ -190,9 +198,11 @@ def test_a_gas_limit_of_our_own_format_is_lowered_too():
         (GETH | {"config": {"chainId": 2**60}}, "chain_id must be between"),
         (ANVIL | {"accounts": {USER: []}}, f"accounts.{USER}: expected an object"),
         ({"engine": {}, "params": {}, "accounts": {}}, "none of these formats"),
+        ({"jsonrpc": "2.0", "id": 1, "error": {}}, "result: this field is missing"),
         (fields(config={}), "config: unknown field"),
         (text().replace(b'"0x64"', b"1e999999999"), "balance: expected a whole number"),
         (b'{"alloc": {\n"a": 1,}}', "line 2"),
+        (b'{"comment": "NaN",\n\n"gasLimit": NaN}', "line 3"),
         (gzip.compress(text())[:-9], "compressed file is damaged"),
         (b'{"alloc":' * 10**5, "nested too deeply"),
     ],
@@ -210,3 +220,19 @@ def test_a_user_has_at_most_one_account_in_a_shard():
     assert [each and each.balance for each in balances] == [None, 1, 2, None]
     with pytest.raises(InvalidInput, match="shard 1 can hold only one account"):
         parse_genesis(text(alloc=home | {f"{USER}00000005": {"balance": 2}}))
+
+
+@pytest.mark.parametrize(
+    ("file", "label", "words"),
+    [
+        (ANVIL, "taken", "the timestamp 100"),
+        (GETH, "chosen", "the timestamp 0"),
+        (GETH, "chosen", "a gas limit of 30,000,000 for a transaction"),
+        (GETH | {"config": {"osakaTime": 0}}, "chosen", "16,777,216 for a transaction"),
+        (GETH | {"gasLimit": None}, "chosen", "a gas limit of 30,000,000 for each shard"),
+        (GETH | {"gasLimit": "0x1388"}, "changed", "raised from 5,000"),
+    ],
+)
+def test_the_report_says_where_a_value_comes_from(file, label, words):
+    lines = imported(file)[1].splitlines()
+    assert [line.split()[0] for line in lines if words in line] == [label]

@@ -35,6 +35,12 @@ def cluster(tmp_path_factory):
         (("--coinbase", PAYEE.replace("aA", "AA")), 2, "wrong checksum"),
         (("--fork", "Prague"), 1, "can't go back from osaka to prague"),
         (("--gas-limit", "0x5208"), 1, "transaction_gas_limit must be between"),
+        (("--gas-limit", "10,000,000"), 1, "lower that too, with --transaction-gas-limit"),
+        (
+            ("--allow-sender", BOB.address, "--allow-deployer", PAYEE, "--dry-run"),
+            0,
+            f"{PAYEE} may deploy, but not send",
+        ),
         (("--gas-limit", "50,000,000", "--at-block", "1"), 1, "block 1 is too soon"),
         (("--gas-limit", "50_000_000", "--dry-run"), 0, "→ 50,000,000\nNothing was changed"),
     ],
@@ -81,6 +87,8 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
         operator.request("admin_changeRules", {"gasLimit": 20_000_000, "atBlock": hex(first + 9)})
         assert f"from block {first} on, the rules have changed" in _master_log(cluster)
         assert operator.run_script("backup", str(tmp_path / "backup"))[0] == 0
+        said = operator.run_script("export_genesis", "--output", str(tmp_path / "again.json"))[1]
+        assert f"lacks the change of gas_limit that is scheduled for block {first + 9}" in said
     restored = RunningCluster(tmp_path / "restored")
     status, said = Operator(restored).run_script("restore", str(tmp_path / "backup"))
     assert status == 0, said

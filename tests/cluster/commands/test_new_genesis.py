@@ -78,6 +78,8 @@ def run(tmp_path, *flags):
         (("--fund", f"{RICH}=1", "--allow-sender", CHECKED), "no allowed sender would have ether"),
         (("--free-gas", "--allow-sender", ""), "names no address"),
         (("--free-gas", "--allow-sender", "@nowhere"), "cannot read nowhere"),
+        (("--free-gas", "--timestamp", "1800000000000"), "in milliseconds"),
+        (("--free-gas", "--timestamp", "9000000000"), "a day in the future"),
         (("--free-gas", "--code-size-limit", "1000000"), "code_size_limit must be between"),
     ],
 )
@@ -111,3 +113,28 @@ def test_a_foreign_base_keeps_its_chain_and_its_accounts(tmp_path):
     )
     assert (genesis.chain_id, genesis.supply) == (3_151_908, 1_002 * 10**18)
     assert ("qbft" in said, f"0x{genesis.coinbase.hex()}") == (True, OPERATOR)
+
+
+def test_a_timestamp_in_the_future_can_be_replaced(tmp_path):
+    (tmp_path / "besu.json").write_text(json.dumps(BESU | {"timestamp": 9 * 10**9}))
+    base = "--base", str(tmp_path / "besu.json")
+    assert "choose another with --timestamp" in run(tmp_path, *base)[1]
+    assert run(tmp_path, *base, "--timestamp", "7")[2].timestamp == 7
+
+
+def test_a_replaced_coinbase_is_named_once_with_its_reason(tmp_path):
+    rich = {"balance": hex(10**18)}
+    dump = {"block": {"beneficiary": "0x" + "00" * 20}, "accounts": {RICH: rich, CHECKED: rich}}
+    (tmp_path / "anvil.json").write_text(json.dumps(dump))
+    _, said, _ = run(tmp_path, "--base", str(tmp_path / "anvil.json"))
+    assert f"Tips go to {RICH}, the first account with ether that the base file lists" in said
+    assert said.lower().count("tips") == 1
+
+
+@pytest.mark.parametrize(
+    ("senders", "is_noted"), [(RICH, True), (f"{RICH},{CHECKED}", False), ("everybody", False)]
+)
+def test_a_deployer_that_may_not_send_is_noted(tmp_path, senders, is_noted):
+    lists = "--allow-sender", senders, "--allow-deployer", CHECKED
+    code, said, _ = run(tmp_path, "--chain-id", "5", "--free-gas", *lists)
+    assert (code, f"{CHECKED} may deploy, but not send" in said) == (0, is_noted)
