@@ -29,6 +29,8 @@
       "replicas": 1,                        1, 3 or 5: how many processes have each piece of data
       "min_epoch_ms": null,                 overrides the genesis file unless null
       "keep_blocks": "30d",                 older blocks are pruned; a time, or a number; may be left out
+      "follow": ["https://rpc.example"],    the clusters that this one follows; may be left out
+      "trust": "0x…",                       the first producer, if the genesis file names none; may be left out
       "comment": "…"                        any text; may be left out
     }
 
@@ -60,14 +62,17 @@ from typing import Final, Literal, TypeVar
 import msgspec
 
 from cluster.disk.durable import write_file
+from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
+from quarkparsec.network.urls import check_url
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
+from quarkparsec.types import Recipient
 from quarkparsec.versions import FIRST_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
 
@@ -177,6 +182,13 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     format: int = FIRST_FORMAT
     keep_blocks: int | str | msgspec.UnsetType = msgspec.UNSET
     comment: str | msgspec.UnsetType = msgspec.UNSET
+    follow: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    trust: str | msgspec.UnsetType = msgspec.UNSET
+
+    @property
+    def trusted(self) -> Recipient | None:
+        """Who signs the blocks whose rules name no producer. Raises InvalidInput."""
+        return read_checked_address(self.trust) if self.trust else None
 
     @property
     def retention(self) -> Retention | None:
@@ -269,6 +281,10 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
         parse_proxies(gateway.trusted_proxies or ())
     if config.keep_blocks is not msgspec.UNSET:
         parse_retention(str(config.keep_blocks))
+    for url in config.follow or ():
+        check_url(url)
+    if config.trust:
+        read_checked_address(config.trust)
     _check_ports(config)
 
 

@@ -25,7 +25,7 @@ from quarkparsec.chain.genesis import (
     parse_accounts,
     parse_genesis,
 )
-from quarkparsec.chain.genesis.file import plain_fields, without_accounts
+from quarkparsec.chain.genesis.file import plain_fields, without_accounts, without_producer
 from quarkparsec.chain.genesis.importing import Imported, import_genesis
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.progress import Track, untracked
@@ -104,7 +104,7 @@ def import_file(
         places = (path.parent / name, Path(name))  # pyquarkchain itself looks in the latter
         return next((read_genesis(each) for each in places if each.is_file()), None)
 
-    template = template or plain_fields(read_genesis(DEVNET))
+    template = template or plain_fields(without_producer(read_genesis(DEVNET)))
     return import_genesis(read_genesis(path), template, shards, read_named)
 
 

@@ -15,8 +15,10 @@ from cluster import GENESIS_FILES
 from cluster.config import load_config
 from cluster.limits import START_TIMEOUT_MS
 from cluster.logs import LEVELS, LogOptions
+from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.types import Recipient
 
 
 class UserPath(click.Path):
@@ -94,6 +96,20 @@ class Url(click.ParamType[str]):
         return str(value) if "://" in value else f"http://{value}"
 
 
+class Account(click.ParamType[Recipient]):
+    """An ordinary address. With capital letters, its checksum must be right."""
+
+    name = "address"
+
+    def convert(
+        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+    ) -> Recipient:
+        try:
+            return read_checked_address(value)
+        except InvalidInput as error:
+            self.fail(str(error), param, ctx)
+
+
 def url_options(help_text: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """Add `--url`, and `--data-dir` as another way to name the node. The command gets `url`."""
     url_option = click.option("--url", type=Url(), default="http://127.0.0.1:8545", help=help_text)
@@ -114,6 +130,21 @@ def url_options(help_text: str) -> Callable[[Callable[..., None]], Callable[...,
         return url_option(folder_option(with_url))
 
     return decorate
+
+
+def follow_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add `--follow` and `--trust` to a command that makes a cluster."""
+    follow_option = click.option(
+        "--follow",
+        type=Url(),
+        multiple=True,
+        help="Follow the chain from this node, and check every block. Can be repeated.",
+        show_default="as before, or produce",
+    )
+    trust_option = click.option(
+        "--trust", type=Account(), help="The first producer, if the genesis file names none."
+    )
+    return follow_option(trust_option(command))
 
 
 def log_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -27,6 +27,8 @@ SUBCOMMANDS: Final = {
     "run-slave": "cluster.commands.operating.run_slave:main",
     "reshard": "cluster.commands.operating.reshard:main",
     "change-rules": "cluster.commands.operating.change_rules:main",
+    "handover": "cluster.commands.network.handover:main",
+    "verify": "cluster.commands.network.verify:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",
     "backup": "cluster.commands.backups.backup:main",

@@ -12,8 +12,8 @@ import orjson
 
 from cluster.command import Command
 from cluster.commands.backups.fetching import fetched
-from cluster.commands.backups.workspace import interruptible
 from cluster.disk.durable import write_file
+from cluster.disk.workspace import interruptible
 from cluster.genesis_file import read_genesis
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory

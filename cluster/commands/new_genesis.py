@@ -15,7 +15,8 @@ from cluster.commands.allow_lists import allow_option, deployer_notes, edited, h
 from cluster.disk.durable import write_file
 from cluster.gateway.page.faucet import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included
-from cluster.options import GenesisPath, UserPath, check_shards_max
+from cluster.network.keys import add_key, key_beside
+from cluster.options import Account, GenesisPath, UserPath, check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
@@ -93,6 +94,17 @@ class _Gift(click.ParamType[Gift]):
 )
 @allow_option("sender", "send transactions")
 @allow_option("deployer", "create contracts")
+@click.option(
+    "--producer",
+    type=Account(),
+    help="Account whose key signs the blocks, so that others can follow the chain.",
+    show_default="a new key beside the file",
+)
+@click.option(
+    "--owner",
+    type=Account(),
+    help="Account whose key, kept offline, can appoint another producer.",
+)
 @click.option("--code-size-limit", type=int, help="Bytes of code that a new contract may have.")
 @click.option(
     "--timestamp",
@@ -118,9 +130,16 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     """Create a genesis file for a chain of your own."""
     check_shards_max(shards or 1)
     key, key_file = secrets.token_bytes(32), faucet_key_beside(output)
-    if key_file.exists():  # the new chain would take it for its faucet's
-        raise InvalidInput(f"{key_file} already exists; choose another --output")
-    fields = _base_fields(base, shards, options)
+    for path in (key_file, key_beside(output)):
+        if path.exists():  # the new chain would take it for its own
+            raise InvalidInput(
+                f"{output if output.exists() else path} already exists; choose another --output"
+            )
+    fields, producer_key = _base_fields(base, shards, options), secrets.token_bytes(32)
+    fields["producer"] = data(options["producer"] or recipient_of(producer_key))
+    fields.pop("owner", None)
+    if options["owner"] is not None:
+        fields["owner"] = data(options["owner"])
     gifts: list[Gift] = [*options["fund"]]
     if faucet:
         gifts.insert(0, (recipient_of(key), FAUCET_ETHER * WEI_PER_ETHER))
@@ -137,6 +156,12 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     if faucet:
         write_file(key_file, f"{data(key)}\n".encode(), private=True, replace=False)
     _describe(output, genesis, of_coinbase, key_file if faucet else None)
+    if options["producer"] is None:
+        add_key(key_beside(output), producer_key)
+        click.echo(
+            f"{key_beside(output)} is the producer's key. "
+            "Keep it secret, and beside the file until the chain has begun"
+        )
 
 
 def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dict[str, Any]:

@@ -8,7 +8,9 @@ a block is late (quarkparsec/gateway/backpressure.py).
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
-because its pool may be gone (quarkparsec/gateway/resubmission.py).
+because its pool may be gone (quarkparsec/gateway/resubmission.py). So is the new producer after a handover.
+
+A follower only checks the form of a transaction, and forwards it.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from typing import Final
 from msgspec import Struct
 
 from cluster.driver import now_ms
+from cluster.gateway.network.forwarding import Forwarder
 from cluster.gateway.router import Router
 from cluster.limits import (
     ADMISSION_BATCH_MAX,
@@ -35,8 +38,12 @@ from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.node import Acknowledged
-from quarkparsec.types import Hash32, ShardId, ShardKey
+from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId, ShardKey
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
+
+_ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
+"""Stands in for the sender, so that only the producer recovers it."""
 
 Verdict = asyncio.Future[Acknowledged | QuarkparsecError]
 _Raw = tuple[bytes, Verdict]
@@ -91,11 +98,15 @@ class Admission:
         self._local: Final = LocalTransactions()
         self._repeated: Final[set[asyncio.Task[None]]] = set()
         """Tasks that offer transactions again."""
+        self.forwarder: Final = Forwarder(router.root, router.genesis.chain_id)
         router.on_new_pools = self._resubmit
+        router.root.on_new_role = lambda: self._resubmit(list(map(ShardId, range(SHARDS_MAX))))
         router.on_way_back = self._local.clear
 
     async def submit(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
         """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
+        if self.forwarder.is_needed:
+            return await self._forward(raws)
         loop = asyncio.get_running_loop()
         verdicts: list[Verdict] = [loop.create_future() for _ in raws]
         entrance = self._alone if len(raws) == 1 else self._in_batches
@@ -121,9 +132,18 @@ class Admission:
         """Stop the threads."""
         self._threads.shutdown(wait=False, cancel_futures=True)
 
+    async def _forward(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
+        decoded = self._decode_all(raws, _ANYBODY)
+        valid = [each.raw for each in decoded if isinstance(each, Transaction)]
+        outcomes = iter(await self.forwarder.submit(valid) if valid else ())
+        return [next(outcomes) if isinstance(each, Transaction) else each for each in decoded]
+
     def _resubmit(self, shards: Sequence[ShardId]) -> None:
         """The pools of these shards may lack the transactions that were waiting."""
-        task = asyncio.get_running_loop().create_task(self._repeat(self._local.of(shards)))
+        self._offer(self._local.of(shards))
+
+    def _offer(self, raws: Sequence[bytes]) -> None:
+        task = asyncio.get_running_loop().create_task(self._repeat(raws))
         self._repeated.add(task)
         task.add_done_callback(self._repeated.discard)
 
@@ -170,17 +190,19 @@ class Admission:
                 valid.append(_Waiting(transaction, verdict))
         return valid
 
-    def _decode_all(self, raws: Sequence[bytes]) -> list[Transaction | QuarkparsecError]:
+    def _decode_all(
+        self, raws: Sequence[bytes], sender: Recipient | None = None
+    ) -> list[Transaction | QuarkparsecError]:
         decoded: list[Transaction | QuarkparsecError] = []
         for raw in raws:
             try:
-                decoded.append(self._decode_one(raw))
+                decoded.append(self._decode_one(raw, sender))
             except QuarkparsecError as error:
                 decoded.append(error)
         return decoded
 
-    def _decode_one(self, raw: bytes) -> Transaction:
-        sender = impersonated_in(raw) if self._impersonates else None
+    def _decode_one(self, raw: bytes, sender: Recipient | None) -> Transaction:
+        sender = impersonated_in(raw) if self._impersonates else sender
         transaction = decode_transaction(raw, sender, cluster=self._router.genesis.chain_id)
         if not (transaction.is_protected or self._takes_unprotected):
             raise Rejected(f"{UNPROTECTED}; the node's --rpc.allow-unprotected-txs allows others")
@@ -246,6 +268,8 @@ class Admission:
             self._router.placement.remember(transaction, ShardKey(submission.frame_key))
             shard_id = ShardId(submission.shard_id)
             self._local.note(now_ms(), transaction.hash, transaction.raw, shard_id, shard_count)
+            if self.forwarder.is_needed:  # the handover has overtaken it
+                self._offer([transaction.raw])
             verdict.set_result(_acknowledged(transaction.hash, ack))
 
 

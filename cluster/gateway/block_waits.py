@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from cluster.driver import now_ms
+from cluster.gateway.network.forwarding import Forwarder
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
@@ -17,13 +19,17 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.queries import FoundTransaction
 
+SOURCE_ASKED_MS: Final = 250
+"""How often a follower asks its source whether the transaction has been dropped."""
+
 
 class BlockWaits:
     """The waiting requests of one gateway."""
 
-    def __init__(self, router: Router, search: TransactionSearch) -> None:
+    def __init__(self, router: Router, search: TransactionSearch, forwarder: Forwarder) -> None:
         self._router: Final = router
         self._search: Final = search
+        self._forwarder: Final = forwarder
         self._places: Final = Shares(BLOCK_WAITS_MAX)
 
     async def committed(
@@ -42,9 +48,16 @@ class BlockWaits:
             self._places.give_back(network, 1)
 
     async def _look_after_every_block(self, transaction_hash: Hash32) -> FoundTransaction | None:
+        asked_ms = now_ms()
         while True:
             head_changed, head = self._router.head_changed, self._router.root.head().number
             found = await self._search.find(transaction_hash, head)
-            if found is None or 0 < found.epoch <= self._router.root.head().number:
+            if found is not None and 0 < found.epoch <= self._router.root.head().number:
                 return found
+            if found is None and not self._forwarder.is_needed:
+                return None
+            if found is None and now_ms() >= asked_ms + SOURCE_ASKED_MS:
+                asked_ms = now_ms()
+                if not await self._forwarder.is_waiting(transaction_hash):
+                    return None
             await head_changed.wait()

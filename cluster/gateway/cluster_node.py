@@ -12,12 +12,14 @@ import contextlib
 import os
 import platform
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from cluster.driver import now_ms
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.chain_clock import timestamp_after
+from cluster.gateway.network.forwarding import Forwarder
+from cluster.gateway.network.serving import BatchServer
 from cluster.gateway.read_cache import ReadCache
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.remote_traces import RemoteTraces
@@ -51,6 +53,7 @@ from quarkparsec.jsonrpc.node import (
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults
 from quarkparsec.limits import LOAD_BLOCKS
+from quarkparsec.queries.accounts import ReadPendingNonce
 from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadSize
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import read_response
@@ -66,6 +69,7 @@ from quarkparsec.types import (
 from quarkparsec.wire import queries
 from quarkparsec.wire.development import CarriedOut, Drop, Order, ReadSettings, Settings
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.network import NetworkOrder
 from quarkparsec.wire.operations import (
     ChangeRules,
     Moves,
@@ -88,8 +92,9 @@ class ClusterNode:
         self._router: Final = router
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
-        self._waits: Final = BlockWaits(router, self._search)
+        self._waits: Final = BlockWaits(router, self._search, admission.forwarder)
         self._workbench: Final = Workbench()
+        self.network: Final = BatchServer(router, self.request_all, self._workbench)
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
         self.read_cache: Final = ReadCache(router)
@@ -121,6 +126,10 @@ class ClusterNode:
     @property
     def filter_positions(self) -> FilterPositions:
         return self._router.filter_positions
+
+    @property
+    def upstream(self) -> Forwarder | None:
+        return self._admission.forwarder if self._admission.forwarder.is_needed else None
 
     def entropy(self) -> bytes:
         return os.urandom(32)
@@ -186,6 +195,10 @@ class ClusterNode:
             root.member_status,
             self._replica_count,
             trouble.chain,
+            root.network,
+            self.network.follower_count,
+            self._genesis.hash,
+            self._genesis.shard_count,
         )
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
@@ -194,6 +207,10 @@ class ClusterNode:
     # --- queries to shards
 
     async def request(self, query: Query[Any, Result]) -> Result:
+        if self.upstream is not None and isinstance(query, ReadPendingNonce):
+            waiting = await self.upstream.pending_nonce(query.recipient, query.key)
+            own = read_response(query, await self._router.request(query))
+            return cast("Result", max(own, waiting))
         (result,) = await self._read([query], [await self._router.request(query)])
         return result
 
@@ -219,7 +236,7 @@ class ClusterNode:
     ) -> MinedTransaction | BodyEntry | None:
         found = await self._search.find(transaction_hash)
         if found is None:
-            return None
+            return await self.upstream.waiting(transaction_hash) if self.upstream else None
         if not found.epoch or not is_committed(self, found.epoch):
             return BodyEntry.from_item(rlp.decode(found.entry))
         return await self._mined(found)
@@ -233,7 +250,7 @@ class ClusterNode:
     async def transaction_status(self, transaction_hash: Hash32) -> TransactionStatus | None:
         found = await self._search.find_status(transaction_hash)
         if found is None:
-            return None
+            return await self.upstream.status(transaction_hash) if self.upstream else None
         is_seen = is_committed(self, found.epoch)
         return TransactionStatus(
             found.stage if is_seen else min(found.stage, Stage.SEALED),
@@ -246,6 +263,8 @@ class ClusterNode:
         )
 
     async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
+        if self.upstream is not None:
+            return await self.upstream.arrivals(after)
         slaves = self._router.slaves.names
         answers = await asyncio.gather(
             *(self._arrivals_at(each, after.get(each)) for each in slaves)
@@ -275,6 +294,9 @@ class ClusterNode:
 
     async def change_rules(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
         return await self._order(ChangeRules(change.encode(), is_dry_run), RulesChanged)
+
+    async def change_producer(self, order: NetworkOrder) -> Message:
+        return await self._router.root.order(order)
 
     async def operate(self, operation: Operation) -> Moves:
         return await self._order(operation, Moves)

@@ -69,6 +69,7 @@ async def open_node(
         node.close()
         links.cancel()
         admission.close()
+        await admission.forwarder.close()
 
 
 async def serve(

@@ -37,6 +37,7 @@ from quarkparsec.wire.member_status import (
     MemberStatus,
     ReadMeasurements,
 )
+from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
@@ -85,6 +86,9 @@ class RootFollower:
         self._trouble = TroubleChanged("", {})
         self._away: Collection[ShardId] | None = None
         """The shards that are away, if the master has said so since it was connected."""
+        self.network = NetworkStatus()
+        """The cluster's role and sources, according to the master's last report."""
+        self.on_new_role: Callable[[], None] = lambda: None
         self.member_status = NOBODY
         """Who is there, according to the master's last report."""
         self.measure: Callable[[], Iterable[Measurement]] = tuple
@@ -208,6 +212,11 @@ class RootFollower:
             self.upheaval.set()
         elif isinstance(message, MemberStatus):
             self.member_status = message
+        elif isinstance(message, NetworkStatus):
+            before, self.network = self.network, message
+            if before.follows != message.follows:
+                self.upheaval.set()
+                self.on_new_role()
 
     def lost(self, master: Connection) -> None:
         self._connection = self._away = None

@@ -75,6 +75,7 @@ class Scrapes:
         return [
             *self._of_processes(is_up, is_led=of_master is not None),
             *self._of_chain(is_up),
+            *self._of_network(),
             *(each for some in (of_master, *of_slaves) for each in some or ()),
             *self._meter.measure(),
         ]
@@ -98,6 +99,23 @@ class Scrapes:
             for shard_id, group in enumerate(self._slaves.topology.groups):
                 takes_part = is_up.get(group.leader, False) and shard_id not in away
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
+
+    def _of_network(self) -> Iterator[Measurement]:
+        status = self._root.network
+        yield Metric.FOLLOWING.at(status.follows)
+        if status.follows or status.candidate or status.trouble:
+            yield Metric.NETWORK_UP.at(not status.trouble)
+        if status.follows:
+            yield Metric.FOLLOWER_SYNCING.at(status.is_syncing)
+            yield Metric.PRODUCER_LIED.at(status.has_evidence)
+            yield from (
+                Metric.SOURCE_UP.at(not each.trouble, number)
+                for number, each in enumerate(status.sources)
+            )
+            with contextlib.suppress(Unavailable):
+                yield Metric.FOLLOWER_LAG_BLOCKS.at(
+                    max(0, status.highest - self._root.head().number)
+                )
 
 
 def _of_member_status(

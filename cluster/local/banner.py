@@ -10,6 +10,7 @@ from cluster.gateway.page.faucet import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
+from cluster.network.keys import DEVNET_KEY
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.types import home_key, shard_of
 
@@ -38,6 +39,9 @@ def banner(
     if len(config.masters) > 1:
         yield f"masters    {len(config.masters)}: {cluster['master']} leads"
     yield f"chain id   {int(cluster['chainId'], 16)}"
+    yield from (
+        _network(cluster["network"]) if "network" in cluster else ()
+    )  # a gateway may be older
     yield f"block      {int(cluster['epoch'], 16)}"
     yield f"shards     {shard_count}: {_holdings(cluster)}"
     if config.retention is not None:
@@ -54,6 +58,17 @@ def banner(
 def known_keys() -> Sequence[bytes]:
     """The public private keys of the test mnemonic. They own the money of development chains."""
     return derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)
+
+
+def _network(network: Mapping[str, Any]) -> Iterator[str]:
+    if network["role"] == "follower":
+        yield f"follows    {', '.join(each['url'] for each in network['sources'])}"
+        yield f"address    {network['candidate']}, if it is to take over"
+    elif network["trouble"]:
+        yield f"producer   Warning: nobody can follow the new blocks: {network['trouble']}"
+    elif network["producer"]:
+        is_public = network["producer"] == f"0x{recipient_of(DEVNET_KEY).hex()}"
+        yield f"producer   {network['producer']}{', whose key is public' if is_public else ''}"
 
 
 def _holdings(cluster: Mapping[str, Any]) -> str:

@@ -22,7 +22,7 @@ from cluster.genesis_file import (
 from cluster.options import check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.definition import SETTINGS
-from quarkparsec.chain.genesis.file import plain_fields, with_fields
+from quarkparsec.chain.genesis.file import plain_fields, with_fields, without_producer
 from quarkparsec.errors import InvalidInput
 from quarkparsec.migration.files import ADDED_CONTRACTS, EARLIER_RULES, current_genesis
 from quarkparsec.progress import Track
@@ -101,7 +101,7 @@ def for_development(text: bytes, now_s: int) -> bytes:
         "min_epoch_ms": 0,
         "heartbeat_ms": 0,
     }
-    return with_fields(text, chosen)
+    return with_fields(without_producer(text), chosen)
 
 
 def _earlier_versions(included: Genesis) -> list[Genesis]:
@@ -110,7 +110,10 @@ def _earlier_versions(included: Genesis) -> list[Genesis]:
         name: each for name, each in included.well_known.items() if name not in ADDED_CONTRACTS
     }
     fewer = replace(
-        included, well_known=contracts, everywhere=included.everywhere - ADDED_CONTRACTS
+        included,
+        well_known=contracts,
+        everywhere=included.everywhere - ADDED_CONTRACTS,
+        producer=None,
     )
     return [fewer, *(replace(fewer, **rules) for rules in EARLIER_RULES)]
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from contextlib import AsyncExitStack, ExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,15 +22,20 @@ from rich.console import Console
 
 from cluster.command import Command
 from cluster.config import ClusterConfig
-from cluster.data_lock import running_slaves
+from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.engine import wanted_engine
+from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner, known_keys
 from cluster.local.block_lines import Block, follow_blocks
 from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
+from cluster.local.joining.chain import Joining
+from cluster.local.joining.followers import prepare_followers
+from cluster.local.joining.progress import until_synced
+from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, check_options
 from cluster.local.leaving import leave_log, leaves_log
 from cluster.local.log_files import open_console
@@ -46,13 +52,14 @@ from cluster.options import (
     GenesisPath,
     console_level_option,
     data_dir_option,
+    follow_options,
     log_options,
     start_timeout_option,
 )
 from cluster.progress import progress_bars
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Incompatible, Rejected, Unavailable
+from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 
 
 @click.command(cls=Command)
@@ -116,6 +123,21 @@ from quarkparsec.errors import Incompatible, Rejected, Unavailable
     "all keeps everything.",
     show_default="as before, or all",
 )
+@follow_options
+@click.option(
+    "--sync",
+    "--syncmode",
+    "sync",
+    type=click.Choice(["full", "snap"]),
+    default="full",
+    help="How a new follower begins: with every block, or with the state at a recent one.",
+)
+@click.option(
+    "--clusters",
+    type=click.IntRange(1, 16),
+    default=1,
+    help="Run this many clusters: the first one, and followers of it, each with its own URL.",
+)
 @log_options
 @console_level_option
 @start_timeout_option
@@ -137,34 +159,57 @@ def main(
     rules = rules_of(options)
     if options["admin_port"] is None:
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] else 0
-    wanted = Options(**options, rules=rules)
+    joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
+    count = options.pop("clusters")
+    wanted = Options(**options, rules=rules, joining=joining)
+    if count > 1 and wanted.dev:
+        raise InvalidInput(
+            "a development chain can go back, so it can't be followed; leave out --dev"
+        )
     check_options(wanted)
     wanted_engine()  # slaves would refuse a wrong one again and again
     directory = DataDirectory(data_dir)
     directory.check_is_ours()
-    with directory.lock() as lock, PortReservations() as ports:
+    with directory.lock() as lock, PortReservations() as ports, ExitStack() as locks:
         lock.take_alone()
         if clean:
             directory.clear()
-        if directory.config.exists():
-            migrate(
-                directory.config,
-                partial(console.print, soft_wrap=True, highlight=False, markup=False),
-            )
-        if leaves_log(directory, wanted):
-            lock.share()
-            asyncio.run(leave_log(console, directory, logs))
-            lock.take_alone()
-        if (wanted.replicas or 1) > 1:  # before anything is written
-            check_installed()
-        with progress_bars() as track:
-            config = directory.prepare(wanted, ports, track)
-        config = _without_running_slaves(console, directory, config)
-        reserve_ports(config, ports)
-        if config.etcd is not None:
-            check_installed()
+        config = _prepare(console, directory, lock, wanted, ports, logs)
+        others = prepare_followers(directory, config, wanted, count - 1, ports, locks)
         lock.share()
-        asyncio.run(run(console, directory, config, logs, start_timeout_s, quiet=quiet))
+        asyncio.run(
+            run(console, directory, config, logs, start_timeout_s, quiet=quiet, others=others)
+        )
+
+
+def _prepare(
+    console: Console,
+    directory: DataDirectory,
+    lock: DataLock,
+    wanted: Options,
+    ports: PortReservations,
+    logs: LogOptions,
+) -> ClusterConfig:
+    """Bring the data directory into shape, and reserve the ports. Returns the processes to start."""
+    if directory.config.exists():
+        migrate(
+            directory.config, partial(console.print, soft_wrap=True, highlight=False, markup=False)
+        )
+    if leaves_log(directory, wanted):
+        lock.share()
+        asyncio.run(leave_log(console, directory, logs))
+        lock.take_alone()
+    if (wanted.replicas or 1) > 1:  # before anything is written
+        check_installed()
+    with progress_bars() as track:
+        config = directory.prepare(wanted, ports, track)
+    config = _without_running_slaves(console, directory, config)
+    reserve_ports(config, ports)
+    if config.etcd is not None:
+        check_installed()
+    if directory.unfinished_sync.exists():
+        snap_sync(console, load_identity(directory.config), directory.unfinished_sync)
+    return config
 
 
 def _without_running_slaves(
@@ -200,15 +245,20 @@ async def run(
     start_timeout_s: float,
     *,
     quiet: bool = False,
+    others: Sequence[tuple[DataDirectory, ClusterConfig]] = (),
 ) -> None:
     """Start the processes, print where they are, keep them running, and stop them at a signal.
 
-    Unless `quiet`, it prints a line for each block with transactions.
+    Unless `quiet`, it prints a line for each block with transactions. `others` are further clusters, which follow
+    this one.
     """
     stop = stop_signal()
     children = processes(config)
     reports: list[asyncio.Task[None]] = []
-    async with Watchdog(console, directory, children, logs) as watchdog:
+    async with (
+        Watchdog(console, directory, children, logs) as watchdog,
+        AsyncExitStack() as followers,
+    ):
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(
             _announce(console, directory, config, start_timeout_s, watchdog.progress)
@@ -222,6 +272,14 @@ async def run(
             head = announced.result()
             has_others = len(config.masters) > 1
             reports.append(asyncio.create_task(watch(console, directory, has_others=has_others)))
+            for other, its_config in others:
+                started = Watchdog(console, other, processes(its_config), logs)
+                await followers.enter_async_context(started)
+                reports.append(
+                    asyncio.create_task(
+                        _announce_follower(console, other, its_config, start_timeout_s)
+                    )
+                )
             if not quiet:
                 reports.append(asyncio.create_task(show_blocks(console, directory, head)))
         else:
@@ -263,6 +321,23 @@ async def _announce(
         return int(readiness.cluster["epoch"], 16)
 
 
+async def _announce_follower(
+    console: Console, directory: DataDirectory, config: ClusterConfig, timeout_s: float
+) -> None:
+    """Print where a further cluster is once it answers, and from then on what goes wrong there."""
+    name, url = directory.path.name, config.gateways[0].url
+    async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
+        missing = await Readiness(admin, RpcClient(session, url)).wait(timeout_s)
+    warning = f". Warning: {missing}" if missing else ""
+    console.print(
+        f"{name:10} {url} (data in {directory.path}){warning}",
+        soft_wrap=True,
+        highlight=False,
+        markup=False,
+    )
+    await watch(console, directory, has_others=False, prefix=f"{name}, ")
+
+
 async def _add_slaves(admin: RpcClient, config: ClusterConfig, cluster: Mapping[str, Any]) -> None:
     """Add the slaves that the chain doesn't know yet. More replicas need more of them."""
     known = {slave["name"] for slave in cluster["slaves"]}
@@ -271,7 +346,9 @@ async def _add_slaves(admin: RpcClient, config: ClusterConfig, cluster: Mapping[
             await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
 
 
-async def watch(console: Console, directory: DataDirectory, *, has_others: bool) -> None:
+async def watch(
+    console: Console, directory: DataDirectory, *, has_others: bool, prefix: str = ""
+) -> None:
     """Print what goes wrong from now on, until the task is cancelled.
 
     `has_others`: there are several masters. Otherwise, a master that doesn't answer is just being restarted.
@@ -287,12 +364,28 @@ async def watch(console: Console, directory: DataDirectory, *, has_others: bool)
                 words = shortage(directory.path) or (str(error) if has_others else "")
                 return {"trouble": words, "shards": [], "processes": []} if words else None
 
-        await Troubles(console, directory.path).follow(look)
+        await Troubles(console, directory.path, prefix).follow(look)
 
 
 async def show_blocks(console: Console, directory: DataDirectory, head: int) -> None:
-    """Print a line for each block with transactions after `head`, until the task is cancelled."""
+    """Print a line for each block with transactions after `head`, until the task is cancelled.
+
+    A follower first shows how far it is with catching up.
+    """
     async with admin_client(directory.path) as admin:
+
+        async def read_heads() -> tuple[int, int] | None:
+            nonlocal head
+            try:
+                view = await admin.call("admin_status")
+            except (Rejected, Unavailable):
+                return head, head
+            network = view["network"]
+            if network["role"] == "follower":
+                head = int(view["epoch"], 16)
+            is_unheard = all(each["trouble"] for each in network["sources"])
+            is_behind = network["role"] == "follower" and (network["syncing"] or is_unheard)
+            return (head, head + int(network["lag"], 16)) if is_behind else None
 
         async def read_blocks(after: int) -> Sequence[Block]:
             try:
@@ -302,4 +395,5 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
             except (Rejected, Unavailable, TimeoutError):  # `watch` says why
                 return ()
 
+        await until_synced(console, read_heads)
         await follow_blocks(console, head, read_blocks)

@@ -7,6 +7,9 @@
     secret          what the processes prove to one another, mode 0600
     jwt.hex         the token of the admin port, mode 0600
     faucet.key      the private key of the live page's faucet, if it has one; mode 0600
+    producer.key    the keys with which it signs blocks, or would as a follower that takes over; mode 0600
+    evidence/       a follower's proof that the producer has lied
+    follower-1/ …   with --clusters, the data directories of the other clusters
     logs/           one file per process
     run/            one file per process with its process id
     master-0/ …     the root chain, as each master has it
@@ -15,8 +18,8 @@
     slave-0/ …      the shards of each slave, and the topology as the slave last heard it
 
 A later start continues the same chain with the same processes, and refuses options that ask for others. Only the
-ports and rules for clients, the time between blocks, how many are kept, and whether there are several masters can
-change.
+ports and rules for clients, the time between blocks, how many are kept, whom it follows, and whether there are
+several masters can change.
 """
 
 from __future__ import annotations
@@ -48,6 +51,7 @@ from cluster.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.local.chosen_chain import continue_chain, new_chain
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
+from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import PortReservations
 from cluster.local.shape import (
@@ -61,9 +65,12 @@ from cluster.local.shape import (
 )
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
+from cluster.network.keys import KEY_FILE, add_key, give_key
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
+from quarkparsec.network.urls import check_url
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.retention.window import parse_retention
 from quarkparsec.root.store import RootStore
@@ -89,6 +96,7 @@ class Options(NamedTuple):
     """Whether it is a development chain."""
     keep_blocks: str | None = None
     """None: as before, or else all."""
+    joining: Joining = Joining()
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -108,6 +116,7 @@ class DataDirectory:
         self.logs: Final = self.path / "logs"
         self.run: Final = self.path / "run"
         self.unfinished_restore: Final = self.path / "unfinished-restore"
+        self.unfinished_sync: Final = self.path / "unfinished-sync"
 
     @property
     def chains(self) -> list[Path]:
@@ -122,6 +131,10 @@ class DataDirectory:
     def check_is_there(self) -> None:
         """Raise Unavailable if there is no cluster's configuration in the folder, or Incompatible."""
         self._check_no_restore()
+        if self.unfinished_sync.exists():
+            raise Unavailable(
+                f"{self.path} is still fetching its state; if that was interrupted, start the cluster again"
+            )
         if not self.config.exists():
             raise Unavailable(
                 f"{self.path} is not the data directory of a cluster; choose the right one with --data-dir"
@@ -169,21 +182,33 @@ class DataDirectory:
         if self.config.exists():
             self._check_chain(options, track)
             config = self._resume(options, ports)
+            if options.joining.urls or options.joining.trusted:
+                check_followable(
+                    load_genesis(self.genesis), options.joining.trusted or config.trusted
+                )
         elif self.chains or needs_migration(self.path):
             raise InvalidInput(
                 f"{self.path} holds a chain, but {CONFIG_FILE} is missing; "
                 f"restore the file, or choose another --data-dir"
             )
+        elif options.joining != Joining() and not options.joining.urls:
+            raise InvalidInput("--trust and --sync belong to --follow")
         else:
             path = options.genesis or DEVNET
-            text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
+            if options.joining.urls:
+                text, genesis = followed_chain(
+                    options.genesis, options.shards, options.joining, track
+                )
+            else:
+                text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
             rpc_ports = chosen_rpc_ports(
                 options.rpc_ports, options.rules.host or LOOPBACK, None, ports
             )
             config = new_config(genesis, options.replicas or 1, options.slaves, rpc_ports, ports)
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
-            self.create(text, genesis, path)
+            self.create(text, genesis, path, follows=bool(options.joining.urls))
         config = with_retention(with_rules(config, options.rules), options.keep_blocks)
+        config = self._with_sources(config, options.joining)
         self.make_folders()
         mark_as_new([self.path / name for name in member_names(config)])
         save_config(self.config, config)
@@ -194,16 +219,22 @@ class DataDirectory:
         for folder in (self.logs, self.run):
             folder.mkdir(exist_ok=True)
 
-    def create(self, text: bytes, genesis: Genesis, source: Path | None = None) -> None:
+    def create(
+        self, text: bytes, genesis: Genesis, source: Path | None = None, *, follows: bool = False
+    ) -> None:
         """Write a new cluster's genesis file, and new secrets. Raises OSError.
 
-        `genesis` is the parsed `text`, and `source` the file that it came from.
+        `genesis` is the parsed `text`, and `source` the file that it came from. A cluster that `follows` takes none
+        of the keys beside that.
         """
         make_folder(self.path)
         save_genesis(self.genesis, text, genesis)
+        self.create_secrets()
+        if follows:
+            return
+        give_key(self.path, genesis, source)
         if source is not None and (key := faucet_key_beside(source)).is_file():
             write_file(self.path / FAUCET_FILE, key.read_bytes(), private=True)
-        self.create_secrets()
 
     def create_secrets(self) -> None:
         """Write new secrets. Raises OSError."""
@@ -234,6 +265,16 @@ class DataDirectory:
         save_config(self.config, replace(config, slaves=slaves))
 
     # --- within
+
+    def _with_sources(self, config: ClusterConfig, joining: Joining) -> ClusterConfig:
+        """A follower gets a key of its own, so that it can take over."""
+        if joining.urls:
+            config = replace(config, follow=joining.urls)
+            if not (self.path / KEY_FILE).exists():
+                add_key(self.path / KEY_FILE)
+        if joining.sync == "snap" and config.follow and not self.chains:
+            make_folder(self.unfinished_sync)
+        return config if joining.trusted is None else replace(config, trust=data(joining.trusted))
 
     def _check_no_restore(self) -> None:
         if self.unfinished_restore.exists():
@@ -314,6 +355,12 @@ class DataDirectory:
 
 def check_options(options: Options) -> None:
     """Raise InvalidInput if the options contradict each other."""
+    for url in options.joining.urls:
+        check_url(url)
+    if options.dev and options.joining.urls:
+        raise InvalidInput(
+            "a development chain can go back, so it can't follow another; leave out --dev"
+        )
     if options.dev and (options.replicas or 1) > 1:
         raise InvalidInput("a development chain has one replica; start it without --replicas")
     if parse_retention(options.keep_blocks or "all") is not None and options.dev:

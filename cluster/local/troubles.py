@@ -31,7 +31,9 @@ _SILENT: Final = "it doesn't answer; read its log and restart it"
 class Troubles:
     """The problems that were printed, and are not over."""
 
-    def __init__(self, console: Console, data_dir: Path) -> None:
+    def __init__(self, console: Console, data_dir: Path, prefix: str = "") -> None:
+        """`prefix` names the cluster, if there are several."""
+        self._prefix: Final = prefix
         self._console: Final = console
         script = _REPAIR if IS_INSTALLED else shlex.quote(str(ROOT / REPAIR_SCRIPT))
         self._repair_command: Final = f"{script} --data-dir {shlex.quote(str(data_dir))}"
@@ -56,10 +58,13 @@ class Troubles:
             if self._said.get(where) != words:
                 advice = words.replace(_REPAIR, self._repair_command)
                 self._console.print(
-                    f"{where}: {advice}", style="yellow", markup=False, soft_wrap=True
+                    f"{self._prefix}{where}: {advice}",
+                    style="yellow",
+                    markup=False,
+                    soft_wrap=True,
                 )
         for where in self._said.keys() - troubles.keys():
-            self._console.print(f"{where}: working again")
+            self._console.print(f"{self._prefix}{where}: working again")
         self._said = troubles
 
 
@@ -67,5 +72,7 @@ def troubles_of(view: View) -> dict[str, str]:
     """The problems in an answer of `qp_getCluster`: where, and what."""
     shards = {f"shard {int(one['shardId'], 16)}": one["trouble"] for one in view["shards"]}
     away = {one["name"]: _SILENT for one in view["processes"] if one["awaySince"]}
-    troubles = {"the chain": view["trouble"], **shards, **away}
+    network = view.get("network") or {}
+    following = network.get("role") == "follower" and network["trouble"]
+    troubles = {"the chain": view["trouble"], "following": following, **shards, **away}
     return {where: words for where, words in troubles.items() if words}

@@ -26,19 +26,23 @@ from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.dev_orders import DevOrders
 from cluster.master.etcd_log import Deposed
+from cluster.master.following import Following
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
 from cluster.master.rule_orders import RuleOrders
 from cluster.master.shard_failover import ShardFailover
+from cluster.master.signing import Signing
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
+from cluster.network.keys import KEY_FILE, read_keys
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.network.role import NetworkSettings
 from quarkparsec.root.states import (
     ClockRead,
     EpochCommitted,
@@ -49,6 +53,7 @@ from quarkparsec.root.states import (
     LinkUp,
     Ordered,
     Rearranged,
+    Refuted,
     Rewound,
     RoomRead,
     Starting,
@@ -68,6 +73,7 @@ from quarkparsec.wire.member_status import (
     StandbyReport,
 )
 from quarkparsec.wire.moves import MoveReport
+from quarkparsec.wire.network import NetworkOrder, NetworkQuery
 from quarkparsec.wire.operations import ChangeRules, MakeReady, Operation, Reshard, Resharded
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
@@ -95,7 +101,7 @@ MAKE_READY_MS: Final = 2_000
 
 log = logging.getLogger("master")
 
-_Order = Operation | Reshard | ChangeRules | Order | ReadSettings
+_Order = Operation | Reshard | ChangeRules | Order | ReadSettings | NetworkOrder
 
 _FOREVER_MS: Final = 2**31
 """For how long a single master leads: until it ends, and then it can't say so."""
@@ -131,7 +137,7 @@ class Master:
         self._slaves: Final[dict[str, Connection]] = {}
         self._waiting_slaves: Final[dict[str, Connection]] = {}
         """Slaves that are connected but not members, at most STRANGE_SLAVES_MAX."""
-        self._followers: Final[set[Connection]] = set()
+        self._gateways: Final[set[Connection]] = set()
         self._splits: Final[dict[int, asyncio.Future[Epoch]]] = {}
         """Requests that wait for a split, by the new number of shards."""
         self._next_look: asyncio.TimerHandle | None = None
@@ -139,7 +145,9 @@ class Master:
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
         self._thread: Final = ThreadPoolExecutor(1, "root")
-        self.machine: Final = RootMachine(identity.genesis, self._store, identity.config.retention)
+        self.machine: Final = RootMachine(
+            identity.genesis, store, identity.config.retention, _network_of(identity)
+        )
         self.driver: Final = Driver(
             "the root chain",
             self.machine,
@@ -152,6 +160,12 @@ class Master:
         asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
         self._rule_orders: Final = RuleOrders(
             identity.config, credentials, self.machine, self.driver
+        )
+        self._signing: Final = Signing(
+            identity, self.machine, self.driver, store, self._rule_orders
+        )
+        self._following: Final = Following(
+            identity, self.machine, self.driver, store, self._tell_gateways
         )
         self.moves: Final = MasterMoves(self.machine, self.driver, asking, self._tell)
         self._dev_orders: Final = DevOrders(self.machine, self.driver)
@@ -187,11 +201,13 @@ class Master:
         """Stop, and close every connection. The store isn't used any more."""
         if self._next_look is not None:
             self._next_look.cancel()
-        for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._followers):
+        for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._gateways):
             peer.close()
         self.moves.close()
         self._failover.close()
         self._health.close()
+        self._following.close()
+        self._signing.close()
         self.driver.stop()
         self._thread.shutdown(wait=True, cancel_futures=True)
 
@@ -231,6 +247,8 @@ class Master:
             raise Unavailable("this master doesn't lead any more")
         if isinstance(message, _Order):
             return await self._obey(message)
+        if isinstance(message, NetworkQuery):
+            return await self._signing.answer(message)
         match message:
             case ReadLease():
                 return Lease(self._left_ms())
@@ -246,14 +264,19 @@ class Master:
         """Do what an operator wants, or the owner of a development chain. Raises Rejected."""
         if isinstance(message, Reshard):
             return await self._reshard(message.shard_count)
+        if isinstance(message, NetworkOrder):
+            done = await self._signing.obey(message)
+            self._following.look()
+            return done
         if isinstance(message, ChangeRules):
+            self._signing.look()
             return await self._rule_orders.change(message)
         if isinstance(message, Operation):
             return await self.moves.handle(message)
         return await self._dev_orders.handle(message)
 
     def closed(self, connection: Connection) -> None:
-        self._followers.discard(connection)
+        self._gateways.discard(connection)
         self._health.lose(connection)
         self._rule_orders.closed(connection)
         name = connection.peer.name
@@ -285,8 +308,10 @@ class Master:
             return
         self._take_shortage(words)
         self._rule_orders.look()
+        self._signing.look()
+        self._following.look()
         if self._health.look(self._topology):
-            self._tell_followers(self._health.latest)
+            self._tell_gateways(self._health.latest)
         loop = asyncio.get_running_loop()
         self._next_look = loop.call_later(CLOCK_READ_MS / 1000, self._look_around)
 
@@ -302,7 +327,7 @@ class Master:
         self._tell_trouble()
 
     def _tell_trouble(self) -> None:
-        self._tell_followers(self._trouble_message())
+        self._tell_gateways(self._trouble_message())
 
     def _trouble_message(self) -> TroubleChanged:
         away = {one.shard_id: one.absence for one in self.machine.members if not one.joined}
@@ -391,11 +416,14 @@ class Master:
             self._tell_trouble()
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
-            self._tell_followers(RootCommitted(effect.block.encode(), self._chain.first_kept()))
+            self._tell_gateways(RootCommitted(effect.block.encode(), self._chain.first_kept()))
             self._tell_split(effect.block)
             self._rule_orders.committed(effect.block)
+            self._following.committed()
+        elif isinstance(effect, Refuted):
+            self._following.refuted(effect)
         elif isinstance(effect, Rewound):
-            self._tell_followers(WentBack(effect.block.encode()))
+            self._tell_gateways(WentBack(effect.block.encode()))
             self._rule_orders.last = effect.block
         elif isinstance(effect, Ordered):
             self._dev_orders.finish(effect)
@@ -404,13 +432,13 @@ class Master:
                 self._tell_topology(effect.topology)
             self.moves.follow(effect)
 
-    def _tell_followers(self, message: Message) -> None:
-        for follower in self._followers:
-            follower.notify(message)
+    def _tell_gateways(self, message: Message) -> None:
+        for gateway in self._gateways:
+            gateway.notify(message)
 
     def _tell_topology(self, topology: Topology) -> None:
         """Send a new topology. Slaves may have been added or removed."""
-        for peer in (*self._slaves.values(), *self._followers):
+        for peer in (*self._slaves.values(), *self._gateways):
             peer.notify(_topology_message(topology))
         for name in [name for name in self._slaves if topology.slave(name) is None]:
             self._waiting_slaves[name] = self._slaves.pop(name)
@@ -421,6 +449,7 @@ class Master:
 
     async def _reshard(self, shard_count: int) -> Resharded:
         """Split the shards, and wait for the root block that does it. Raises Rejected."""
+        self.machine.role.check_produces()
         check_split(self.machine.head, shard_count)
         self.moves.check_rest()
         slaves = self._slaves.values()
@@ -439,10 +468,11 @@ class Master:
 
     def _follow(self, connection: Connection) -> None:
         connection.notify(_topology_message(self._topology))
+        connection.notify(self._following.status)
         connection.notify(RootCommitted(self.machine.head.encode(), self._chain.first_kept()))
         connection.notify(self._trouble_message())
         connection.notify(self._health.latest)
-        self._followers.add(connection)
+        self._gateways.add(connection)
 
     async def _measure(self, asker: Connection) -> Measurements:
         busy = sum(one.joined and one.work is Work.READY for one in self.machine.members)
@@ -458,6 +488,10 @@ class Master:
         if not self._has_term.is_set() and not isinstance(self.machine.state, Starting):
             self._has_term.set()
             log.info("%s leads in term %d", self._folder.name, self.machine.term)
+
+
+def _network_of(identity: Identity) -> NetworkSettings:
+    return NetworkSettings(identity.config.follow or (), read_keys(identity.folder / KEY_FILE))
 
 
 def _topology_message(topology: Topology) -> TopologyChanged:

@@ -88,8 +88,14 @@ class RuleOrders:
                 f"rules can change once every process runs release {RELEASE} or a later one, but {obstacle}"
             )
         change = RuleChange.from_item(rlp.decode(order.change))
+        self._machine.role.check_produces()
+        self._machine.role.check_has_key(change.producer)
+        return await self.record(change, is_dry_run=order.is_dry_run)
+
+    async def record(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
+        """The same for a chain of true blocks, whoever has the key of a new producer. Raises Rejected."""
         block, before, after, recorded_by = self._machine.check_change(change)
-        if not order.is_dry_run:
+        if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
             recorded = asyncio.get_running_loop().create_future()
             self._recording[recorded_by] = recorded
@@ -115,7 +121,7 @@ class RuleOrders:
 
 def _describe(rules: ChainRules | RuleChange) -> str:
     values = {name: getattr(rules, name) for name in RuleChange._fields[1:]}
-    shown = {**values, "coinbase": rules.coinbase and data(rules.coinbase)}
+    shown = {name: data(one) if isinstance(one, bytes) else one for name, one in values.items()}
     for name in ("senders", "deployers"):
         shown[name] = None if values[name] is None else len(values[name]) or "everybody"
     return ", ".join(f"{name} {value}" for name, value in shown.items() if value)

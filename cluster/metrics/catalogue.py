@@ -46,6 +46,22 @@ class Metric(Enum):
     BASE_FEE_WEI = "gauge", "", "Its base fee."
     SHARDS_WITH_WORK = "gauge", "", "Shards with transactions that the next epoch can include."
 
+    # --- the network
+    FOLLOWING = "gauge", "", "1 if this cluster follows another one, and 0 if it produces."
+    NETWORK_UP = (
+        "gauge",
+        "",
+        "1 if a producer signs, or a follower has a source. Missing without a producer.",
+    )
+    FOLLOWER_LAG_BLOCKS = "gauge", "", "Blocks that a follower lacks, according to its source."
+    FOLLOWER_SYNCING = "gauge", "", "1 if it has been behind for a while."
+    SOURCE_UP = (
+        "gauge",
+        "source",
+        "1 if a source answers. They are numbered in the order of --follow.",
+    )
+    PRODUCER_LIED = "gauge", "", "1 if a follower has stopped with evidence against the producer."
+
     # --- epochs
     EPOCH_SECONDS = "histogram", "process", "Time from the opening of an epoch to its commit."
     EPOCH_PHASE_SECONDS = "histogram", "process phase", "Time of the phases of committed epochs."

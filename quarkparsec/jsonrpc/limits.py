@@ -78,6 +78,9 @@ RPC_BYTES_PER_UNIT: Final = 1_000
 """Bytes of a large answer that cost one unit. The largest answer costs 60,000 units, a third of what a client can
 save up."""
 
+BATCH_PART_BYTES: Final = 2**21
+"""A larger batch of signed blocks takes several answers, which pass every proxy."""
+
 TXPOOL_BYTES_MAX: Final = 2**22
 """Waiting transactions that txpool_content can show: 30,000 transfers, which take 20 MB in JSON."""
 

@@ -27,12 +27,14 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from msgspec import Struct
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.transaction import AccessList
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
+from quarkparsec.network.serving import Serving
 from quarkparsec.queries.accounts import AccountInfo
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
@@ -49,7 +51,9 @@ from quarkparsec.types import (
     Stage,
 )
 from quarkparsec.wire.development import Order, Settings
+from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import MemberStatus
+from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import SimpleCall, StoredFilter, WriteFilter
@@ -227,6 +231,11 @@ class ClusterView(NamedTuple):
     """How many replicas each shard should have."""
     trouble: str = ""
     """Why the chain accepts no new work, and what to do about it; "" if it does."""
+    network: NetworkStatus = NetworkStatus()
+    follower_count: int = 0
+    """Other clusters that follow this gateway."""
+    genesis_hash: bytes = bytes(32)
+    genesis_shard_count: int = 1
 
 
 class CachedReader(Protocol):
@@ -241,6 +250,34 @@ class CachedReader(Protocol):
         self, client: str, calls: Sequence[SimpleCall]
     ) -> Mapping[SimpleCall, bytes]:
         """What the calls of a client return."""
+
+
+class NetworkApi(Serving, Protocol):
+    """A cluster, as those that follow it see it."""
+
+    @property
+    def genesis(self) -> Genesis:
+        """The beginning of the chain."""
+
+    @property
+    def status(self) -> NetworkStatus:
+        """The role and the sources, as the leading master has last told them."""
+
+    def meet(self, name: bytes) -> None:
+        """A follower with this name has asked."""
+
+    async def hash_of(self, number: Epoch) -> Hash32:
+        """The hash of a kept block."""
+
+    async def packed_batch(self, first: int, count: int, client: str, wait_ms: int) -> bytes:
+        """About `count` signed blocks from `first` on; b"" if there is none in time. `client` is an IP address."""
+
+
+class Upstream(Protocol):
+    """The way from a follower to the producer."""
+
+    async def relay(self, method: str, *params: object) -> Any:
+        """What a source answers. Nothing has checked that."""
 
 
 class Node(Protocol):
@@ -273,6 +310,14 @@ class Node(Protocol):
     @property
     def read_cache(self) -> CachedReader | None:
         """The cache for the fast paths, if this node has one."""
+
+    @property
+    def network(self) -> NetworkApi:
+        """What it has for other clusters."""
+
+    @property
+    def upstream(self) -> Upstream | None:
+        """None unless it follows another cluster, which has the pools."""
 
     def entropy(self) -> bytes:
         """32 unpredictable bytes."""
@@ -396,6 +441,9 @@ class Operator(Node, Protocol):
 
     async def change_rules(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
         """Record a change of rules in a root block, or only check it. Raises Rejected."""
+
+    async def change_producer(self, order: NetworkOrder) -> Message:
+        """Hand over, resume, or follow an appointment. Raises Rejected."""
 
     async def operate(self, operation: Operation) -> Moves:
         """Begin an operation on slaves or their shards, and return the current moves. Raises Rejected."""

@@ -1,7 +1,7 @@
 """What the public port answers to GET: a page that says what this is, and whether the cluster works.
 
 `/health` is for load balancers and container managers: 200 if the chain commits new blocks and every shard takes
-part, and otherwise 503 with the reason.
+part, and otherwise 503 with the reason. A follower must also have a source, and keep up with it.
 """
 
 from __future__ import annotations
@@ -48,9 +48,17 @@ def page(node: Node, path: str, host: str) -> Page:
 def _trouble(node: Node) -> str:
     """What doesn't work; "" if everything does."""
     try:
-        node.head()
+        head = node.head().number
         view = node.cluster_view()
     except Unavailable as error:
         return str(error)
     shards = (f"shard {each.shard_id}: {each.trouble}" for each in view.shards if each.trouble)
-    return view.trouble or next(shards, "")
+    network = view.network
+    behind = (
+        f"this follower is catching up: block {head} of {network.highest}"
+        if network.is_syncing
+        else ""
+    )
+    return (
+        view.trouble or next(shards, "") or (network.trouble or behind if network.follows else "")
+    )

@@ -68,9 +68,8 @@ class Landmarks(msgspec.Struct, frozen=True, array_like=True):
 
 
 def landmarks_page(signed: SignedChain, pivot: int, first: int) -> bytes:
-    """A signed page. With `pivot` 0, a recent block is chosen. Raises PrunedHistory, Unavailable."""
+    """A signed page. Raises PrunedHistory, Unavailable."""
     chain, head = signed.chain, signed.chain.head_number()
-    pivot = pivot or max(head - 1, signed.genesis.first_block)
     if not chain.oldest() <= pivot <= head:
         raise PrunedHistory(f"block {pivot} isn't kept")
     block = chain.require(pivot)

@@ -66,6 +66,12 @@ class Audit:
         check_rules(self.replicas.genesis, self.roots[-1], root, blocks)
         shard_count = self.replicas.shard_count
         EpochLegs(blocks, shard_count).check(blame)
+        if (
+            root.rules
+            and self.roots[-1].rules
+            and root.rules.producer != self.roots[-1].rules.producer
+        ):
+            self._tickets.clear()  # each cluster numbers its own
         self._check_tickets(blocks)
         reexecutions = self.replicas.apply(blocks, lambda number: self.roots[number].hash)
         for shard_id, each in reexecutions.items():

@@ -25,8 +25,8 @@ from cluster.commands.backups.backup_file import (
 )
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
-from cluster.commands.backups.workspace import interruptible
 from cluster.disk.durable import rename
+from cluster.disk.workspace import interruptible
 from cluster.genesis_file import load_summary
 from cluster.identity import Identity, load_identity
 from cluster.local.layout import DataDirectory

@@ -32,8 +32,8 @@ from typing import Annotated, BinaryIO, Final
 
 import msgspec
 
-from cluster.commands.backups.workspace import leave_room
 from cluster.disk.durable import write_file
+from cluster.disk.workspace import leave_room
 from cluster.genesis_file import Summary
 from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput

@@ -28,9 +28,9 @@ from typing import Final, NamedTuple
 
 from cluster.commands.auditing.opening import opened
 from cluster.commands.backups.bus_client import BusClient
-from cluster.commands.backups.workspace import new_databases, put
 from cluster.data_lock import is_in_use
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.workspace import new_databases, put
 from cluster.identity import Identity
 from cluster.limits import BACKUP_SNAPSHOTS_MAX, FOLLOW_INTERVAL_MS
 from cluster.local.hosts import names_here

@@ -11,7 +11,7 @@ that folder exists, so even a restore that was killed can't pass for a chain.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -23,34 +23,28 @@ from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
 from cluster.commands.backups.unpacking import genesis_of, unpack
-from cluster.commands.backups.workspace import ROOT_FOLDER, interruptible, leave_room, put
 from cluster.config import ClusterConfig, load_config, save_config
 from cluster.data_lock import LOCK_FILE
-from cluster.disk.durable import copy_file, make_folder, rename, sync_folder, sync_tree, write_file
+from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.shard_folders import shard_folder
-from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
+from cluster.disk.workspace import ROOT_FOLDER, interruptible, put
 from cluster.gateway.page.faucet import FAUCET_FILE
 from cluster.genesis_file import save_summary, summary_of
 from cluster.identity import load_identity
 from cluster.local.hosts import names_here
+from cluster.local.joining.distribution import distribute
 from cluster.local.layout import DataDirectory
 from cluster.local.ports import PortReservations
 from cluster.local.shape import Replicas, RpcPorts, new_config
+from cluster.network.keys import KEY_FILE, give_key
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.progress import Track
-from quarkparsec.root.directory import Directory
-from quarkparsec.root.store import RootStore, topology_batch
-from quarkparsec.root.topology import first_topology
-from quarkparsec.types import ShardId
+from quarkparsec.root.network.role import restored_batch
 
 RPC_PORT: Final = 8545
-
-TOPOLOGY_VERSION: Final = 2**20
-"""Far above a new chain's. So restored slaves don't follow the empty master of a host that was forgotten."""
 
 
 class WantedShape(NamedTuple):
@@ -102,7 +96,7 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
             genesis, is_host = genesis_of(backup, track), directory.config.exists()
             restore(backup, genesis, directory, shape, track)
     click.echo(f"Verified and restored {backup.description}")
-    for note in _missing_settings(directory):
+    for note in _missing_settings(directory, genesis):
         click.echo(f"Note: {note}")
     if is_host:
         click.echo("Once all hosts have restored this block, start them as a new cluster")
@@ -133,12 +127,15 @@ def restore(
         unpacked = draft.path / "unpacked"
         make_folder(unpacked)
         unpack(backup, genesis, unpacked, track)
-        _distribute(unpacked, draft.path, genesis, config)
+        with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
+            put(root, restored_batch(genesis, root))
+        distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
         if not is_host:
             write_file(draft.genesis, backup.genesis_pieces())
             save_summary(draft.genesis, backup.summary or summary_of(backup.genesis, genesis))
             draft.create_secrets()
+            give_key(draft.path, genesis)
             save_config(draft.config, config)
 
 
@@ -151,12 +148,17 @@ def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
         return new_config(genesis, replicas, shape.slaves, RpcPorts(port, port + 1), ports)
 
 
-def _missing_settings(directory: DataDirectory) -> Iterator[str]:
+def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[str]:
     """What the old cluster may have had, and no backup has."""
     if load_config(directory.config).retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
     if not (directory.path / FAUCET_FILE).exists():
         yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
+    if genesis.producer is not None:
+        yield (
+            f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "
+            "`quarkparsec handover --resume`; if it has followers, catch up from them first (docs/network.md)"
+        )
 
 
 def _host_config(
@@ -220,34 +222,3 @@ def _drafted(directory: DataDirectory) -> Iterator[DataDirectory]:
             rename(path, directory.path / path.name)
         draft.rmdir()
         sync_folder(directory.path)
-
-
-def _distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterConfig) -> None:
-    """Spread the shards as in a new cluster, and give each process of this machine its databases."""
-    with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
-        chain, contracts = RootStore(root), Directory(root, genesis)
-        topology = first_topology(config.places(), chain.head().shard_count, config.replicas)
-        topology = replace(topology, version=TOPOLOGY_VERSION)
-        put(root, topology_batch(topology))
-        for block in contracts.missing(chain):  # a master would do it, too, but start late
-            put(root, contracts.take(block))
-    here = names_here(config)
-    masters = [folder / master.name for master in config.masters if master.name in here]
-    _hand_out(unpacked / ROOT_FOLDER, masters)
-    for slave in here & {each.name for each in config.slaves}:
-        make_folder(folder / slave)
-        save_topology(folder / slave / TOPOLOGY_FILE, topology)
-    for shard_id, group in enumerate(topology.groups):
-        name = shard_folder(ShardId(shard_id))
-        _hand_out(unpacked / name, [folder / each / name for each in here & set(group.replicas)])
-
-
-def _hand_out(database: Path, places: Sequence[Path]) -> None:
-    """Replicas get real copies: with hard links, one damaged byte would be in all of them."""
-    for place in places[1:]:
-        make_folder(place)
-        for file in database.iterdir():
-            leave_room(place)
-            copy_file(file, place / file.name)
-    if places:
-        rename(database, places[0])

@@ -9,8 +9,8 @@ from contextlib import closing
 from pathlib import Path
 
 from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
-from cluster.commands.backups.workspace import new_databases, put
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.workspace import new_databases, put
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis

@@ -15,11 +15,14 @@ from cluster.command import Command
 from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes, edited, how_many
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.local.admin_port import admin_client
-from cluster.options import data_dir_option
+from cluster.network.keys import KEY_FILE, add_key, read_keys
+from cluster.options import Account, data_dir_option
 from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.types import Recipient
 from quarkparsec.versions import RELEASE
 
 _NAMES: Final = {
@@ -30,6 +33,8 @@ _NAMES: Final = {
     "codeSizeLimit": "code size limit",
     "senders": "who may send",
     "deployers": "who may deploy",
+    "producer": "producer",
+    "owner": "owner",
 }
 
 _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
@@ -73,6 +78,16 @@ class _Number(click.ParamType[int]):
     "--revoke-deployer", type=Accounts(), multiple=True, help="Accounts that may no longer deploy."
 )
 @click.option(
+    "--producer",
+    metavar="ADDRESS|new",
+    help="Sign the blocks with this key from producer.key, or with a new one, so that others can follow the chain.",
+)
+@click.option(
+    "--owner",
+    type=Account(),
+    help="Account whose key, kept offline, can appoint another producer.",
+)
+@click.option(
     "--at-block",
     type=_Number(),
     help="First block with the new rules.",
@@ -82,16 +97,19 @@ class _Number(click.ParamType[int]):
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
 def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **options: Any) -> None:
-    """Change the fork, the limits, the coinbase or the permissions of a running chain.
+    """Change the fork, the limits, the coinbase, the permissions or the keys of a running chain.
 
     A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
     """
     if not any(options.values()):
         raise click.UsageError(
-            "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase or --code-size-limit, "
+            "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
+            "--producer or --owner, "
             "or accounts to allow or revoke"
         )
+    if options["producer"] is not None:
+        options["producer"] = _producer(data_dir, options["producer"], is_dry_run=dry_run)
     wanted = _wanted(data_dir, at_block, options)
     plan = _preview(data_dir, wanted)
     click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
@@ -111,6 +129,23 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
 
 
+def _producer(data_dir: Path, wanted: str, *, is_dry_run: bool) -> Recipient:
+    """The address that `--producer` names. A new key that an earlier attempt has left unused is taken again."""
+    if wanted != "new":
+        return read_checked_address(wanted)
+    status, path = _ask_running(data_dir, "admin_status"), data_dir / KEY_FILE
+    rules = status.get("rules", {})
+    named = {each.get("producer") for each in (rules, *rules.get("upcoming", ()))}
+    unused = [
+        each for each in list(read_keys(path))[-1:] if named == {None} and data(each) not in named
+    ]
+    if is_dry_run and not unused:
+        raise click.UsageError("--producer new makes a key, so it has no --dry-run")
+    address = unused[0] if unused else add_key(path)
+    click.echo(f"The key of {data(address)} is in {path}. Keep it secret; backups don't have it.")
+    return address
+
+
 def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:
     """The argument of admin_changeRules. Raises InvalidInput, Unavailable."""
     coinbase: Destination | None = options["coinbase"]
@@ -122,6 +157,8 @@ def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) ->
         "transactionGasLimit": options["transaction_gas_limit"],
         "coinbase": None if coinbase is None else data(coinbase.recipient),
         "codeSizeLimit": options["code_size_limit"],
+        "producer": options["producer"] and data(options["producer"]),
+        "owner": options["owner"] and data(options["owner"]),
         "atBlock": at_block,
     }
     for role in ("sender", "deployer"):
@@ -176,7 +213,7 @@ async def _ask(data_dir: Path, method: str, *params: object) -> Any:
 def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
     width = max(map(len, _NAMES.values()))
     for name, words in _NAMES.items():
-        old, new = before[name], after[name]
+        old, new = before.get(name, "none"), after.get(name, "none")
         if old != new:
             yield f"  {words:{width}}  {_shown(name, old)} → {_shown(name, new)}"
         if isinstance(new, list) and new:
@@ -187,9 +224,9 @@ def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterato
 def _shown(name: str, value: str | list[str]) -> str:
     if isinstance(value, list):
         return how_many(value)
-    if name == "coinbase":
-        return _address(value)
-    return value if name == "fork" else f"{int(value, 16):,}"
+    if name == "fork" or value == "none":
+        return value
+    return _address(value) if name in ("coinbase", "producer", "owner") else f"{int(value, 16):,}"
 
 
 def _address(text: str) -> str:

@@ -20,6 +20,7 @@ def diagnose(view: View, now_s: float) -> list[str]:
     """One sentence or two for each problem, the worst first. Empty if everything works."""
     return [
         *_standstills(view),
+        *_following(view),
         *(_absence(view, each, now_s) for each in view["processes"] if each["awaySince"]),
         *_missing_replicas(view),
         *_idle_replicas(view),
@@ -61,6 +62,17 @@ def _late_masters(view: View) -> Iterator[str]:
         lag = int(each["lag"], 16)
         if each["kind"] == "master" and not each["awaySince"] and lag >= LAG_MIN:
             yield f"{each['name']} is copying the root chain, and lacks {lag:,} blocks."
+
+
+def _following(view: View) -> Iterator[str]:
+    """A follower that doesn't keep up. A gateway of release 0.2.0 knows no network."""
+    network = view.get("network")
+    if network is None or network["role"] != "follower":
+        return
+    if network["trouble"]:
+        yield f"This follower stands still: {network['trouble']}"
+    elif network["syncing"]:
+        yield f"This follower is catching up, and lacks {int(network['lag'], 16):,} blocks. There is nothing to do."
 
 
 def _standstills(view: View) -> Iterator[str]:

@@ -9,20 +9,24 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
+from msgspec import UNSET
+from msgspec.structs import replace
 
 from cluster.command import Command
-from cluster.config import EtcdConfig, save_config, with_retention
+from cluster.config import EtcdConfig, check_config, save_config, with_retention
 from cluster.disk.durable import make_folder, sync_tree, write_file
 from cluster.genesis_file import read_genesis
 from cluster.local.chosen_chain import new_chain
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
+from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import RpcPorts
-from cluster.options import GenesisPath, data_dir_option
+from cluster.network.keys import KEY_FILE, add_key
+from cluster.options import GenesisPath, data_dir_option, follow_options
 from cluster.progress import progress_bars
-from quarkparsec.chain.genesis import Genesis, parse_genesis
-from quarkparsec.chain.genesis.file import raw_fields
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.progress import Track
 
@@ -69,6 +73,7 @@ CERTIFICATE_DAYS: Final = 36_500
     is_flag=True,
     help="The genesis file is that of a backup, so it may have any timestamp.",
 )
+@follow_options
 def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
 
@@ -81,20 +86,27 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
     config = with_retention(config, options["keep_blocks"])
+    urls, trusted = options["follow"], options["trust"]
     with progress_bars() as track:
-        directory.create(*_chain(genesis, track, for_restore=options["for_restore"]), genesis)
+        text, chain = _chain(genesis, track, has_begun=bool(options["for_restore"] or urls))
+    if urls:
+        check_followable(chain, trusted)
+        config = replace(config, follow=urls, trust=UNSET if trusted is None else data(trusted))
+        check_config(config)
+    directory.create(text, chain, genesis, follows=bool(urls))
+    if urls:
+        add_key(directory.path / KEY_FILE)
     if config.etcd is not None:
         _write_etcd(directory.path, config.etcd)
     save_config(directory.config, config)
     click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
 
 
-def _chain(path: Path, track: Track, *, for_restore: bool) -> tuple[bytes, Genesis]:
+def _chain(path: Path, track: Track, *, has_begun: bool) -> tuple[bytes, Genesis]:
     """A migrated chain keeps the record of its migration, because a restore into the new cluster needs it."""
-    text = read_genesis(path)
-    if b'"migrated"' in text and "migrated" in raw_fields(text):
-        return text, parse_genesis(text, track=track)
-    return new_chain(path, None, dev=False, track=track, for_restore=for_restore)
+    if has_begun or b'"migrated"' in read_genesis(path):
+        return begun_chain(path, None, track)
+    return new_chain(path, None, dev=False, track=track)
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:

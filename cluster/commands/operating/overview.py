@@ -26,6 +26,8 @@ _RULES: Final = {
     "codeSizeLimit": "{:,} bytes of code",
     "senders": "{} may send",
     "deployers": "{} may deploy",
+    "producer": "producer {}",
+    "owner": "owner {}",
 }
 
 
@@ -94,7 +96,7 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    for heading, words in _rules(view):
+    for heading, words in (*_rules(view), *_network(view)):
         table.add_row(heading, Text(words))
     return table
 
@@ -113,6 +115,23 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
             "",
             "true blocks begin with the first block after every process is upgraded and connected",
         )
+
+
+def _network(view: View) -> Iterator[tuple[str, str]]:
+    """The role and the sources, unless the chain has no producer."""
+    network = view.get("network")
+    if network is None or not (network["producer"] or network["sources"]):
+        return
+    followers = int(network["followers"], 16)
+    role = f"{network['role']}, {followers} follower{'s' * (followers != 1)} at this gateway"
+    is_mute = network["role"] == "producer" and network["trouble"]
+    yield "network", f"{role}; {network['trouble']}" if is_mute else role
+    for source in network["sources"]:
+        state = (
+            source["trouble"]
+            or f"block {int(source['block'], 16):,}{', current' * source['current']}"
+        )
+        yield "source", f"{source['url']}: {state}"
 
 
 def _values(rules: Mapping[str, Any]) -> str:

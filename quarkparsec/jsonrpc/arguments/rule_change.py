@@ -18,6 +18,8 @@ _VALUES: Final = (
     "codeSizeLimit",
     "senders",
     "deployers",
+    "producer",
+    "owner",
 )
 _MEMBERS: Final = (*_VALUES, "atBlock", "dryRun")
 
@@ -43,6 +45,8 @@ def parse_rule_change(value: object) -> WantedChange:
         optional(members, "codeSizeLimit", _parse_positive),
         optional(members, "senders", _parse_allowed),
         optional(members, "deployers", _parse_allowed),
+        optional(members, "producer", parse_recipient),
+        optional(members, "owner", parse_recipient),
     )
     if not change.values:
         raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")

@@ -9,13 +9,18 @@ from typing import Any, Final
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import quantity
+from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.network import parse_number, parse_short_bytes
 from quarkparsec.jsonrpc.arguments.rule_change import WantedChange, parse_rule_change
 from quarkparsec.jsonrpc.arguments.scalars import (
+    parse_bool,
     parse_count,
     parse_host,
     parse_port,
+    parse_recipient,
     parse_slave_name,
+    parse_text,
 )
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Operator
@@ -23,8 +28,10 @@ from quarkparsec.jsonrpc.views.cluster import cluster_view, moves_view
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.limits import LOAD_BLOCKS
-from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave
+from quarkparsec.types import Epoch, Recipient, ShardId
+from quarkparsec.wire.network import Appoint, HandOverTo, Resume
+from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, RulesChanged
+from quarkparsec.wire.queries import Encoded
 
 
 async def status(operator: Operator) -> dict[str, Any]:
@@ -44,7 +51,34 @@ async def reshard(operator: Operator, shard_count: int) -> dict[str, str]:
 
 async def change_rules(operator: Operator, wanted: WantedChange) -> dict[str, Any]:
     """Change the fork, the gas limits or the coinbase from a block on. Answers once a root block has recorded it."""
-    done = await operator.change_rules(wanted.change, is_dry_run=wanted.is_dry_run)
+    return _changed_view(await operator.change_rules(wanted.change, is_dry_run=wanted.is_dry_run))
+
+
+async def hand_over(
+    operator: Operator, producer: Recipient, url: str, block: int, is_dry_run: bool
+) -> dict[str, Any]:
+    """Make the follower with this address and URL the producer from a block on, and follow it. 0 is the earliest."""
+    done = await operator.change_producer(HandOverTo(producer, url, block, is_dry_run))
+    if not isinstance(done, RulesChanged):
+        raise InvalidInput(f"the master answered with {type(done).__name__}")
+    return _changed_view(done)
+
+
+async def resume(operator: Operator) -> bool:
+    """Let a cluster that has the producer's key produce and sign from its last block on."""
+    await operator.change_producer(Resume())
+    return True
+
+
+async def appoint(operator: Operator, signature: bytes) -> str:
+    """Let a follower produce, with the owner's signature. Returns the message to sign; without one, that is all."""
+    text = await operator.change_producer(Appoint(signature))
+    if not isinstance(text, Encoded):
+        raise InvalidInput(f"the master answered with {type(text).__name__}")
+    return text.value.decode()
+
+
+def _changed_view(done: RulesChanged) -> dict[str, Any]:
     before, after = (ChainRules.from_item(rlp.decode(each)) for each in (done.before, done.after))
     return {
         "atBlock": quantity(done.block),
@@ -114,6 +148,21 @@ _METHODS: Final = (
     ),
     Method(
         "admin_changeRules", change_rules, (Argument("change", parse_rule_change),), Cost.MEMORY
+    ),
+    Method(
+        "admin_handOver",
+        hand_over,
+        (
+            Argument("address", parse_recipient),
+            Argument("url", parse_text),
+            Argument("block number", parse_number, 0),
+            Argument("dry run", parse_bool, False),
+        ),
+        Cost.MEMORY,
+    ),
+    Method("admin_resume", resume, (), Cost.MEMORY),
+    Method(
+        "admin_appoint", appoint, (Argument("signature", parse_short_bytes, b""),), Cost.MEMORY
     ),
     Method("admin_getLoad", get_load, (), Cost.MEMORY),
     Method("admin_removeSlave", remove_slave, (_SLAVE,), Cost.MEMORY),

@@ -1,4 +1,4 @@
-"""net_*: the network. A cluster's peers are its slaves."""
+"""net_*: the network. A cluster's peers are other clusters."""
 
 from __future__ import annotations
 
@@ -20,8 +20,9 @@ async def listening(_node: Node) -> bool:
 
 
 async def peer_count(node: Node) -> str:
-    """The number of connected slaves."""
-    return quantity(sum(slave.is_connected for slave in node.cluster_view().slaves))
+    """The number of other clusters: the sources that answer, and the followers of this gateway."""
+    view = node.cluster_view()
+    return quantity(view.follower_count + sum(not each.trouble for each in view.network.sources))
 
 
 METHODS: Final = (

@@ -1,7 +1,7 @@
 """All methods of the public port, by name.
 
-`eth_sendTransaction`, `eth_sign` and `personal_*` don't exist, because the node has no keys. The admin methods have a
-port of their own.
+`eth_sendTransaction`, `eth_sign` and `personal_*` don't exist, because the node has no keys of accounts. The admin
+methods have a port of their own.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from quarkparsec.jsonrpc.method import Method
 from quarkparsec.jsonrpc.methods import (
     debug,
     net,
+    network,
     ots,
     qp,
     qp_transactions,
@@ -52,6 +53,7 @@ _NAMESPACES: Final = (
     web3,
     qp,
     qp_transactions,
+    network,
     raw,
     debug,
     trace,

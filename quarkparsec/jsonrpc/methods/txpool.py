@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from functools import wraps
 from typing import Any, Final
 
 from quarkparsec.chain.transaction import Transaction
@@ -11,7 +12,7 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
 from quarkparsec.jsonrpc.limits import TXPOOL_BYTES_MAX
-from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.method import Cost, Method, Run
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
@@ -86,11 +87,24 @@ def _summary(transaction: Transaction) -> str:
 
 _PARTS: Final = (("pending", False), ("queued", True))
 
+
+def _method(name: str, run: Run, arguments: tuple[Argument, ...], cost: Cost) -> Method:
+    """A follower asks its source."""
+
+    @wraps(run)
+    async def here_or_upstream(node: Node, *senders: Recipient) -> Any:
+        if node.upstream is None:
+            return await run(node, *senders)
+        return await node.upstream.relay(name, *map(data, senders))
+
+    return Method(name, here_or_upstream, arguments, cost)
+
+
 METHODS: Final = (
-    Method("txpool_status", get_status, (), Cost.BLOCK),
-    Method("txpool_content", get_content, (), Cost.SEARCH),
-    Method(
+    _method("txpool_status", get_status, (), Cost.BLOCK),
+    _method("txpool_content", get_content, (), Cost.SEARCH),
+    _method(
         "txpool_contentFrom", get_content_from, (Argument("sender", parse_recipient),), Cost.BLOCK
     ),
-    Method("txpool_inspect", inspect, (), Cost.SEARCH),
+    _method("txpool_inspect", inspect, (), Cost.SEARCH),
 )

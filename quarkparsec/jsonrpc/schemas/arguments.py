@@ -16,6 +16,7 @@ from quarkparsec.jsonrpc.arguments.lists import (
     parse_storage_slots,
 )
 from quarkparsec.jsonrpc.arguments.log_query import parse_log_query
+from quarkparsec.jsonrpc.arguments.network import parse_number, parse_place, parse_short_bytes
 from quarkparsec.jsonrpc.arguments.overrides import (
     parse_block_overrides,
     parse_state_overrides,
@@ -169,6 +170,9 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
         parse_bool: BOOLEAN,
         parse_uint64: QUANTITY,
         parse_count: _COUNT,
+        parse_number: _COUNT,
+        parse_place: map_of(INTEGER),
+        parse_short_bytes: DATA,
         parse_bytes: DATA,
         parse_recipient: RECIPIENT,
         parse_address: ADDRESS,

@@ -65,6 +65,35 @@ _PROCESS: Final = record(
     }
 )
 
+_NETWORK: Final = record(
+    {
+        "genesisHash": HASH,
+        "genesisShardCount": QUANTITY,
+        "role": word("producer", "follower"),
+        "producer": or_null(RECIPIENT),
+        "candidate": or_null(RECIPIENT),
+        "sources": list_of(
+            record({"url": TEXT, "current": BOOLEAN, "block": QUANTITY, "trouble": or_null(TEXT)})
+        ),
+        "followers": QUANTITY,
+        "lag": QUANTITY,
+        "syncing": BOOLEAN,
+        "trouble": or_null(TEXT),
+        "evidence": BOOLEAN,
+    }
+)
+
+SIGNED_BLOCKS: Final = record(
+    {
+        "genesisHash": HASH,
+        "head": QUANTITY,
+        "hops": or_null(QUANTITY),
+        "isOther": BOOLEAN,
+        "size": QUANTITY,
+        "batch": TEXT,
+    }
+)
+
 _CLUSTER: Final = record(
     {
         "chainId": QUANTITY,
@@ -80,6 +109,7 @@ _CLUSTER: Final = record(
         "slaves": list_of(record({"name": TEXT, "connected": BOOLEAN})),
         "processes": list_of(_PROCESS),
         "rules": RULES,
+        "network": _NETWORK,
     }
 )
 

@@ -62,13 +62,16 @@ _VALUES: Final = {
     "deployers": list_of(RECIPIENT),
 }
 
+_KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}
+
 RULES: Final = record(
     {
         "since": QUANTITY,
         "trueBlocks": BOOLEAN,
         **_VALUES,
-        "upcoming": list_of(record({"atBlock": QUANTITY}, _VALUES)),
-    }
+        "upcoming": list_of(record({"atBlock": QUANTITY}, {**_VALUES, **_KEYS})),
+    },
+    _KEYS,
 )
 
 _KEPT: Final = record(

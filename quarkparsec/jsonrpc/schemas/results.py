@@ -22,6 +22,7 @@ from quarkparsec.jsonrpc.schemas.cluster import (
     PLACE,
     SHARD_BLOCK,
     SHARD_KEY,
+    SIGNED_BLOCKS,
     STATUS,
     TICKET,
 )
@@ -69,7 +70,10 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
     {
         "eth_chainId": QUANTITY,
         "eth_blockNumber": QUANTITY,
-        "eth_syncing": BOOLEAN,
+        "eth_syncing": any_of(
+            BOOLEAN,
+            record(dict.fromkeys(("startingBlock", "currentBlock", "highestBlock"), QUANTITY)),
+        ),
         "eth_accounts": list_of(RECIPIENT),
         "eth_coinbase": RECIPIENT,
         "eth_getBalance": QUANTITY,
@@ -166,6 +170,12 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "qp_sendRawTransaction": ACKNOWLEDGEMENT,
         "qp_getTransactionStatus": or_null(STATUS),
         "qp_getLogsByFingerprint": or_null(EXECUTION),
+        "qp_getSignedBlocks": SIGNED_BLOCKS,
+        "qp_getSignedRoot": or_null(TEXT),
+        "qp_getProducers": list_of(TEXT),
+        "qp_getLandmarks": TEXT,
+        "qp_getState": record({"rows": TEXT, "next": DATA}),
+        "qp_getArrivals": record({"transactions": list_of(TEXT), "place": map_of(INTEGER)}),
     }
 )
 """The schema of each method's result, by the method's name."""

@@ -12,6 +12,7 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import ClusterView
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_view
+from quarkparsec.jsonrpc.views.network import network_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.operations import DrainView, Moves, MoveView
@@ -20,7 +21,7 @@ from quarkparsec.wire.operations import DrainView, Moves, MoveView
 def cluster_view(
     chain_id: int, head: RootBlock, cluster: ClusterView, first_rules: ChainRules
 ) -> dict[str, Any]:
-    """The shards and slaves, the progress of each shard, the supply and the rules."""
+    """The shards and slaves, the progress of each shard, the supply, the rules and the network."""
     swept = [shard.swept_percent for shard in cluster.shards]
     seen = dict(enumerate(cluster.member_status.replicas))
     return {
@@ -51,6 +52,7 @@ def cluster_view(
         ],
         "processes": processes_view(cluster.member_status.processes),
         "rules": rules_view(head, first_rules),
+        "network": network_view(head, cluster, first_rules),
     }
 
 

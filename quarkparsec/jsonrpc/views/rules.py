@@ -33,6 +33,8 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
         "codeSizeLimit": quantity(rules.code_size_limit) if rules.code_size_limit else None,
         "senders": _allowed_view(rules.senders),
         "deployers": _allowed_view(rules.deployers),
+        "producer": rules.producer and data(rules.producer),
+        "owner": rules.owner and data(rules.owner),
     }
     return {name: value for name, value in view.items() if value is not None}
 

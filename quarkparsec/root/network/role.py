@@ -172,6 +172,26 @@ class Role:
 
     # --- operators' requests
 
+    def check_has_key(self, producer: Recipient | None) -> None:
+        """Raise Rejected if a change of rules names a producer whose blocks this cluster couldn't sign."""
+        if producer is not None and producer not in self.keys:
+            raise Rejected(
+                f"the leading master lacks the key of {data(producer)}; put it into producer.key on "
+                "every master's host, or let `quarkparsec handover` give the chain to another cluster"
+            )
+
+    def check_hands_over(self, head: RootBlock, successor: Recipient) -> None:
+        """Raise Rejected unless a successor could learn of a handover."""
+        self.check_produces()
+        if rules_after(self._genesis, head).producer not in self.keys or self.doubt:
+            raise Rejected(
+                "this cluster doesn't sign its blocks, so no other could take them over"
+            )
+        if successor in self.keys:
+            raise Rejected(
+                f"this cluster has the key of {data(successor)} itself, so both would produce"
+            )
+
     def expect_source(self, url: str) -> None:
         """Follow this URL first, once a handover is complete."""
         self._store(sources=(url,))

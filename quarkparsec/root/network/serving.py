@@ -98,7 +98,7 @@ class SignedChain:
         )
         if producer is None:
             return (
-                "this chain has no producer; `quarkparsec change-rules --new-producer` names one"
+                "this chain has no producer; `quarkparsec change-rules --producer new` names one"
             )
         if producer not in self._keys:
             return f"this cluster lacks the key of the producer, {data(producer)}"

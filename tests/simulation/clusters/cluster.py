@@ -152,7 +152,7 @@ class Stage:
     def shown(self, _, block):
         self.shown_blocks.append(block)
 
-    def run(self, holds, limit_ms=600_000):
+    def run(self, holds, limit_ms=120_000):
         """Until `holds`, which must happen within the time."""
         deadline_ms = self.now_ms + limit_ms
         while not holds():

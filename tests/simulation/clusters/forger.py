@@ -4,6 +4,7 @@ wrong."""
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
+from itertools import count
 from random import Random
 
 from quarkparsec.audit.findings import Findings
@@ -26,15 +27,14 @@ from quarkparsec.store import MemoryStore
 from tests.simulation.clusters.node import key_of
 from tests.simulation.clusters.world import NetworkWorld
 from tests.simulation.faults import Faults
-from tests.simulation.traffic import Splits, draw_traffic
+from tests.simulation.traffic import draw_traffic
 
 
 @cache
 def honest():
     """A finished run on four shards, with all kinds of transactions."""
-    world = NetworkWorld(
-        2, Faults(), draw_traffic(Random(1), splits=Splits(4, 1))._replace(splits=0)
-    )
+    drawn = (draw_traffic(Random(seed)) for seed in count())
+    world = NetworkWorld(2, Faults(), next(each for each in drawn if each.shard_count == 4))
     world.run()
     return world
 

@@ -9,14 +9,15 @@ from msgspec.structs import replace as with_values
 
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Intervention, WriteSet
+from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Intervention, Legs, WriteSet
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.crypto.signatures import hash_message, sign_hash
+from quarkparsec.root.blocks import divide
 from quarkparsec.state.account import Account
-from quarkparsec.types import Address, home_key, shard_of
+from quarkparsec.types import Address, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.scenery import WALLETS_PER_SHARD, ledger_of
@@ -79,9 +80,12 @@ def last_transfer(epoch):
     if block is None:
         return None
     entry = block.entries[-1]
-    members = [one for group in wallets(8, WALLETS_PER_SHARD).values() for one in group]
-    wallet = next(one for one in members if one.recipient == entry.sender)
-    return shard_id, decode_transaction(entry.raw), wallet, shard_of(entry.frame_key, 4)
+    return shard_id, decode_transaction(entry.raw), wallet_of(entry.sender), entry.frame_key % 4
+
+
+def wallet_of(sender):
+    members = [one for group in wallets(4, WALLETS_PER_SHARD).values() for one in group]
+    return next(one for one in members if one.recipient == sender)
 
 
 def redirect(epoch, sign, frame_key=None):
@@ -133,26 +137,22 @@ def a_credit_for_somebody_else(epoch):
     return block and epoch.root()
 
 
+def _intervene(epoch, balance):
+    shard_id, block = first(epoch, lambda _: True)
+    account = Account.decode(_user(shard_id))._replace(balance=balance)
+    leg = Intervention(10**6, 0, (EntryCopy(thief(shard_id), account.encode()),))
+    epoch.change(shard_id, tickets=(*block.legs.tickets, leg))
+    return epoch.root()
+
+
 @forgery("money was minted")
 def money_that_is_minted_openly(epoch):
-    shard_id, block = first(epoch, lambda block: not block.legs.tickets)
-    if block:
-        account = Account.decode(_user(shard_id))._replace(balance=ETHER)
-        epoch.change(
-            shard_id,
-            tickets=(Intervention(1, 0, (EntryCopy(thief(shard_id), account.encode()),)),),
-        )
-    return block and epoch.root()
+    return _intervene(epoch, ETHER)
 
 
-@forgery("only a development chain may")
+@forgery("it sets accounts")
 def an_account_that_is_set_without_money(epoch):
-    shard_id, block = first(epoch, lambda block: not block.legs.tickets)
-    if block:
-        epoch.change(
-            shard_id, tickets=(Intervention(1, 0, (EntryCopy(thief(shard_id), _user(shard_id)),)),)
-        )
-    return block and epoch.root()
+    return _intervene(epoch, 0)
 
 
 def _user(shard_id):
@@ -195,7 +195,7 @@ def a_false_sender(epoch):
         return None
     source, old, _, _ = found
     victim = next(
-        one for one in wallets(8, WALLETS_PER_SHARD)[source] if one.recipient != old.sender
+        one for one in wallets(4, WALLETS_PER_SHARD)[source] if one.recipient != old.sender
     )
     with_entry(epoch, source, -1, raw=victim.sign(old.nonce, old.to, old.value).raw)
     return epoch.root()
@@ -256,15 +256,21 @@ def a_transaction_under_a_foreign_key(epoch):
 
 @forgery("given up, but runs no code")
 def a_payment_that_is_given_up(epoch):
-    shard_id, block = first(epoch, lambda block: block.in_shard_count)
-    if block:
-        old = decode_transaction(block.entries[0].raw)
-        members = [one for group in wallets(8, WALLETS_PER_SHARD).values() for one in group]
-        wallet = next(one for one in members if one.recipient == old.sender)
-        raw = wallet.sign(old.nonce, thief(shard_id), 1).raw
-        entry = BodyEntry(raw, old.sender, shard_id, 8 * 21_000)
-        epoch.change(shard_id, entries=(entry, *block.entries[1:]))
-    return block and epoch.root()
+    """It replaces the epoch's other work."""
+    block = epoch.blocks.get(0)
+    if block is None or not block.in_shard_count:
+        return None
+    old = decode_transaction(block.entries[0].raw)
+    raw = wallet_of(old.sender).sign(old.nonce, thief(0), 1).raw
+    epoch.blocks = {
+        0: replace(
+            block,
+            legs=Legs((Call(1, 1, ()),)),
+            fees=0,
+            entries=(BodyEntry(raw, old.sender, 0, 8 * 21_000),),
+        )
+    }
+    return epoch.root()
 
 
 # --- loans
@@ -337,10 +343,13 @@ def an_account_under_another_key_stands_in(epoch):
 
 @forgery("nonce too high")
 def two_transactions_in_the_wrong_order(epoch):
-    for shard_id, block in epoch.blocks.items():
-        last = block.transfers[-2:]
-        if len(last) == 2 and last[0].sender == last[1].sender:
-            epoch.change(shard_id, entries=(*block.entries[:-2], last[1], last[0]))
+    block = epoch.blocks.get(0)
+    for index in range(block.in_shard_count if block else 0):
+        entries, old = list(block.entries), block.entries[index]
+        later = [place for place, each in enumerate(entries) if each.sender == old.sender][-1]
+        if later > index:
+            with_entry(epoch, 0, index, raw=entries[later].raw)
+            with_entry(epoch, 0, later, raw=old.raw)
             return epoch.root()
     return None
 
@@ -377,17 +386,11 @@ def a_contract_that_was_never_created(epoch):
     return epoch.root(created=lambda created: (*created, Address(thief(1), 2)))
 
 
-@forgery("isn't carried over")
-def tips_from_a_shard_that_took_no_part(epoch):
-    idle = next(
-        (each for each in epoch.honest.summaries if each.shard_id not in epoch.blocks), None
-    )
-    if idle is None:
-        return None
-    summaries = [
-        each._replace(tips=5) if each is idle else each for each in epoch.honest.summaries
-    ]
-    return epoch.with_fields(summaries=tuple(summaries))
+@forgery("doesn't start as the split left it")
+def a_split_that_swaps_two_halves(epoch):
+    *others, one, two = divide(epoch.honest.summaries)
+    swapped = one._replace(header=two.header), two._replace(header=one.header)
+    return epoch.with_fields(summaries=(*others, *swapped), shard_count=8)
 
 
 # --- the header and the rules
@@ -410,7 +413,14 @@ def a_block_that_is_older_than_its_parent(epoch):
 
 @forgery("rules aren't those")
 def rules_that_nobody_recorded(epoch):
-    return epoch.with_fields(rules=epoch.honest.rules._replace(code_size_limit=50_000))
+    return _with_rules(epoch, epoch.honest.rules._replace(code_size_limit=50_000))
+
+
+def _with_rules(epoch, rules):
+    epoch.honest = replace(epoch.honest, rules=rules)
+    for shard_id in epoch.blocks:
+        epoch.change(shard_id, rules=rules)
+    return epoch.root()
 
 
 @forgery("recorded too late")
@@ -423,6 +433,4 @@ def an_appointment_by_the_producer_itself(epoch):
     parent, heir = epoch.parent, address_of("heir")
     text = appointment_text(epoch.genesis, parent.number, parent.hash, heir)
     signature = sign_hash(hash_message(text.encode()), key_of("A"))
-    return epoch.with_fields(
-        rules=epoch.honest.rules.appointed(parent.number + 1, heir, signature)
-    )
+    return _with_rules(epoch, epoch.honest.rules.appointed(parent.number + 1, heir, signature))

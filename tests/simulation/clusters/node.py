@@ -3,7 +3,7 @@
 Requests and answers are lost, doubled and delayed like all other messages.
 """
 
-from functools import partial
+from functools import cache, partial
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -29,6 +29,7 @@ def key_of(name):
     return keccak(f"the key of {name}".encode())
 
 
+@cache
 def address_of(name):
     return recipient_of(key_of(name))
 

@@ -31,7 +31,9 @@ class NetworkWorld(World):
     has_lookups = False
 
     def __init__(self, seed, faults=None, traffic=None):
-        self.nodes, self._hashes = {}, {}
+        self.nodes, self._hashes, self._latest = {}, {}, None
+        self._last = None
+        """The block that the others must reach. With a heartbeat, there is always a later one."""
         self._handovers = ["B", "A"] if seed % 2 else []
         """The producers that are still to come."""
         self._pause = Random(f"handovers {seed}")
@@ -50,9 +52,12 @@ class NetworkWorld(World):
 
     @property
     def _head(self):
-        return max(
-            (node.chain.head() for node in self.nodes.values()), key=lambda each: each.number
+        chain = max(
+            (node.chain for node in self.nodes.values()), key=lambda each: each.head_number()
         )
+        if self._latest is None or self._latest.number != chain.head_number():
+            self._latest = chain.head()
+        return self._latest
 
     @property
     def _producer(self):
@@ -81,7 +86,7 @@ class NetworkWorld(World):
                     node.cluster.master.do(
                         lambda it: it.request(self.now_ms, it.role.resume, head)
                     )
-                elif self._handovers and not node.machine.head.upcoming:
+                elif self._handovers and node.machine.head == head:
                     node.cluster.master.do(self._hand_over)
 
     def _hand_over(self, machine):
@@ -99,9 +104,6 @@ class NetworkWorld(World):
             return False
         self._last = self._last or self.checker.roots[-1]
         return all(self._has_reached(cluster, self._last) for cluster in self.others)
-
-    _last = None
-    """The block that the others must reach. With a heartbeat, there is always a later one."""
 
     def _has_reached(self, cluster, block):
         machines = [process.machine for process in cluster.shards.values()]

@@ -1,4 +1,4 @@
-"""eth_*: the chain as a whole. The node has no accounts and signs nothing."""
+"""eth_*: the chain as a whole. The node has no accounts."""
 
 from __future__ import annotations
 
@@ -19,9 +19,16 @@ async def block_number(node: Node) -> str:
     return quantity(node.head().header.number)
 
 
-async def syncing(_node: Node) -> bool:
-    """Always false, because the node only shows committed blocks."""
-    return False
+async def syncing(node: Node) -> bool | dict[str, str]:
+    """How far a follower is that has been behind for a while; otherwise false."""
+    status, head = node.network.status, node.last_seen_head().number
+    if not status.is_syncing:
+        return False
+    return {
+        "startingBlock": quantity(status.starting),
+        "currentBlock": quantity(head),
+        "highestBlock": quantity(max(head, status.highest)),
+    }
 
 
 async def accounts(_node: Node) -> list[str]:

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cluster.commands.auditing.command import main as audit
-from cluster.commands.backups import unpacking, workspace
+from cluster.commands.backups import unpacking
 from cluster.commands.backups.backup import back_up
 from cluster.commands.backups.backup import main as backup
 from cluster.commands.backups.backup_file import write_backup
@@ -23,6 +23,7 @@ from cluster.commands.backups.restore import main as restore
 from cluster.commands.operating.new_cluster import main as new_cluster
 from cluster.commands.operating.repair import main as repair
 from cluster.data_lock import is_in_use
+from cluster.disk import workspace
 from cluster.local.layout import DataDirectory
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.rows import ENTRY

@@ -1,0 +1,1 @@
+"""The commands for a network of clusters: `handover` and `verify`."""

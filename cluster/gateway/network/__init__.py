@@ -1,0 +1,1 @@
+"""A gateway and other clusters: it serves their followers, and as a follower it forwards to its sources."""

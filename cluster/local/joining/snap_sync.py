@@ -1,0 +1,201 @@
+"""`--sync snap`: downloads the databases of a new follower before its processes start.
+
+quarkparsec/network/snapshot.py decides. The databases grow in a folder inside the data directory. While that exists,
+the next start goes on with them, and nothing else uses the directory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack, closing
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from rich.console import Console
+
+from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.shard_folders import shard_folder
+from cluster.disk.workspace import ROOT_FOLDER, leave_room
+from cluster.identity import Identity
+from cluster.local.joining.distribution import distribute
+from cluster.local.joining.progress import SyncProgress
+from cluster.network.client import SourceClient
+from cluster.network.fetching import learn_producers
+from cluster.open_files import allow_open_files
+from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.errors import DiskFull, PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
+from quarkparsec.network.producers import Producers
+from quarkparsec.network.snapshot import RootDownload, ShardDownload
+from quarkparsec.root.store import RootStore, copied_signatures
+from quarkparsec.state.tables import ACCOUNT, STORAGE
+from quarkparsec.types import ShardId
+
+ROUNDS_MAX: Final = 7
+"""How often in a row every source may fail. The pauses between add up to half a minute."""
+
+PIVOTS_MAX: Final = 3
+"""How often the download begins with a newer block, because the sources no longer have the state of the last one."""
+
+SHARDS_AT_ONCE: Final = 4
+
+_STEPS: Final = 1_000
+"""Of one shard, for the bar."""
+
+
+class _Page(msgspec.Struct):
+    rows: bytes
+    next: str
+
+
+def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
+    """Give the processes their databases, and delete `folder`. Raises Unavailable, DiskFull, OSError."""
+    download, complete = folder / "download", folder / "complete"
+    if complete.exists():  # some of it has been handed out
+        shutil.rmtree(complete)
+    for process in (*identity.config.masters, *identity.config.slaves):
+        shutil.rmtree(identity.folder / process.name, ignore_errors=True)
+    allow_open_files()
+    for left in reversed(range(PIVOTS_MAX)):
+        make_folder(download)
+        try:
+            pivot = asyncio.run(_Download(console, identity, download).run())
+            break
+        except PrunedHistory as error:
+            shutil.rmtree(download)
+            if not left:
+                raise Unavailable(
+                    f"the sources drop their states faster than they can be fetched: {error}"
+                ) from error
+            console.print(
+                f"Beginning with a newer block, because {error}", markup=False, highlight=False
+            )
+    rename(download, complete)
+    distribute(complete, identity.folder, identity.genesis, identity.config)
+    sync_tree(identity.folder)
+    rename(folder, identity.folder / "finished-sync")
+    shutil.rmtree(identity.folder / "finished-sync")
+    sync_folder(identity.folder)
+    console.print(f"Verified the state after block {pivot:,}", highlight=False)
+
+
+class _Download:
+    """One attempt, with one pivot."""
+
+    def __init__(self, console: Console, identity: Identity, folder: Path) -> None:
+        self._console, self._folder, self._genesis = console, folder, identity.genesis
+        self._producers: Final = Producers(identity.genesis, identity.config.trusted)
+        self._sources: Final = [SourceClient(url) for url in identity.config.follow or ()]
+
+    async def run(self) -> int:
+        """Returns the pivot."""
+        with ExitStack() as opened:
+            root = opened.enter_context(closing(LevelDBStore(self._folder / ROOT_FOLDER)))
+            try:
+                await self._fetch_root(root)
+                chain = RootStore(root)
+                count = chain.head().shard_count
+                shards = []
+                for shard_id in map(ShardId, range(count)):
+                    store = opened.enter_context(
+                        closing(LevelDBStore(self._folder / shard_folder(shard_id), count))
+                    )
+                    shards.append(ShardDownload(self._genesis, chain, shard_id, store))
+                await self._fetch_shards(chain.head_number(), shards)
+                return chain.head_number()
+            finally:
+                await (
+                    asyncio.get_running_loop().shutdown_default_executor()
+                )  # its threads use the databases
+                for source in self._sources:
+                    await source.close()
+
+    async def _fetch_root(self, store: LevelDBStore) -> None:
+        download = RootDownload(self._genesis, store)
+
+        async def fetch_page(source: SourceClient) -> None:
+            packed = await source.call(bytes, "qp_getLandmarks", *download.place)
+            changes = await learn_producers(source, self._producers)
+            store.write(copied_signatures(each.signature for each in changes), sync=False)
+            download.take(packed, self._producers)
+
+        if download.is_done:
+            self._console.print(
+                f"Going on with the state after block {RootStore(store).head_number():,}",
+                highlight=False,
+            )
+        with closing(SyncProgress(self._console, "fetching root blocks")) as progress:
+            while not download.is_done:
+                await self._from_any(fetch_page)
+                progress.show(*reversed(download.place))
+
+    async def _fetch_shards(self, pivot: int, shards: list[ShardDownload]) -> None:
+        waiting = iter(shards)
+
+        async def fetch_all(progress: SyncProgress) -> None:
+            for shard in waiting:
+                await self._from_any(partial(fetch_shard, shard, progress), shard)
+
+        async def fetch_shard(
+            shard: ShardDownload, progress: SyncProgress, source: SourceClient
+        ) -> None:
+            while not shard.is_done:
+                leave_room(self._folder)
+                page = await source.call(
+                    _Page, "qp_getState", pivot, shard.shard_id, data(shard.start)
+                )
+                await asyncio.to_thread(shard.take, page.rows, parse_data(page.next))
+                progress.show(sum(map(_steps_of, shards)) // len(shards), _STEPS)
+
+        with closing(
+            SyncProgress(self._console, "fetching the state, in thousandths")
+        ) as progress:
+            tasks = [asyncio.create_task(fetch_all(progress)) for _ in range(SHARDS_AT_ONCE)]
+            try:
+                await asyncio.gather(*tasks)
+            finally:
+                for task in tasks:
+                    task.cancel()
+                await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _from_any(
+        self, fetch: Callable[[SourceClient], Awaitable[None]], shard: ShardDownload | None = None
+    ) -> None:
+        """Try the sources in turn. Raises PrunedHistory if none has the pivot any more, and Unavailable."""
+        rounds, furthest = 0, b""
+        while True:
+            errors: list[QuarkparsecError] = []
+            for source in list(self._sources):
+                try:
+                    return await fetch(source)
+                except DiskFull:
+                    raise
+                except QuarkparsecError as error:
+                    errors.append(error)
+                    words = f"{source.name}: {error}"
+                    self._sources.append(self._sources.pop(self._sources.index(source)))
+            if any(isinstance(each, RpcError) and each.code == PRUNED_HISTORY for each in errors):
+                raise PrunedHistory(words)
+            if shard is not None and shard.start > furthest:
+                rounds, furthest = 0, shard.start
+            if (rounds := rounds + 1) > ROUNDS_MAX:
+                raise Unavailable(
+                    f"no source gives the state ({words}); the same command goes on where this has stopped"
+                )
+            await asyncio.sleep(2**rounds / 8)
+
+
+def _steps_of(shard: ShardDownload) -> int:
+    """Addresses are spread evenly. Accounts are taken for one half of the work, and storage for the other."""
+    if shard.is_done:
+        return _STEPS
+    start = shard.start
+    within = int.from_bytes(start[1:3].ljust(2, b"\0"), "big") * _STEPS // 2**17
+    if start.startswith(STORAGE):
+        return _STEPS // 2 + within
+    return within if start[:1] <= ACCOUNT else _STEPS // 2

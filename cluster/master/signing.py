@@ -1,0 +1,152 @@
+"""The leading master's keys: it signs root blocks for followers, and changes the producer for operators."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
+
+from cluster.driver import Driver, now_ms
+from cluster.identity import Identity
+from cluster.master.rule_orders import RuleOrders
+from cluster.network.keys import KEY_FILE, read_keys
+from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.signed import BlockSignature
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.network.snapshot import landmarks_page
+from quarkparsec.network.urls import check_url
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.network.serving import SignedChain
+from quarkparsec.store import Store
+from quarkparsec.types import Epoch, Recipient
+from quarkparsec.wire import network as wire
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.queries import Encoded, Nothing
+
+INLINE_ROOTS_MAX: Final = 4
+"""So many root blocks are read on the event loop, for a follower that keeps up."""
+
+HEAVY_READS_MAX: Final = 16
+"""Reads that wait for the thread. They are for followers that catch up, and take at most a third of the time."""
+
+log = logging.getLogger("network")
+
+
+class Signing:
+    """The answers of one leading master about the network."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        machine: RootMachine,
+        driver: Driver,
+        store: Store,
+        rule_orders: RuleOrders,
+    ) -> None:
+        self._genesis: Final = identity.genesis
+        self._path: Final = identity.folder / KEY_FILE
+        self._machine: Final = machine
+        self._driver: Final = driver
+        self._store: Final = store
+        self._rule_orders: Final = rule_orders
+        self._thread: Final = ThreadPoolExecutor(1, "signing")
+        self._turn: Final = asyncio.Lock()
+        self._waiting = 0
+        self._rested_s = 0.0
+        self._read_at: tuple[int, int] | None = None
+        """The time and the size of the file when it was read last."""
+
+    def look(self) -> None:
+        """Read the keys again if their file has changed."""
+        found = self._path.stat() if self._path.exists() else None
+        before, self._read_at = self._read_at, found and (found.st_mtime_ns, found.st_size)
+        if before != self._read_at:
+            try:
+                self._machine.role.keys = read_keys(self._path)
+            except InvalidInput as error:
+                log.warning("%s; the keys from before still count, so correct the file", error)
+
+    def close(self) -> None:
+        """The store isn't used any more."""
+        self._thread.shutdown(wait=True, cancel_futures=True)
+
+    async def answer(self, query: wire.NetworkQuery) -> Message:
+        """Raises InvalidInput, PrunedHistory, Rejected, Unavailable."""
+        machine, head = self._machine, self._machine.head.number
+        if self._genesis.development:
+            raise Rejected("a development chain can go back, so it can't be followed")
+        match query:
+            case wire.Witness():
+                shown = BlockSignature.decode(query.signature)
+                shown.signer(self._genesis)  # a step must not fail
+                self._request(machine.role.witness, machine.head, shown)
+                return Nothing()
+            case wire.ReadSignedRoots():
+                first, count = Epoch(query.first), min(query.count, head + 1 - query.first)
+                if count < 1:
+                    return wire.SignedRoots([], [], b"")
+                return await self._read(
+                    lambda it: it.roots(first, count),
+                    is_light=(head + 1 - first if machine.role.follows else count)
+                    <= INLINE_ROOTS_MAX,
+                )
+            case wire.ReadSuccessions():
+                return await self._read(
+                    lambda it: wire.Successions(it.successions(Epoch(query.after)))
+                )
+            case wire.ReadLandmarks():
+                pivot = query.pivot or max(head - 1, self._genesis.first_block)
+                if pivot > head:
+                    raise Unavailable(f"there is no block {pivot} yet")
+                return await self._read(lambda it: Encoded(landmarks_page(it, pivot, query.first)))
+
+    async def obey(self, order: wire.NetworkOrder) -> Message:
+        """Raises InvalidInput, Rejected."""
+        self.look()
+        role, head = self._machine.role, self._machine.head
+        match order:
+            case wire.Resume():
+                self._request(role.resume, head)
+                return Nothing()
+            case wire.Appoint():
+                text = role.appointment(head)
+                if order.signature:
+                    self._request(role.appoint, head, order.signature)
+                return Encoded(text.encode())
+            case wire.HandOverTo():
+                check_url(order.url)
+                change = RuleChange(Epoch(order.block), producer=Recipient(order.producer))
+                role.check_hands_over(head, Recipient(order.producer))
+                self._machine.check_change(change)
+                if not order.is_dry_run:
+                    self._request(role.expect_source, order.url)
+                return await self._rule_orders.record(change, is_dry_run=order.is_dry_run)
+
+    def _request(self, act: Callable[..., None], *arguments: object) -> None:
+        self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))
+
+    async def _read(
+        self, read: Callable[[SignedChain], Message], *, is_light: bool = False
+    ) -> Message:
+        """Blocks need the same interpreter, so the thread rests for twice as long as it has worked."""
+        if is_light:
+            return read(SignedChain(self._genesis, self._store, self._machine.role))
+        if self._waiting >= HEAVY_READS_MAX:
+            raise Unavailable("too many followers are catching up, try again in a moment")
+        self._waiting += 1
+        try:
+            async with self._turn:
+                await asyncio.sleep(self._rested_s - time.monotonic())
+                chain = SignedChain(self._genesis, self._store.snapshot(), self._machine.role)
+                began_s = time.monotonic()
+                try:
+                    return await asyncio.get_running_loop().run_in_executor(
+                        self._thread, read, chain
+                    )
+                finally:
+                    self._rested_s = 3 * time.monotonic() - 2 * began_s
+        finally:
+            self._waiting -= 1

@@ -1,0 +1,1 @@
+"""What a cluster needs to deal with other clusters: its keys, a client that trusts nobody, and files of evidence."""

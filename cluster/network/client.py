@@ -1,0 +1,194 @@
+"""A JSON-RPC client for another cluster, over HTTP(S) or a WebSocket. It trusts nothing that comes back.
+
+Every answer has a limit of size and of time, and is decoded straight into the type that is expected. Redirects aren't
+followed, and nothing is inflated. HTTP_PROXY and HTTPS_PROXY count, except for this machine's own addresses.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any, Final, TypeVar
+from urllib.parse import urlsplit
+
+import aiohttp
+import msgspec
+
+from quarkparsec.errors import MALFORMED, Unavailable
+from quarkparsec.jsonrpc.policy import is_loopback
+from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
+from quarkparsec.network.urls import HTTP_SCHEMES, shown_url
+
+ANSWER_BYTES_MAX: Final = 8 * 2**20
+"""Twice the largest answer that a follower asks for."""
+
+ANSWER_TIMEOUT_MS: Final = 10_000
+"""For one answer, beyond the time that the source was asked to wait. That allows 3 Mbit/s."""
+
+WORDS_MAX: Final = 300
+"""Characters of a source's message that are passed on."""
+
+_HEADERS: Final = {"Content-Type": "application/json", "Accept-Encoding": "identity"}
+
+Result = TypeVar("Result")
+Call = tuple[str, Sequence[object]]
+
+
+class _Error(msgspec.Struct):
+    code: int
+    message: str = ""
+
+
+class Reply(msgspec.Struct):
+    """The answer to one call."""
+
+    id: int | None = None
+    result: msgspec.Raw = msgspec.Raw(b"null")
+    error: _Error | None = None
+
+    def value(self, kind: type[Result]) -> Result:
+        """The result. Raises RpcError if the source has refused, and Unavailable for anything but a `kind`."""
+        if self.error is not None:
+            words = printable(self.error.message)
+            if self.error.code == METHOD_NOT_FOUND:
+                words += "; it is no QuarkParsec node, runs an older release, or doesn't serve this namespace"
+            raise RpcError(self.error.code, words)
+        return _decode(bytes(self.result), kind)
+
+
+def printable(words: str) -> str:
+    """A stranger's text as one short line."""
+    return "".join(each if each.isprintable() else " " for each in words[:WORDS_MAX]).strip()
+
+
+class SourceClient:
+    """The connections to one URL. All methods raise Unavailable if there is no proper answer."""
+
+    def __init__(self, url: str) -> None:
+        parts = urlsplit(url)
+        self.name: Final = shown_url(url)
+        self._url: Final = parts._replace(scheme=HTTP_SCHEMES[parts.scheme])
+        self._is_socket: Final = parts.scheme.startswith("ws")
+        self._session: aiohttp.ClientSession | None = None
+        self._socket: aiohttp.ClientWebSocketResponse | None = None
+
+    async def call(
+        self,
+        kind: type[Result],
+        method: str,
+        *params: object,
+        path: str = "",
+        bytes_max: int = ANSWER_BYTES_MAX,
+    ) -> Result:
+        """The result of one call over HTTP. `path` is added to the URL's. Raises RpcError, too."""
+        return _decode(
+            await self._ask(_request(0, (method, params)), 0, path, bytes_max), Reply
+        ).value(kind)
+
+    async def find(self, kind: type[Result], method: str, *params: object) -> Result | None:
+        """The same for a call whose result may be null."""
+        reply = _decode(await self._ask(_request(0, (method, params)), 0), Reply)
+        is_null = reply.error is None and bytes(reply.result) == b"null"
+        return None if is_null else reply.value(kind)
+
+    async def poll(self, kind: type[Result], wait_ms: int, method: str, *params: object) -> Result:
+        """The same for a call that may wait, over the WebSocket if the URL names one. One at a time."""
+        request = _request(0, (method, params))
+        return _decode(
+            await self._ask(request, wait_ms, over_socket=self._is_socket), Reply
+        ).value(kind)
+
+    async def batch(self, calls: Sequence[Call]) -> list[Reply]:
+        """The answers to several calls, in their order. Raises RpcError, too."""
+        body = await self._ask([_request(*each) for each in enumerate(calls)], 0)
+        if body.lstrip()[:1] == b"{":
+            _decode(body, Reply).value(type(None))
+        by_id = {each.id: each for each in _decode(body, list[Reply])}
+        if not all(number in by_id for number in range(len(calls))):
+            raise Unavailable("it left out an answer of a batch")
+        return [by_id[number] for number in range(len(calls))]
+
+    async def close(self) -> None:
+        """Close the connections. The next call makes new ones."""
+        session, self._session, self._socket = self._session, None, None
+        if session is not None:
+            await session.close()
+
+    async def _ask(
+        self,
+        request: object,
+        wait_ms: int,
+        path: str = "",
+        bytes_max: int = ANSWER_BYTES_MAX,
+        *,
+        over_socket: bool = False,
+    ) -> bytes:
+        if self._session is None:
+            is_here = is_loopback(self._url.hostname or "")
+            self._session = aiohttp.ClientSession(
+                auto_decompress=False, trust_env=not is_here, cookie_jar=aiohttp.DummyCookieJar()
+            )
+        body = msgspec.json.encode(request)
+        try:
+            async with asyncio.timeout((wait_ms + ANSWER_TIMEOUT_MS) / 1000):
+                if over_socket:
+                    return await self._exchange(self._session, body)
+                return await self._post(self._session, body, path, bytes_max)
+        except TimeoutError as error:
+            raise Unavailable("it doesn't answer in time") from error
+        except aiohttp.ClientConnectorCertificateError as error:
+            raise Unavailable(f"its certificate is refused: {error.certificate_error}") from error
+        except aiohttp.ClientConnectorError as error:
+            raise Unavailable("it can't be reached") from error
+        except (
+            aiohttp.ClientError,
+            OSError,
+            ValueError,
+        ) as error:  # their words may have the URL's secrets
+            raise Unavailable(f"the connection failed ({type(error).__name__})") from error
+
+    async def _post(
+        self, session: aiohttp.ClientSession, body: bytes, path: str, bytes_max: int
+    ) -> bytes:
+        url = self._url._replace(path=self._url.path.rstrip("/") + path) if path else self._url
+        async with session.post(
+            url.geturl(), data=body, headers=_HEADERS, allow_redirects=False
+        ) as response:
+            answer = bytearray()
+            async for piece in response.content.iter_any():
+                answer += piece
+                if len(answer) > bytes_max:
+                    raise Unavailable(f"its answer has more than {bytes_max:,} bytes")
+            if response.status != 200 and answer[:1] != b"{":
+                words = (
+                    ""
+                    if answer[:1] == b"<"
+                    else printable(answer[:WORDS_MAX].decode(errors="replace"))
+                )
+                raise Unavailable(f"it answers with HTTP status {response.status} {words}".strip())
+            return bytes(answer)
+
+    async def _exchange(self, session: aiohttp.ClientSession, body: bytes) -> bytes:
+        socket, self._socket = (
+            self._socket,
+            None,
+        )  # after an error, an old answer may still arrive on it
+        if socket is None:
+            socket = await session.ws_connect(self._url.geturl(), max_msg_size=ANSWER_BYTES_MAX)
+        await socket.send_str(body.decode())
+        message = await socket.receive()
+        if message.type is not aiohttp.WSMsgType.TEXT:
+            raise Unavailable("its WebSocket was closed, or sent something else than an answer")
+        self._socket = socket
+        return str(message.data).encode()
+
+
+def _request(number: int, call: Call) -> dict[str, Any]:
+    return {"jsonrpc": "2.0", "id": number, "method": call[0], "params": call[1]}
+
+
+def _decode(text: bytes, kind: type[Result]) -> Result:
+    try:
+        return msgspec.json.decode(text, type=kind)
+    except MALFORMED as error:
+        raise Unavailable(f"its answer is malformed: {printable(str(error))}") from error

@@ -1,0 +1,38 @@
+"""The arguments of the methods for other clusters. They are passed on to the master and the slaves, so all are
+short."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.arguments.members import as_object
+from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_count
+from quarkparsec.limits import SHARDS_MAX
+
+SHORT_BYTES_MAX: Final = 128
+"""A signature, a follower's name, or a key of a database."""
+
+
+def parse_number(value: object) -> int:
+    """A number that leaves room for adding to it."""
+    number = parse_count(value)
+    if number >> 62:
+        raise InvalidInput("expected a number below 2^62")
+    return number
+
+
+def parse_short_bytes(value: object) -> bytes:
+    """Bytes in hexadecimal."""
+    found = parse_bytes(value)
+    if len(found) > SHORT_BYTES_MAX:
+        raise InvalidInput(f"expected at most {SHORT_BYTES_MAX} bytes")
+    return found
+
+
+def parse_place(value: object) -> dict[str, int]:
+    """A number for each slave, as `qp_getArrivals` has returned it."""
+    members = as_object(value)
+    if len(members) > SHARDS_MAX:
+        raise InvalidInput(f"expected at most {SHARDS_MAX} members")
+    return {name: parse_number(number) for name, number in members.items()}

@@ -1,0 +1,168 @@
+"""qp_*: what other clusters ask for, to follow the chain or to check it. Bytes are in Base64, which is shorter."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final
+
+from quarkparsec.chain.signed import BlockSignature
+from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.network import parse_number, parse_place, parse_short_bytes
+from quarkparsec.jsonrpc.limits import BATCH_PART_BYTES, SYNC_WAIT_MS_MAX
+from quarkparsec.jsonrpc.method import Client, Cost, Method
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.rpc_error import invalid_params
+from quarkparsec.limits import BATCH_BLOCKS_MAX
+from quarkparsec.network.serving import read_roots, without_bodies
+from quarkparsec.network.snapshot import pack_rows
+from quarkparsec.network.sources import nearest
+from quarkparsec.queries.network import ReadStatePage
+from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.network import ReadLandmarks, ReadSuccessions, Successions, Witness
+from quarkparsec.wire.queries import Encoded
+
+
+async def get_signed_blocks(
+    node: Node,
+    client: Client,
+    first: int,
+    count: int,
+    known: bytes,
+    wait_ms: int,
+    offset: int,
+    name: bytes,
+) -> dict[str, Any]:
+    """Signed blocks with their bodies, from a number on, for a follower. If there is none yet, the answer waits."""
+    if name:
+        node.network.meet(name)
+    head, count = int(node.last_seen_head().number), min(count, BATCH_BLOCKS_MAX)
+    if count and head - first > Cost.BLOCK:
+        client.pay(Cost.TRACE)
+    packed = await _other_block(node, client, BlockSignature.decode(known)) if known else b""
+    is_other = bool(packed)
+    if count and not is_other:
+        wait_ms = min(wait_ms, SYNC_WAIT_MS_MAX) if client.may_wait else 0
+        packed = await node.network.packed_batch(
+            max(1, first), count, client.network_address, wait_ms
+        )
+        head = node.last_seen_head().number if packed else min(head, first - 1)
+    hops = _hops(node)
+    return {
+        "genesisHash": data(node.network.genesis.hash),
+        "head": quantity(max(0, head)),
+        "hops": None if hops is None else quantity(hops),
+        "isOther": is_other,
+        "size": quantity(len(packed)),
+        "batch": _text(packed[offset : offset + BATCH_PART_BYTES]),
+    }
+
+
+async def get_signed_root(node: Node, number: int) -> str | None:
+    """A root block with those after it up to a signature, for a light client; null if none vouches for it yet."""
+    return _text(without_bodies(await read_roots(node.network, max(1, number), 1))) or None
+
+
+async def get_producers(node: Node, after: int) -> list[str]:
+    """Some of the signed root blocks after a number that change the producer or the owner."""
+    found = await node.network.ask_master(ReadSuccessions(after))
+    if not isinstance(found, Successions):
+        raise InvalidInput(f"the master answered with {type(found).__name__}")
+    return [_text(without_bodies(each)) for each in found.blocks]
+
+
+async def get_landmarks(node: Node, pivot: int, first: int) -> Any:
+    """A page of the root blocks that snap sync needs, signed by the producer. With pivot 0, it chooses one."""
+    if node.upstream is not None:
+        return await node.upstream.relay("qp_getLandmarks", pivot, first)
+    found = await node.network.ask_master(ReadLandmarks(pivot, first))
+    if not isinstance(found, Encoded):
+        raise InvalidInput(f"the master answered with {type(found).__name__}")
+    return _text(found.value)
+
+
+async def get_state(node: Node, number: int, shard_id: int, start: bytes) -> dict[str, str]:
+    """A page of a shard's accounts, codes and storage after a block, from a key on, for snap sync."""
+    if number > node.last_seen_head().number:
+        raise Unavailable(f"this node doesn't have block {number} yet")
+    (block,) = await node.root_blocks([Epoch(number)])
+    if shard_id >= block.shard_count:
+        raise invalid_params(f"no such shard: there are {block.shard_count}")
+    rows, rest = await node.request(
+        ReadStatePage(ShardId(shard_id), block.number, block.shard_count, start)
+    )
+    return {
+        "rows": await node.render_view(len(rows), lambda: _text(pack_rows(rows))),
+        "next": data(rest),
+    }
+
+
+async def get_arrivals(node: Node, after: Mapping[str, int]) -> dict[str, Any]:
+    """The transactions that the pools have accepted since the place in the last answer, for a follower's clients."""
+    found = await node.arrivals(after)
+    return {"transactions": [_text(raw) for raw, _ in found.entries], "place": dict(found.place)}
+
+
+async def _other_block(node: Node, client: Client, known: BlockSignature) -> bytes:
+    """This node's own signed block, if the follower has another one of that number. A producer is warned of that."""
+    head = node.last_seen_head().number
+    is_kept = max(1, node.first_kept) <= known.number <= head
+    if is_kept and await node.network.hash_of(known.number) == known.block_hash:
+        return b""
+    if node.upstream is None and (is_kept or known.number > head):
+        client.pay(Cost.EXECUTION)
+        with suppress(InvalidInput):
+            await node.network.ask_master(Witness(known.encode()))
+    return without_bodies(await read_roots(node.network, known.number, 1)) if is_kept else b""
+
+
+def _hops(node: Node) -> int | None:
+    status = node.network.status
+    if not status.follows:
+        return 0
+    return next((each.hops + 1 for each in nearest(status.sources) if each.hops is not None), None)
+
+
+def _text(value: bytes) -> str:
+    return b64encode(value).decode()
+
+
+def _number(name: str, *default: int) -> Argument:
+    return Argument(name, parse_number, *default)
+
+
+METHODS: Final = (
+    Method(
+        "qp_getSignedBlocks",
+        get_signed_blocks,
+        (
+            _number("first block"),
+            _number("count"),
+            Argument("known signature", parse_short_bytes, b""),
+            _number("milliseconds", 0),
+            _number("offset", 0),
+            Argument("follower", parse_short_bytes, b""),
+        ),
+        Cost.BLOCK,
+        sees_client=True,
+    ),
+    Method("qp_getSignedRoot", get_signed_root, (_number("block number"),), Cost.TRACE),
+    Method("qp_getProducers", get_producers, (_number("block number", 0),), Cost.TRACE),
+    Method(
+        "qp_getLandmarks", get_landmarks, (_number("pivot"), _number("first block")), Cost.TRACE
+    ),
+    Method(
+        "qp_getState",
+        get_state,
+        (
+            _number("block number"),
+            _number("shard id"),
+            Argument("first key", parse_short_bytes, b""),
+        ),
+        Cost.TRACE,
+    ),
+    Method("qp_getArrivals", get_arrivals, (Argument("place", parse_place),), Cost.BLOCK),
+)
