@@ -269,8 +269,6 @@ def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
 
 
 def _check_usual(transaction: Transaction) -> None:
-    if not transaction.is_protected:
-        raise Rejected(UNPROTECTED)
     if transaction.type == NATIVE and not is_cluster_chain_id(transaction.chain_id):
         raise Rejected(f"invalid chain id for signer: {transaction.chain_id} is not a cluster's")
     check_permitted(transaction, USUAL_PERMISSIONS)
@@ -282,6 +280,8 @@ def _decode_legacy(raw: bytes, sender: Recipient | None, cluster: int | None) ->
         raise InvalidInput("rlp: a legacy transaction has nine fields")
     nonce, price_item, gas_limit, to, value, data, v, r_item, s_item = fields
     chain_id, parity = _read_v(v)
+    if not chain_id and sender is None and cluster is None:
+        raise Rejected(UNPROTECTED)  # before any other fault of its fields
     r, s = rlp.scalar(r_item), rlp.scalar(s_item)
     check_signature(parity, r, s)
     if sender is None:

@@ -173,9 +173,11 @@ def test_a_legacy_transaction_of_the_yellow_era_is_known() -> None:
     assert (transaction.chain_id, transaction.nonce) == (1, 9)
 
 
-def test_an_unprotected_transaction_is_refused() -> None:
-    signature = KEY.sign_msg_hash(keccak(rlp.encode([7, 1, 21_000, TO_BYTES, 0, b""])))
-    raw = rlp.encode([7, 1, 21_000, TO_BYTES, 0, b"", 27 + signature.v, signature.r, signature.s])
+@pytest.mark.parametrize("value", [0, 2**256 - 1, 2**256])
+def test_an_unprotected_transaction_is_refused_whatever_else_is_wrong(value: int) -> None:
+    fields = [7, 1, 21_000, TO_BYTES, value, b""]
+    signature = KEY.sign_msg_hash(keccak(rlp.encode(fields)))
+    raw = rlp.encode([*fields, 27 + signature.v, signature.r, signature.s])
     with pytest.raises(Rejected, match=r"only replay-protected \(EIP-155\) transactions allowed"):
         decode_transaction(raw)
 
