@@ -130,6 +130,10 @@ HTTP_BODY_TIMEOUT_MS: Final = 10_000
 HTTP_BODY_STEP_BYTES: Final = 2**20
 """So a body of any size must come at 100 KB a second."""
 
+HTTP_READ_BYTES: Final = 2**16
+"""One read from a connection, which then waits for its handler to take that much of a body. Only the handler counts a
+body towards MEMORY_BUDGET_BYTES, and a busy port reads from all its connections before any handler runs."""
+
 HTTP_HALF_CLOSED_MS: Final = 5_000
 """The time for an answer once the client has closed its side of the connection. It may still read, or have left:
 TCP doesn't tell which. This is longer than a call may run, and than a receipt takes."""

@@ -57,6 +57,10 @@ def _format_date(time_s: int) -> bytes:
 class Port(Protocol):
     """What a connection needs from its server."""
 
+    @property
+    def read_buffer(self) -> memoryview:
+        """All connections read into it, and copy from it at once. Its size limits a read."""
+
     def welcome(self, connection: HttpConnection) -> None:
         """A client has connected."""
 
@@ -73,7 +77,7 @@ class Port(Protocol):
         """A new protocol that understands all of HTTP."""
 
 
-class HttpConnection(asyncio.Protocol):
+class HttpConnection(asyncio.BufferedProtocol):
     """The server's end of one connection."""
 
     transport: asyncio.Transport
@@ -149,7 +153,11 @@ class HttpConnection(asyncio.Protocol):
         self._allow(HTTP_SILENCE_TIMEOUT_MS)
         self._port.welcome(self)
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, _sizehint: int, /) -> memoryview:
+        return self._port.read_buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        data = bytes(self._port.read_buffer[:nbytes])
         if self._general is not None:
             if self.on_socket_data is not None:
                 self.on_socket_data(len(data))

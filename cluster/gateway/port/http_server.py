@@ -38,6 +38,7 @@ from cluster.limits import (
     HTTP_DRAIN_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_LINGER_MS,
+    HTTP_READ_BYTES,
     HTTP_RESPONSE_TIMEOUT_MS,
     PLAIN_HEADS_MAX,
     UNCOLLECTED_CONNECTIONS_MAX,
@@ -110,6 +111,7 @@ class HttpServer:
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         """
+        self.read_buffer: Final = memoryview(bytearray(HTTP_READ_BYTES))
         self._answer: Final = answer
         self._at_key: Final = at_key
         self._at_path: Final = at_path or {}
@@ -136,6 +138,8 @@ class HttpServer:
             access_log=None,
             logger=log,
             auto_decompress=False,
+            read_bufsize=HTTP_READ_BYTES
+            // 4,  # aiohttp pauses above twice this: after one full read
             keepalive_timeout=HTTP_KEEPALIVE_MS / 1000,
             lingering_time=HTTP_LINGER_MS / 1000,
         )
@@ -444,11 +448,12 @@ async def _read(request: web.BaseRequest, held: ResponseBytes) -> bytes:
     try:
         async with asyncio.timeout(HTTP_BODY_TIMEOUT_MS / 1000) as deadline:
             async for chunk in request.content.iter_any():
-                body += chunk
-                if len(body) > RPC_BODY_BYTES_MAX:
-                    raise web.HTTPRequestEntityTooLarge(RPC_BODY_BYTES_MAX, len(body))
+                if (size_bytes := len(body) + len(chunk)) > RPC_BODY_BYTES_MAX:
+                    raise web.HTTPRequestEntityTooLarge(RPC_BODY_BYTES_MAX, size_bytes)
                 if not held.add(len(chunk)):
                     raise Unavailable("too many large requests at once, try again in a moment")
+                body += chunk
+                del chunk  # or a copy that nothing counts is kept until the client sends more
                 if steps := len(body) // HTTP_BODY_STEP_BYTES:
                     deadline.reschedule(began_s + (1 + steps) * HTTP_BODY_TIMEOUT_MS / 1000)
     except web.RequestPayloadError as error:
