@@ -134,6 +134,9 @@ HTTP_READ_BYTES: Final = 2**16
 """One read from a connection, which then waits for its handler to take that much of a body. Only the handler counts a
 body towards MEMORY_BUDGET_BYTES, and a busy port reads from all its connections before any handler runs."""
 
+SOCKET_READ_BYTES: Final = 2**18
+"""One read from a WebSocket, as much as asyncio takes by itself. These bytes are counted as they arrive."""
+
 HTTP_HALF_CLOSED_MS: Final = 5_000
 """The time for an answer once the client has closed its side of the connection. It may still read, or have left:
 TCP doesn't tell which. This is longer than a call may run, and than a receipt takes."""
@@ -163,6 +166,9 @@ never read the answer."""
 HTTP_CONNECTIONS_MAX: Final = 2_048
 """Connections to the public port, with WebSockets. They never take more than half of the files that the process may
 open."""
+
+HTTP_BACKLOG_MAX: Final = HTTP_CONNECTIONS_MAX
+"""Connections that wait to be accepted. The system ignores further ones, whose clients try again after a second."""
 
 OPEN_FILES: Final = 16_384
 """What each process asks the system for. The usual 1,024 are too few for that port, or for dozens of databases."""

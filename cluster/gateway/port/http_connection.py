@@ -29,6 +29,7 @@ from cluster.limits import (
     HTTP_KEEPALIVE_MS,
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
+    HTTP_READ_BYTES,
     HTTP_RESPONSE_TIMEOUT_MS,
     HTTP_SILENCE_TIMEOUT_MS,
     PLAIN_HEAD_BYTES_MAX,
@@ -59,7 +60,7 @@ class Port(Protocol):
 
     @property
     def read_buffer(self) -> memoryview:
-        """All connections read into it, and copy from it at once. Its size limits a read."""
+        """All connections read into it, and copy from it at once."""
 
     def welcome(self, connection: HttpConnection) -> None:
         """A client has connected."""
@@ -154,7 +155,8 @@ class HttpConnection(asyncio.BufferedProtocol):
         self._port.welcome(self)
 
     def get_buffer(self, _sizehint: int, /) -> memoryview:
-        return self._port.read_buffer
+        buffer = self._port.read_buffer
+        return buffer[:HTTP_READ_BYTES] if self.on_socket_data is None else buffer
 
     def buffer_updated(self, nbytes: int) -> None:
         data = bytes(self._port.read_buffer[:nbytes])

@@ -32,6 +32,7 @@ from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.port.websocket import Conversation, Inbox, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
+    HTTP_BACKLOG_MAX,
     HTTP_BODY_STEP_BYTES,
     HTTP_BODY_TIMEOUT_MS,
     HTTP_CONNECTIONS_MAX,
@@ -41,6 +42,7 @@ from cluster.limits import (
     HTTP_READ_BYTES,
     HTTP_RESPONSE_TIMEOUT_MS,
     PLAIN_HEADS_MAX,
+    SOCKET_READ_BYTES,
     UNCOLLECTED_CONNECTIONS_MAX,
 )
 from quarkparsec.cache import Cache
@@ -111,7 +113,7 @@ class HttpServer:
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         """
-        self.read_buffer: Final = memoryview(bytearray(HTTP_READ_BYTES))
+        self.read_buffer: Final = memoryview(bytearray(SOCKET_READ_BYTES))
         self._answer: Final = answer
         self._at_key: Final = at_key
         self._at_path: Final = at_path or {}
@@ -150,7 +152,9 @@ class HttpServer:
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
         loop = asyncio.get_running_loop()
         try:
-            self._listener = await loop.create_server(partial(HttpConnection, self), host, port)
+            self._listener = await loop.create_server(
+                partial(HttpConnection, self), host, port, backlog=HTTP_BACKLOG_MAX
+            )
         except OSError as error:
             raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
 
