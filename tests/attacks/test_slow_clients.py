@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import signal
 import socket
 import time
+from collections.abc import Iterator
 
 import pytest
 
@@ -27,6 +30,23 @@ def is_alive(connection: socket.socket) -> bool:
     except OSError:
         return False
     return True
+
+
+def ask(connection: socket.socket) -> None:
+    """Send a request, which must be answered."""
+    connection.sendall(HEAD + b"Content-Length: %d\r\n\r\n" % len(VALID) + VALID)
+    connection.settimeout(PATIENCE_S)
+    connection.recv(1, socket.MSG_PEEK)
+    assert b"0x5143" in read_all(connection)
+
+
+@contextlib.contextmanager
+def paused(pid: int) -> Iterator[None]:
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
 
 
 def test_clients_that_send_too_slowly_are_disconnected_and_others_are_served(
@@ -63,13 +83,16 @@ def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target
 
 def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
     before = target.resident_bytes()["master-0"]
-    body = b" " * 1_000_000
+    request = HEAD + b"Content-Length: 1000001\r\n\r\n" + b" " * 1_000_000
     with connections(target.port, 300, "127.0.0.2") as dripping:
-        for connection in dripping:
-            with contextlib.suppress(ConnectionError):
-                connection.sendall(HEAD + b"Content-Length: 1000001\r\n\r\n" + body)
-        assert target.resident_bytes()["master-0"] - before < 160 * 2**20
-        assert target.request("eth_chainId")["result"] == "0x5143"
+        ask(dripping.pop())  # so all have been accepted
+        with paused(target.pids()["master-0"]):  # the worst case: it finds all bodies at once
+            for connection in dripping:
+                connection.setblocking(False)
+                connection.send(request)
+        for _ in range(40):  # each takes a turn of the event loop, which reads from all the others
+            assert target.request("eth_chainId")["result"] == "0x5143"
+            assert target.resident_bytes()["master-0"] - before < 160 * 2**20
 
 
 def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target) -> None:
@@ -80,11 +103,10 @@ def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target)
 
 
 def test_idle_connections_give_way_to_new_ones_and_active_ones_stay(target: Target) -> None:
-    request = HEAD + b"Content-Length: %d\r\n\r\n" % len(VALID) + VALID
     with connections(target.port, 1) as (wallet,):
+        ask(wallet)  # until its first request, a connection has only a few seconds
         for _ in range(3):
-            with connections(target.port, HTTP_CONNECTIONS_MAX, "127.0.0.2"):
-                wallet.sendall(request)
-                wallet.settimeout(PATIENCE_S)
-                wallet.recv(1, socket.MSG_PEEK)  # the server first has to accept all the others
-                assert b"0x5143" in read_all(wallet)
+            with connections(target.port, HTTP_CONNECTIONS_MAX, "127.0.0.2") as idle:
+                ask(idle[-1])  # so all have been accepted
+                assert idle[0].recv(1) == b""
+                ask(wallet)
