@@ -13,8 +13,8 @@ from tests.processes.running_cluster import RunningCluster
 
 @pytest.fixture(scope="package")
 def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
-    """A new cluster that has already executed a payment. It limits its clients as if they were on other machines."""
-    flags = ("--client-budget", str(RPC_BUDGET_PER_SECOND))
+    """A new cluster that has already executed a payment. It treats its clients as a public chain does."""
+    flags = ("--client-budget", str(RPC_BUDGET_PER_SECOND), "--rpc.allow-unprotected-txs=false")
     with RunningCluster(tmp_path_factory.mktemp("attacked") / "data", *flags) as cluster:
         target = Target(cluster)
         target.transfer()
