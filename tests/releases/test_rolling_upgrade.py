@@ -45,11 +45,11 @@ CHANGE = {"gasLimit": hex(20_000_000)}
 PREPARE = """
 import sys
 from pathlib import Path
-from cluster.genesis_file import DEVNET
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.layout import DEVNET, DataDirectory, Options
 port = int(sys.argv[2])
 DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
 """
+"""This runs in the old release, so it has the names of that release."""
 LAUNCH = "from cluster.local.launcher import main; main()"
 """The release's scripts would install its packages."""
 
