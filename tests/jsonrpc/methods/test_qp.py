@@ -177,6 +177,9 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "gasLimit": hex(30_000_000),
         "transactionGasLimit": hex(2**24),
         "coinbase": "0x" + "00" * 20,
+        "codeSizeLimit": hex(24_576),
+        "senders": [],
+        "deployers": [],
         "upcoming": [],
     }
     assert door.request("qp_getRules", "0x2") == old
