@@ -24,6 +24,7 @@ from cluster.commands.operating.new_cluster import main as new_cluster
 from cluster.commands.operating.repair import main as repair
 from cluster.data_lock import is_in_use
 from cluster.local.layout import DataDirectory
+from quarkparsec.audit.auditor import Auditor
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.rows import ENTRY
 from quarkparsec.state.tables import ACCOUNT
@@ -248,7 +249,7 @@ def test_a_killed_restore_does_not_start_and_can_be_repeated(
 ) -> None:
     data, left = tmp_path / "data", tmp_path / "left"
     with monkeypatch.context() as patch:
-        patch.setattr(unpacking, "_audit", lambda *_: shutil.copytree(data, left))
+        patch.setattr(Auditor, "check_stored", lambda *_, **__: shutil.copytree(data, left))
         run(restore, taken.path, "--data-dir", data)
     with pytest.raises(Unavailable, match="has not finished"):
         DataDirectory(left).prepare(ORDINARY)
@@ -277,7 +278,7 @@ def test_a_forgery_with_a_right_checksum_is_refused(
 ) -> None:
     said, genesis, databases = read(taken.path)
     FORGERIES[name](databases)
-    write_backup(tmp_path / "forged", said, genesis, databases)
+    write_backup(tmp_path / "forged", said, [genesis], databases)
     run(restore, tmp_path / "forged", "--data-dir", tmp_path / "data", status=1)
     assert list(tmp_path.iterdir()) == [tmp_path / "forged"]
 
@@ -287,5 +288,5 @@ def test_an_old_backup_is_verified_against_the_hash_that_it_names(
 ) -> None:
     said, genesis, databases = read(taken.path)
     assert said.block_hash in run(backup, "--verify", taken.path)
-    write_backup(tmp_path / "forged", replace(said, block_hash="0x00"), genesis, databases)
+    write_backup(tmp_path / "forged", replace(said, block_hash="0x00"), [genesis], databases)
     assert "description" in run(backup, "--verify", tmp_path / "forged", status=1)

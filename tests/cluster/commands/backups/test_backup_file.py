@@ -76,9 +76,9 @@ def test_a_right_checksum_does_not_excuse_malformed_contents(path: Path) -> None
     lines = b"".join(path.read_bytes().splitlines(keepends=True)[:2])
     for content, words in (
         (lines.replace(b'"shards":1', b'"shards":99999'), "description is malformed"),
-        (lines + piece(bytes(FRAME_BYTES_MAX + 1)), "too large"),
+        (lines + piece(bytes(FRAME_BYTES_MAX + 1)) + END * 3, "too large, or incomplete"),
         (lines + b"\xff" * 4, "too large"),
-        (lines + b"\0\0\0\2no", "piece is malformed"),
+        (lines + b"\0\0\0\2no" + END * 3, "piece is malformed"),
         (lines + END + piece(b"../../etc/passwd"), "rows are malformed"),
         (lines + END * 2, "missing"),
         (lines + END * 4, "follows the last shard"),
