@@ -61,6 +61,21 @@ def succeeds(cluster, script, *arguments):
     return " ".join(said.split())
 
 
+def check_pruned(rpc, contract, number, first):
+    """Nothing is told of the old block `number`, or of the one before the `first` that is kept."""
+    for method, *arguments in (
+        ("eth_getBlockByNumber", number, True),
+        ("eth_getBlockReceipts", hex(first - 1)),
+        ("eth_getLogs", {"fromBlock": "earliest"}),
+        ("eth_getBalance", contract, number),
+        ("debug_traceBlockByNumber", number),
+        ("eth_feeHistory", "0x1", number, []),
+    ):
+        with pytest.raises(Refused, match="pruned history unavailable") as refusal:
+            rpc.request(method, *arguments)
+        assert refusal.value.code == 4444
+
+
 def test_a_pruned_chain_answers_audits_backs_up_and_repairs(tmp_path):
     with RunningCluster(tmp_path / "data", *with_heartbeat(tmp_path, 0)) as cluster:
         rpc, operator = JsonRpc(cluster.url), Operator(cluster)
@@ -74,17 +89,7 @@ def test_a_pruned_chain_answers_audits_backs_up_and_repairs(tmp_path):
         call(cluster, contract, 45)
         first, head = first_kept(cluster), int(rpc.request("eth_blockNumber"), 16)
         assert first == head - 39
-        for method, *arguments in (
-            ("eth_getBlockByNumber", number, True),
-            ("eth_getBlockReceipts", hex(first - 1)),
-            ("eth_getLogs", {"fromBlock": "earliest"}),
-            ("eth_getBalance", contract, number),
-            ("debug_traceBlockByNumber", number),
-            ("eth_feeHistory", "0x1", number, []),
-        ):
-            with pytest.raises(Refused, match="pruned history unavailable") as refusal:
-                rpc.request(method, *arguments)
-            assert refusal.value.code == 4444
+        check_pruned(rpc, contract, number, first)
         assert rpc.request("eth_getTransactionReceipt", old["transactionHash"].to_0x_hex()) is None
         assert (
             rpc.request("eth_getStorageAt", f"0x{HISTORY_ADDRESS.hex()}", number)

@@ -43,6 +43,28 @@ def change_rules(cluster, *flags):
     return said
 
 
+def deploy_as_permitted(w3):
+    """The operator may deploy, the pupil only send, the stranger neither. Returns a counter and a large contract."""
+    with pytest.raises(Web3Exception, match="sender not authorized"):
+        send(w3, STRANGER, to=PUPIL.address, **FREE)
+    with pytest.raises(Web3Exception, match="deployer not authorized"):
+        send(w3, PUPIL, data=deploying(COUNTER), **FREE)
+    salted = bytes(32) + deploying(COUNTER)
+    counter = spelled(create2_address(unspelled(PROXY), 0, deploying(COUNTER)))
+    with pytest.raises(Web3Exception, match="deployer not authorized"):
+        send(w3, PUPIL, to=PROXY, data=salted, **FREE)
+    assert send(w3, PUPIL, to=PROXY, data=salted, gas=500_000, **FREE)["status"] == 0
+    assert send(w3, OPERATOR, to=PROXY, data=salted, **FREE)["status"] == 1
+    large = send(w3, OPERATOR, data=assemble("90000 0 RETURN").ljust(99_000, b"\0"), **FREE)
+    assert len(w3.eth.get_code(large["contractAddress"])) == 90_000
+    assert send(w3, PUPIL, to=large["contractAddress"], **FREE)["status"] == 1
+
+    delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": 0})
+    send(w3, PUPIL, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE)
+    assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 1
+    return counter, large["contractAddress"]
+
+
 def test_a_besu_network_becomes_a_permissioned_chain_and_leaves_again(tmp_path):
     (tmp_path / "besu.json").write_text(
         json.dumps(BESU | {"config": BESU["config"] | {"pragueTime": 0}})
@@ -57,23 +79,7 @@ def test_a_besu_network_becomes_a_permissioned_chain_and_leaves_again(tmp_path):
     with RunningCluster(tmp_path / "data", "--genesis", genesis) as cluster:
         w3, operator = cluster.web3(), Operator(cluster)
         assert int(cluster.rpc("eth_call", {"to": ANSWERS}, "latest"), 16) == 42
-        with pytest.raises(Web3Exception, match="sender not authorized"):
-            send(w3, STRANGER, to=PUPIL.address, **FREE)
-        with pytest.raises(Web3Exception, match="deployer not authorized"):
-            send(w3, PUPIL, data=deploying(COUNTER), **FREE)
-        salted = bytes(32) + deploying(COUNTER)
-        counter = spelled(create2_address(unspelled(PROXY), 0, deploying(COUNTER)))
-        with pytest.raises(Web3Exception, match="deployer not authorized"):
-            send(w3, PUPIL, to=PROXY, data=salted, **FREE)
-        assert send(w3, PUPIL, to=PROXY, data=salted, gas=500_000, **FREE)["status"] == 0
-        assert send(w3, OPERATOR, to=PROXY, data=salted, **FREE)["status"] == 1
-        large = send(w3, OPERATOR, data=assemble("90000 0 RETURN").ljust(99_000, b"\0"), **FREE)
-        assert len(w3.eth.get_code(large["contractAddress"])) == 90_000
-        assert send(w3, PUPIL, to=large["contractAddress"], **FREE)["status"] == 1
-
-        delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": 0})
-        send(w3, PUPIL, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE)
-        assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 1
+        counter, large = deploy_as_permitted(w3)
 
         said = change_rules(
             cluster,
@@ -105,7 +111,7 @@ def test_a_besu_network_becomes_a_permissioned_chain_and_leaves_again(tmp_path):
             USER,
             ANSWERS,
             counter,
-            large["contractAddress"],
+            large,
             PROXY,
         ]
         before = state(cluster, addresses)
