@@ -32,14 +32,17 @@ from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.port.websocket import Conversation, Inbox, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
+    HTTP_BACKLOG_MAX,
     HTTP_BODY_STEP_BYTES,
     HTTP_BODY_TIMEOUT_MS,
     HTTP_CONNECTIONS_MAX,
     HTTP_DRAIN_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_LINGER_MS,
+    HTTP_READ_BYTES,
     HTTP_RESPONSE_TIMEOUT_MS,
     PLAIN_HEADS_MAX,
+    SOCKET_READ_BYTES,
     UNCOLLECTED_CONNECTIONS_MAX,
 )
 from quarkparsec.cache import Cache
@@ -110,6 +113,7 @@ class HttpServer:
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         """
+        self.read_buffer: Final = memoryview(bytearray(SOCKET_READ_BYTES))
         self._answer: Final = answer
         self._at_key: Final = at_key
         self._at_path: Final = at_path or {}
@@ -136,6 +140,8 @@ class HttpServer:
             access_log=None,
             logger=log,
             auto_decompress=False,
+            read_bufsize=HTTP_READ_BYTES
+            // 4,  # aiohttp pauses above twice this: after one full read
             keepalive_timeout=HTTP_KEEPALIVE_MS / 1000,
             lingering_time=HTTP_LINGER_MS / 1000,
         )
@@ -146,7 +152,9 @@ class HttpServer:
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
         loop = asyncio.get_running_loop()
         try:
-            self._listener = await loop.create_server(partial(HttpConnection, self), host, port)
+            self._listener = await loop.create_server(
+                partial(HttpConnection, self), host, port, backlog=HTTP_BACKLOG_MAX
+            )
         except OSError as error:
             raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
 
@@ -444,11 +452,12 @@ async def _read(request: web.BaseRequest, held: ResponseBytes) -> bytes:
     try:
         async with asyncio.timeout(HTTP_BODY_TIMEOUT_MS / 1000) as deadline:
             async for chunk in request.content.iter_any():
-                body += chunk
-                if len(body) > RPC_BODY_BYTES_MAX:
-                    raise web.HTTPRequestEntityTooLarge(RPC_BODY_BYTES_MAX, len(body))
+                if (size_bytes := len(body) + len(chunk)) > RPC_BODY_BYTES_MAX:
+                    raise web.HTTPRequestEntityTooLarge(RPC_BODY_BYTES_MAX, size_bytes)
                 if not held.add(len(chunk)):
                     raise Unavailable("too many large requests at once, try again in a moment")
+                body += chunk
+                del chunk  # or a copy that nothing counts is kept until the client sends more
                 if steps := len(body) // HTTP_BODY_STEP_BYTES:
                     deadline.reschedule(began_s + (1 + steps) * HTTP_BODY_TIMEOUT_MS / 1000)
     except web.RequestPayloadError as error:
