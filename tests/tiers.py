@@ -27,6 +27,7 @@ SLOW = (
     "tests/cluster/test_lifeline.py",
     "tests/conformance",
     "tests/faults",
+    "tests/followers",
     "tests/hosts",
     "tests/platforms",
     "tests/processes",

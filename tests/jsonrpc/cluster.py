@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import orjson
@@ -75,6 +76,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
+from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
@@ -132,6 +134,7 @@ class MemoryCluster:
         ]
         self.roots = [root_block(None, summaries, (), EMPTY_BLOOM)]
         self.filter_positions = FilterPositions()
+        self.network = SimpleNamespace(status=NetworkStatus())
         self.blocks: dict[BlockId, ShardBlock] = {}
         self.block_receipts: dict[BlockId, list[Receipt]] = {}
         self.mined: dict[Hash32, MinedTransaction] = {}
@@ -256,7 +259,7 @@ class MemoryCluster:
             raise self.fault
         return self.roots[-1]
 
-    read_cache = None
+    read_cache = upstream = None
 
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
