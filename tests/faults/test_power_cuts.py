@@ -10,9 +10,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import os
 import random
-import signal
 import sys
 import threading
 import time
@@ -130,22 +128,13 @@ class Outages:
         for account in ACCOUNTS[8:]:  # on an even and an odd shard
             pay(rpc, account, account.address, 1)
 
-    def kill(self) -> None:
-        """kill -9 every process. The files with their ids may be unreadable."""
-        if self.cluster.is_launched:
-            os.kill(self.cluster.launcher_pid, signal.SIGSTOP)
-            for pid in _descendants(self.cluster.launcher_pid):
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
-            self.cluster.kill_launcher()
-
     def _cut(self) -> None:
         if self._chance.random() < 0.5:
             self._disk.commit_journal()
         count = len(self._received)
         self._disk.cut_power()
         self.acknowledged.extend(self._received[:count])
-        self.kill()
+        self.cluster.kill_descendants()
 
     @contextlib.contextmanager
     def _load(self) -> Iterator[None]:
@@ -240,14 +229,6 @@ def _answers(rpc: JsonRpc, queries: list[Any]) -> list[list[Any]]:
         raise
 
 
-def _descendants(pid: int) -> list[int]:
-    children: list[int] = []
-    with contextlib.suppress(OSError):  # it has ended
-        for path in Path(f"/proc/{pid}/task").glob("*/children"):
-            children += map(int, path.read_text().split())
-    return [each for child in children for each in (child, *_descendants(child))]
-
-
 @pytest.mark.parametrize("first_cut", range(0, CUTS, len(MOMENTS)))
 def test_no_power_cut_loses_a_receipt_or_stops_the_chain(tmp_path: Path, first_cut: int) -> None:
     replicas = 3 if first_cut // len(MOMENTS) % REPLICATED_ONE_IN == 1 else 1
@@ -262,7 +243,7 @@ def test_no_power_cut_loses_a_receipt_or_stops_the_chain(tmp_path: Path, first_c
                 outages.check()
             outages.cluster.stop()
         finally:
-            outages.kill()
+            outages.cluster.kill_descendants()
         check_books(outages.cluster.data_dir, whole=True)
     count = len(outages.acknowledged)
     sys.stdout.write(f"\n{len(moments)} cuts, {replicas} replicas: {count} receipts, none lost\n")

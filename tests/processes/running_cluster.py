@@ -111,6 +111,15 @@ class RunningCluster:
         for name in self.names():
             self.kill(name)
 
+    def kill_descendants(self) -> None:
+        """The same without the files that have the processes' ids, which a power cut makes unreadable."""
+        if self.is_launched:
+            os.kill(self.launcher_pid, signal.SIGSTOP)
+            for pid in _descendants(self.launcher_pid):
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+            self.kill_launcher()
+
     def names(self) -> list[str]:
         """The names of the cluster's processes."""
         return sorted(path.stem for path in (self.data_dir / "run").glob("*.pid"))
@@ -149,6 +158,14 @@ class RunningCluster:
         except Exception:  # noqa: BLE001 - requests raises many errors while the port is closed
             return False
         return all(slave["connected"] for slave in view["slaves"])
+
+
+def _descendants(pid: int) -> list[int]:
+    children: list[int] = []
+    with contextlib.suppress(OSError):  # it has ended
+        for path in Path(f"/proc/{pid}/task").glob("*/children"):
+            children += map(int, path.read_text().split())
+    return [each for child in children for each in (child, *_descendants(child))]
 
 
 def _free_port() -> int:
