@@ -8,6 +8,7 @@ import signal
 import socket
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -38,6 +39,12 @@ def ask(connection: socket.socket) -> None:
     connection.settimeout(PATIENCE_S)
     connection.recv(1, socket.MSG_PEEK)
     assert b"0x5143" in read_all(connection)
+
+
+def peak_bytes(pid: int) -> int:
+    """The most resident memory that a process has had."""
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(status.partition("VmHWM:")[2].split()[0]) * 1024
 
 
 @contextlib.contextmanager
@@ -82,17 +89,19 @@ def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target
 
 
 def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
-    before = target.resident_bytes()["master-0"]
+    master = target.pids()["master-0"]
+    Path(f"/proc/{master}/clear_refs").write_text("5")  # forgets the peak of earlier attacks
+    before = peak_bytes(master)
     request = HEAD + b"Content-Length: 1000001\r\n\r\n" + b" " * 1_000_000
     with connections(target.port, 300, "127.0.0.2") as dripping:
         ask(dripping.pop())  # so all have been accepted
-        with paused(target.pids()["master-0"]):  # the worst case: it finds all bodies at once
+        with paused(master):  # the worst case: it finds all bodies at once
             for connection in dripping:
                 connection.setblocking(False)
                 connection.send(request)
         for _ in range(40):  # each takes a turn of the event loop, which reads from all the others
             assert target.request("eth_chainId")["result"] == "0x5143"
-            assert target.resident_bytes()["master-0"] - before < 160 * 2**20
+    assert peak_bytes(master) - before < 160 * 2**20
 
 
 def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target) -> None:
