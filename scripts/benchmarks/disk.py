@@ -59,7 +59,7 @@ def _sizes(results: Results, given: dict[str, Any]) -> None:
 
 
 def _pruning(results: Results, given: dict[str, Any]) -> None:
-    """The size of the folders as they are, under a steady load of payments among the same accounts."""
+    """The size of the folders as they are, under a steady load. Each step pays among new accounts."""
     window, curves = given["keep_blocks"], {}
     for name, flags in (
         ("all blocks", ()),
