@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.types import Hash32
 
 _PROGRESS: Final = frozenset(
-    {"epoch", "supply", "feesPending", "sweptPercent", "processes", "replicas"}
+    {"epoch", "supply", "feesPending", "sweptPercent", "processes", "replicas", "lag", "block"}
 )
 """Members of qp_getCluster's answer that change all the time."""
 
@@ -55,9 +55,11 @@ async def course_report(node: Node, transaction_hash: Hash32) -> Report:
 
 
 async def cluster_report(node: Node) -> Report:
-    """The shards and slaves, without what changes all the time."""
+    """The shards, slaves and sources, without what changes all the time."""
     view = _without_progress(await get_cluster(node))
     view["shards"] = [_without_progress(shard) for shard in view["shards"]]
+    network = view["network"] = _without_progress(view["network"])
+    network["sources"] = [_without_progress(source) for source in network["sources"]]
     return Report(orjson.dumps(view))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import orjson
+import pytest
 
 from quarkparsec.jsonrpc.pubsub.reports import (
     cluster_report,
@@ -12,6 +13,7 @@ from quarkparsec.jsonrpc.pubsub.reports import (
     head_report,
 )
 from quarkparsec.types import Hash32
+from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
 
 
@@ -44,3 +46,24 @@ def test_a_new_block_is_no_notifications_about_the_cluster(cluster: MemoryCluste
     cluster.seal({0: [Did(sign(nonce=6))]})
     assert asyncio.run(cluster_report(cluster)) == before
     assert orjson.loads(before.encoded)["shards"][1]["slave"] == "slave-1"
+
+
+def test_a_follower_reports_trouble_but_not_its_progress(
+    cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    view = cluster.cluster_view()
+
+    def report(highest: int, trouble: str = "") -> bytes:
+        source = SourceStatus("https://rpc.example", highest, 0, trouble, is_current=True)
+        status = NetworkStatus(follows=True, sources=(source,), highest=highest)
+        monkeypatch.setattr(cluster, "cluster_view", lambda: view._replace(network=status))
+        return asyncio.run(cluster_report(cluster)).encoded
+
+    before = report(100)
+    cluster.seal({0: [Did(sign(nonce=6))]})
+    assert report(100) == report(200) == before
+    network = orjson.loads(report(200, "it is away"))["network"]
+    assert network["role"] == "follower"
+    assert network["sources"] == [
+        {"url": "https://rpc.example", "current": True, "trouble": "it is away"}
+    ]
