@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import re
+import threading
 from collections.abc import Iterator
 from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import orjson
 import pytest
 
+from cluster.network.evidence_files import EVIDENCE_FOLDER
 from tests.clients import test_browser
 from tests.clients.test_browser import CHROMIUM
 from tests.clients.toolbox import KEYS, Toolbox
@@ -18,6 +21,8 @@ from tests.processes.running_cluster import RunningCluster
 
 pytestmark = test_browser.pytestmark
 
+MARKUP = f"<img src=x>{'w' * 80}"
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
@@ -25,6 +30,27 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
     folder = tmp_path_factory.mktemp("page")
     with RunningCluster(folder / "data", "--http.corsdomain", "") as running:
         yield running
+
+
+class MarkupSource(BaseHTTPRequestHandler):
+    """Answers every request with an error that looks like HTML."""
+
+    def do_POST(self) -> None:
+        request = orjson.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        error = {"code": -32000, "message": MARKUP}
+        body = orjson.dumps({"jsonrpc": "2.0", "id": request["id"], "error": error})
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+@pytest.fixture
+def markup_source() -> Iterator[str]:
+    with ThreadingHTTPServer(("127.0.0.1", 0), MarkupSource) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/secret"
+        server.shutdown()
 
 
 def printed_link(cluster: RunningCluster) -> str:
@@ -92,6 +118,24 @@ def test_the_page_says_what_is_pruned(tmp_path: Path, toolbox: Toolbox) -> None:
     with RunningCluster(tmp_path / "data", "--keep-blocks", "32") as cluster:
         toolbox.run(cluster, "live_page_pruned", KEYS[0], CHROMIUM=str(CHROMIUM))
         assert "the last 32 blocks; earlier" in (tmp_path / "launcher.log").read_text()
+
+
+def test_the_page_shows_the_network(tmp_path: Path, toolbox: Toolbox, markup_source: str) -> None:
+    (tmp_path / "follower").mkdir()
+    with RunningCluster(tmp_path / "data", "--slaves", "1") as producer:
+        flags = "--slaves", "1", "--follow", producer.url, "--follow", markup_source
+        with RunningCluster(tmp_path / "follower" / "data", *flags) as follower:
+            toolbox.run(
+                producer,
+                "live_page_network",
+                KEYS[0],
+                CHROMIUM=str(CHROMIUM),
+                FOLLOWER_URL=follower.url,
+                FOLLOWER_DIR=str(follower.data_dir),
+                FOLLOWER_PID=str(follower.launcher_pid),
+                EVIDENCE_DIR=str(follower.data_dir / EVIDENCE_FOLDER),
+                MARKUP=MARKUP,
+            )
 
 
 def test_a_flag_turns_the_page_off(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ import * as figures from "./live/figures.js";
 import * as stage from "./live/stage.js";
 import { call, stayConnected, subscribe } from "./node.js";
 
-const CLUSTER_POLL_MS = 2_000; // the subscription leaves out masters, gateways, and what replicas do
+const CLUSTER_POLL_MS = 2_000; // the subscription leaves out masters, gateways, what replicas do, and the lag
 
 const parts = [stage, feed, figures];
 let isOnline = false;

@@ -4,6 +4,7 @@
 
 import { element, fill, find, write } from "../dom.js";
 import { counted, listed, sentence, timeOfDay } from "../words.js";
+import { networkVerdict, roleWords, showNetwork } from "./network.js";
 
 const REMEMBERED_MS = 20_000;
 const USUAL_LAG_MAX = 100; // replicas report once a second, and a chain makes up to 50 blocks meanwhile
@@ -24,6 +25,7 @@ export function showCluster(cluster) {
   for (const [name, seenMs] of absences) if (Date.now() - seenMs > REMEMBERED_MS) absences.delete(name);
   document.body.classList.toggle("offline", false);
   say(...verdict(cluster, away));
+  showNetwork(cluster.network);
 
   const replicas = Number(cluster.replicaCount);
   const legend = replicas > 1 ? `${replicas} replicas of each shard; the filled one leads` : "the shards of each slave";
@@ -46,12 +48,15 @@ function verdict(cluster, away) {
   const who = away.length ? `${listed(away)} ${are(away)} away. ` : "";
   if (cluster.trouble) return ["bad", who + sentence(cluster.trouble)];
   if (waiting.length) return ["bad", who ? `${who}${named(waiting)} ${are(waiting)} waiting.` : troubles(cluster)[0]];
+  const ofNetwork = networkVerdict(cluster.network);
+  if (ofNetwork) return [ofNetwork[0], who + ofNetwork[1]];
   if (who) return ["warn", `${who}All shards go on.`];
   const back = [...absences.keys()];
   if (back.length) return ["warn", `${listed(back)} ${are(back)} back. All shards are working.`];
   const swept = Number(cluster.sweptPercent);
   const sweep = swept < 100 ? `, and ${swept} % swept after the split` : "";
-  return ["good", `${counted(cluster.shards.length, "shard")} on ${counted(cluster.slaves.length, "slave")}, all working${sweep}`];
+  const size = `${counted(cluster.shards.length, "shard")} on ${counted(cluster.slaves.length, "slave")}`;
+  return ["good", `${roleWords(cluster.network)}${size}, all working${sweep}`];
 }
 
 function are(some) {
