@@ -88,7 +88,8 @@ async def serve(
         identity, router, takes_unprotected=_takes_unprotected(identity, config)
     ) as node:
         publisher = Publisher(node)
-        public = _public_server(identity, config, node, publisher, meter, Scrapes(router, meter))
+        scrapes = Scrapes(router, meter, node.network)
+        public = _public_server(identity, config, node, publisher, meter, scrapes)
         admin = _admin_server(identity, config, node)
         try:
             if has_public:

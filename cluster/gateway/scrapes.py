@@ -17,6 +17,7 @@ from functools import partial
 from typing import Final
 
 from cluster.driver import now_ms
+from cluster.gateway.network.serving import BatchServer
 from cluster.gateway.router import Router
 from cluster.limits import SCRAPE_WAIT_MS
 from cluster.metrics.catalogue import Metric
@@ -26,6 +27,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.service import check_budget
 from quarkparsec.wire.member_status import Measurement, Measurements, MemberStatus
+from quarkparsec.wire.network import NetworkStatus
 
 SCRAPE_KEPT_MS: Final = 1_000
 """Scrapes get the same answer for this long, so no number of them is a load for the cluster."""
@@ -34,10 +36,11 @@ SCRAPE_KEPT_MS: Final = 1_000
 class Scrapes:
     """Answers the scrapes of one gateway."""
 
-    def __init__(self, router: Router, meter: GatewayMeter) -> None:
+    def __init__(self, router: Router, meter: GatewayMeter, batches: BatchServer) -> None:
         self._root: Final = router.root
         self._slaves: Final = router.slaves
         self._meter: Final = meter
+        self._batches: Final = batches
         self._survey: asyncio.Task[bytes] | None = None
         self._kept_until_ms = 0
 
@@ -75,7 +78,7 @@ class Scrapes:
         return [
             *self._of_processes(is_up, is_led=of_master is not None),
             *self._of_chain(is_up),
-            *self._of_network(),
+            *self._of_network(is_led=of_master is not None),
             *(each for some in (of_master, *of_slaves) for each in some or ()),
             *self._meter.measure(),
         ]
@@ -100,22 +103,21 @@ class Scrapes:
                 takes_part = is_up.get(group.leader, False) and shard_id not in away
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
 
-    def _of_network(self) -> Iterator[Measurement]:
-        status = self._root.network
-        yield Metric.FOLLOWING.at(status.follows)
-        if status.follows or status.candidate or status.trouble:
-            yield Metric.NETWORK_UP.at(not status.trouble)
-        if status.follows:
-            yield Metric.FOLLOWER_SYNCING.at(status.is_syncing)
-            yield Metric.PRODUCER_LIED.at(status.has_evidence)
-            yield from (
-                Metric.SOURCE_UP.at(not each.trouble, number)
-                for number, each in enumerate(status.sources)
-            )
+    def _of_network(self, *, is_led: bool) -> Iterator[Measurement]:
+        yield Metric.FOLLOWERS.at(self._batches.follower_count, self._meter.name)
+        if is_led:
             with contextlib.suppress(Unavailable):
-                yield Metric.FOLLOWER_LAG_BLOCKS.at(
-                    max(0, status.highest - self._root.head().number)
-                )
+                yield from measure_network(self._root.network, self._root.head().number)
+
+
+def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
+    """A cluster's place in the network. What concerns only followers is 0 on a producer."""
+    yield Metric.FOLLOWING.at(status.follows)
+    yield Metric.NETWORK_TROUBLE.at(bool(status.trouble))
+    yield Metric.FOLLOWER_LAG_BLOCKS.at(max(0, status.highest - head))
+    yield Metric.FOLLOWER_SYNCING.at(status.is_syncing)
+    yield Metric.SOURCES_USABLE.at(sum(not each.trouble for each in status.sources))
+    yield Metric.PRODUCER_LIED.at(status.has_evidence)
 
 
 def _of_member_status(

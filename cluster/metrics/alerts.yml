@@ -22,16 +22,66 @@ groups:
             `quarkparsec status` says why. Start the masters and the members of etcd that are away, or make room on
             the master's disk.
 
+      # A follower makes no blocks of its own.
       - alert: ChainStalled
         expr: >-
           max without (instance) (min_over_time(quarkparsec_shards_with_work[1m])) > 0
           and max without (instance) (changes(quarkparsec_block_number[1m])) == 0
+          unless max without (instance) (quarkparsec_following) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "Transactions wait, but no block is committed"
           description: >-
             Read the leading master's log, and check whether its disk hangs. Then restart it.
+
+      # It goes on firing while a master restarts.
+      - alert: ProducerLied
+        expr: max without (instance) (max_over_time(quarkparsec_producer_lied[1m])) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The producer has signed an invalid block, or two blocks of one number"
+          description: >-
+            This follower stays at its last good block. `quarkparsec status` names the file with the evidence, which
+            `quarkparsec verify` checks on any node. Tell the chain's other users. See docs/network.md.
+
+      - alert: ProducerNotSigning
+        expr: >-
+          max without (instance) (quarkparsec_network_trouble) == 1
+          and max without (instance) (quarkparsec_following) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The producer doesn't sign its blocks"
+          description: >-
+            No follower gets them. `quarkparsec status` says whether the key is missing, or why the producer doubts
+            that its history is the only one. See docs/network.md.
+
+      # An average, because a source that sends rubbish counts as usable for a moment at each new attempt.
+      - alert: FollowerHasNoSource
+        expr: >-
+          max without (instance) (avg_over_time(quarkparsec_network_trouble[1m])) > 0.5
+          and max without (instance) (quarkparsec_following) == 1
+          unless max without (instance) (max_over_time(quarkparsec_producer_lied[1m])) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The follower has no usable source"
+          description: >-
+            Its answers grow old, and it can't forward transactions. `quarkparsec status` says what is wrong with
+            each source. Mend that, or add another one with --follow.
+
+      - alert: FollowerLags
+        expr: >-
+          max without (instance) (quarkparsec_follower_lag_blocks)
+          and max without (instance) (quarkparsec_follower_syncing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The follower is {{ $value }} blocks behind"
+          description: >-
+            Its answers are old. If it has just joined and the lag shrinks, wait. Otherwise give it more cores or a
+            faster disk, or follow a faster source.
 
       - alert: ShardDown
         expr: max by (job, shard) (quarkparsec_shard_up) == 0
@@ -91,8 +141,11 @@ groups:
             The next failure may stop the shard. `quarkparsec status` shows whether it is being copied. If its slave
             is lost for good, add another one, and remove this one with `quarkparsec rebalance --remove`.
 
+      # Replicas and standbys report once a second, and a follower that catches up imports hundreds of blocks meanwhile.
       - alert: ReplicaLags
-        expr: max without (instance) (quarkparsec_replica_lag_blocks) > 100
+        expr: >-
+          max without (instance) (quarkparsec_replica_lag_blocks) > 100
+          unless on (job) max by (job) (quarkparsec_follower_syncing) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -101,7 +154,9 @@ groups:
             It can't take over. Check the disk, the load and the network of its host.
 
       - alert: StandbyLags
-        expr: max without (instance) (quarkparsec_standby_lag_blocks) > 100
+        expr: >-
+          max without (instance) (quarkparsec_standby_lag_blocks) > 100
+          unless on (job) max by (job) (quarkparsec_follower_syncing) == 1
         for: 2m
         labels: {severity: warning}
         annotations:

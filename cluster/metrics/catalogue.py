@@ -48,18 +48,11 @@ class Metric(Enum):
 
     # --- the network
     FOLLOWING = "gauge", "", "1 if this cluster follows another one, and 0 if it produces."
-    NETWORK_UP = (
-        "gauge",
-        "",
-        "1 if a producer signs, or a follower has a source. Missing without a producer.",
-    )
+    NETWORK_TROUBLE = "gauge", "", "1 if a producer doesn't sign, or a follower can't go on."
+    FOLLOWERS = "gauge", "process", "Clusters that have lately asked this gateway for blocks."
     FOLLOWER_LAG_BLOCKS = "gauge", "", "Blocks that a follower lacks, according to its source."
-    FOLLOWER_SYNCING = "gauge", "", "1 if it has been behind for a while."
-    SOURCE_UP = (
-        "gauge",
-        "source",
-        "1 if a source answers. They are numbered in the order of --follow.",
-    )
+    FOLLOWER_SYNCING = "gauge", "", "1 if a follower has been behind for a few seconds."
+    SOURCES_USABLE = "gauge", "", "A follower's sources that answer, and not with rubbish."
     PRODUCER_LIED = "gauge", "", "1 if a follower has stopped with evidence against the producer."
 
     # --- epochs

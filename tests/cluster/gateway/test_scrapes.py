@@ -6,14 +6,18 @@ import asyncio
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from cluster.gateway import scrapes
+from cluster.gateway.network import serving
 from cluster.gateway.router import Router
+from cluster.gateway.workbench import Workbench
 from cluster.metrics.gateway_meter import GatewayMeter
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
+from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from quarkparsec.wire.session import Role
 from tests.cluster.metrics.queries import Scrape
 from tests.cluster.one_loop import make_identity
@@ -24,12 +28,16 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
 ) -> None:
     monkeypatch.setattr(scrapes, "SCRAPE_WAIT_MS", 10)
     monkeypatch.setattr(scrapes, "now_ms", lambda: 0)
+    monkeypatch.setattr(serving, "now_ms", lambda: 0)
     identity = make_identity(tmp_path)
     client = Client("127.0.0.1", lambda _: True, lambda _: True, asyncio.Lock())
 
     async def scene() -> bytes:
         router = Router(identity, identity.credentials(Role.GATEWAY, "alone"))
-        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False)).handle
+        batches = serving.BatchServer(router, AsyncMock(), Workbench())
+        for follower in (b"one", b"other", b"one"):
+            batches.meet(follower)
+        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False), batches).handle
         leaver, *crowd = [asyncio.create_task(answer(b"", client)) for _ in range(50)]
         await asyncio.sleep(0)
         leaver.cancel()
@@ -41,6 +49,39 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
 
     found = Scrape(asyncio.run(scene()).decode())
     assert (found.total("chain_up"), found.by("process", "process_up")) == (0, {"alone": 1})
+    assert found.by("process", "followers") == {"alone": 2}
+    assert not found.by("", "following"), "only a master knows the role"
+
+
+SOURCES = tuple(SourceStatus("http://a", 50, 0, words, False) for words in ("", "away", ""))
+
+
+@pytest.mark.parametrize(
+    ("status", "not_zero"),
+    [
+        (NetworkStatus(), {}),
+        (NetworkStatus(trouble="no key"), {"NETWORK_TROUBLE": 1}),
+        (
+            NetworkStatus(follows=True, sources=SOURCES, highest=50, is_syncing=True),
+            {
+                "FOLLOWING": 1,
+                "SOURCES_USABLE": 2,
+                "FOLLOWER_LAG_BLOCKS": 43,
+                "FOLLOWER_SYNCING": 1,
+            },
+        ),
+        (
+            NetworkStatus(follows=True, trouble="a lie", has_evidence=True),
+            {"FOLLOWING": 1, "NETWORK_TROUBLE": 1, "PRODUCER_LIED": 1},
+        ),
+    ],
+)
+def test_every_role_has_all_metrics_of_the_network(
+    status: NetworkStatus, not_zero: dict[str, int]
+) -> None:
+    found = {each.metric: each.value for each in scrapes.measure_network(status, 7)}
+    assert len(found) == 6
+    assert {name: value for name, value in found.items() if value} == not_zero
 
 
 def test_no_process_loads_the_library_when_it_starts() -> None:
