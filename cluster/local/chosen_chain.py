@@ -35,23 +35,17 @@ _UNUSABLE: Final = (
 )
 
 
-def new_chain(
-    path: Path, shards: int | None, *, dev: bool, track: Track, for_restore: bool = False
-) -> tuple[bytes, Genesis]:
-    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput.
-
-    `for_restore`: the chain has begun elsewhere, so it is too late to refuse its timestamp.
-    """
+def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tuple[bytes, Genesis]:
+    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput."""
     check_shards_max(shards or 1)
     text, report, is_foreign = import_file(path, shards)
     text = for_development(text, int(time.time())) if dev else text
     genesis = parse_genesis(text, track=track)
     check_shards_max(genesis.shard_count)
-    if not for_restore:
-        check_timestamp(
-            genesis,
-            "correct the file, or copy it with `new-genesis --base FILE --timestamp SECONDS`",
-        )
+    try:
+        check_timestamp(genesis, "`new-genesis --base FILE --timestamp SECONDS` corrects that")
+    except InvalidInput as error:  # releases have taken such files
+        click.echo(f"Warning: {error}", err=True)
     for line in report:
         click.echo(line)
     if is_foreign and not any(genesis.coinbase):
@@ -84,9 +78,8 @@ def continue_chain(
         )
     settings = {name: getattr(wanted, name) for name in SETTINGS}
     changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
-    if changes and not is_included(
-        path
-    ):  # an update of the node must not undo the operator's settings
+    # An update of the node must not undo the operator's settings.
+    if changes and not is_included(path):
         save_genesis(stored, with_fields(current_genesis(held_text), changes), held)
         for name, value in changes.items():
             click.echo(f"{name} is now {str(value).lower()}, as {path} says")

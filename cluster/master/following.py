@@ -89,10 +89,7 @@ class Following:
         client, said = SourceClient(url), ""
         try:
             while True:
-                while (left_ms := self._follower.due_ms(url) - now_ms()) > 0:
-                    with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(left_ms / 1000):
-                            await self._changed.wait()
+                await self._until_due(url)
                 words = await self._ask(url, client)
                 if words and words != said:
                     log.warning(
@@ -105,6 +102,12 @@ class Following:
                 said = words
         finally:
             await client.close()
+
+    async def _until_due(self, url: str) -> None:
+        while (left_ms := self._follower.due_ms(url) - now_ms()) > 0:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(left_ms / 1000):
+                    await self._changed.wait()
 
     async def _ask(self, url: str, client: SourceClient) -> str:
         """One request. Returns why it has failed."""
@@ -129,9 +132,8 @@ class Following:
             self._accuse(found)
             await asyncio.Event().wait()  # until it is cancelled
         else:
-            with contextlib.suppress(
-                QuarkparsecError
-            ):  # the machine has stopped, and the master will be closed
+            # If the machine has stopped, the master will be closed.
+            with contextlib.suppress(QuarkparsecError):
                 self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))
             if not request.wait_ms:  # gateways must soon learn of a source that has come up
                 self._report()

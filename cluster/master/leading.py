@@ -123,7 +123,7 @@ class Master:
 
         `left_ms` says for how long this master surely leads. `health`: who is there, unless it is the only master.
         """
-        name = credentials.me.name
+        name, config = credentials.me.name, identity.config
         self._folder: Final = identity.folder / name
         self._store: Final = store
         self._meter: Final = meter
@@ -145,38 +145,27 @@ class Master:
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
         self._thread: Final = ThreadPoolExecutor(1, "root")
-        self.machine: Final = RootMachine(
-            identity.genesis, store, identity.config.retention, _network_of(identity)
-        )
-        self.driver: Final = Driver(
+        machine = RootMachine(identity.genesis, store, config.retention, _network_of(identity))
+        driver = Driver(
             "the root chain",
-            self.machine,
-            self._store,
+            machine,
+            store,
             self._thread,
             send=self._to_shard,
             announce=self._announced,
             stepped=self._stepped,
         )
+        self.machine: Final = machine
+        self.driver: Final = driver
         asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
-        self._rule_orders: Final = RuleOrders(
-            identity.config, credentials, self.machine, self.driver
-        )
-        self._signing: Final = Signing(
-            identity, self.machine, self.driver, store, self._rule_orders
-        )
-        self._following: Final = Following(
-            identity, self.machine, self.driver, store, self._tell_gateways
-        )
-        self.moves: Final = MasterMoves(self.machine, self.driver, asking, self._tell)
-        self._dev_orders: Final = DevOrders(self.machine, self.driver)
+        self._rule_orders: Final = RuleOrders(config, credentials, machine, driver)
+        self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
+        self._following: Final = Following(identity, machine, driver, store, self._tell_gateways)
+        self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
+        self._dev_orders: Final = DevOrders(machine, driver)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
-            self.machine,
-            self.driver,
-            self.moves,
-            self._slaves,
-            self._eligibility,
-            identity.config.replicas,
+            machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
         )
 
     def start(self) -> None:

@@ -140,11 +140,8 @@ class SourceClient:
             raise Unavailable(f"its certificate is refused: {error.certificate_error}") from error
         except aiohttp.ClientConnectorError as error:
             raise Unavailable("it can't be reached") from error
-        except (
-            aiohttp.ClientError,
-            OSError,
-            ValueError,
-        ) as error:  # their words may have the URL's secrets
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            # Their words may have the URL's secrets.
             raise Unavailable(f"the connection failed ({type(error).__name__})") from error
 
     async def _post(
@@ -169,10 +166,8 @@ class SourceClient:
             return bytes(answer)
 
     async def _exchange(self, session: aiohttp.ClientSession, body: bytes) -> bytes:
-        socket, self._socket = (
-            self._socket,
-            None,
-        )  # after an error, an old answer may still arrive on it
+        # After an error, an old answer may still arrive on it.
+        socket, self._socket = self._socket, None
         if socket is None:
             socket = await session.ws_connect(self._url.geturl(), max_msg_size=ANSWER_BYTES_MAX)
         await socket.send_str(body.decode())

@@ -13,7 +13,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock, rules_after
 from quarkparsec.network.evidence import Evidence, invalid_block
-from quarkparsec.network.sources import Answer, Request, Sources
+from quarkparsec.network.sources import Answer, Request, Sources, nearest
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.network.importer import QUEUED_BATCHES_MAX
 from quarkparsec.root.network.role import RESUME
@@ -131,6 +131,8 @@ class Follower:
             return "this cluster follows, but has no source; start it with --follow URL"
         if all(each.trouble for each in statuses):
             return f"no source is usable: {statuses[0].trouble}"
+        if not nearest(statuses):
+            return "no source has a way to the producer, so there may be newer blocks"
         return ""
 
     @property

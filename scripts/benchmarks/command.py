@@ -19,6 +19,7 @@ COMMANDS: Final = {
     "gas": "gas.command:gas",
     "growth": "growth.command:growth",
     "lua": "lua:lua",
+    "network": "network:network",
     "ordering": "engine.ordering:ordering",
     "page": "page.command:page",
     "picture": "page.command:picture",

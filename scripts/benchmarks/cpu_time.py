@@ -1,4 +1,4 @@
-"""Clocks: the CPU time of the processes of a node on this machine, and laps within this process."""
+"""Meters: the CPU time and the memory of the processes of a node on this machine, and laps within this process."""
 
 from __future__ import annotations
 
@@ -48,6 +48,12 @@ def cpu_us(report: LoadReport, prefix: str = "") -> float:
     """What a transaction of a load has cost the processes whose names begin with `prefix`."""
     spent_s = sum(each for name, each in report.cpu_s.items() if name.startswith(prefix))
     return US_PER_S * spent_s / report.transactions
+
+
+def own_memory_kib(pid: int) -> int:
+    """The memory of a process without the files that LevelDB maps, which are the system's cache."""
+    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    return sum(int(line.split()[1]) for line in lines if line.startswith("RssAnon"))
 
 
 def wait_for_compactions() -> None:

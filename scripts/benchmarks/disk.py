@@ -12,6 +12,7 @@ from typing import Any, Final
 import click
 
 from benchmarks.charts import BLUE, GRID, ORANGE, new_chart, save_chart
+from benchmarks.cpu_time import own_memory_kib
 from benchmarks.local_cluster import LocalCluster, running_cluster, scratch_folder
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark, console
@@ -129,17 +130,11 @@ def _cost(script: str, *arguments: object) -> tuple[str, float]:
     ) as process:
         peak_kb = 0
         while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
-            peak_kb = max(peak_kb, _own_memory_kb(process.pid))
+            peak_kb = max(peak_kb, own_memory_kib(process.pid))
             time.sleep(0.02)
         if ended[1]:
             raise Rejected(f"{script} has failed: {process.communicate()[0].decode()}")
     return f"{ended[2].ru_utime + ended[2].ru_stime:.1f}", peak_kb * 1024 / MB
-
-
-def _own_memory_kb(pid: int) -> int:
-    """Without the files that LevelDB maps, which are the system's cache."""
-    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
-    return sum(int(line.split()[1]) for line in lines if line.startswith("RssAnon"))
 
 
 def _databases(data_dir: Path) -> list[Path]:

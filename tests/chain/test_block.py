@@ -16,7 +16,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Address, Gas, Recipient, ShardId, ShardKey, Wei
 from tests.chain.blocks import header, root_block, summary
 
-GASES = st.integers(0, 2**70).map(Gas)
+GASES = st.integers(0, 2**64 - 1).map(Gas)
 KEYS = st.integers(0, 2**32 - 1).map(ShardKey)
 RECIPIENTS = st.binary(min_size=20, max_size=20).map(Recipient)
 AMOUNTS = st.integers(0, 2**256 - 1).map(Wei)

@@ -55,6 +55,7 @@ def chain(tmp_path_factory):
 def test_every_answer_of_a_follower_is_the_producers(chain):
     contracts = [each["contractAddress"] for each in chain.receipts if each["contractAddress"]]
     accounts = sorted({each["from"] for each in chain.receipts})[:3]
+    scrapbook = Scrapbook(chain.producer, accounts, contracts[:1], [], [])
     head = hex(catch_up(chain.far, chain.producer))
     queries = [
         *[("eth_getProof", (each, ["0x0"], head)) for each in (*accounts, *contracts)],
@@ -63,22 +64,16 @@ def test_every_answer_of_a_follower_is_the_producers(chain):
             for each in chain.receipts[::5]
         ],
     ]
-    shown = [
-        (
-            Scrapbook(each, accounts, contracts[:1], [], []).answers,
-            JsonRpc(each.url).request_all(queries),
-        )
-        for each in (chain.producer, chain.near, chain.far)
-    ]
-    assert shown[0][0].keys() <= shown[2][0].keys()
-    for answers, results in shown[1:]:
-        assert {query: answers[query] for query in shown[0][0]} == shown[0][0]
-        assert results == shown[0][1]
+    for follower in (chain.near, chain.far):
+        scrapbook.check(follower)
+        assert JsonRpc(follower.url).request_all(queries) == JsonRpc(
+            chain.producer.url
+        ).request_all(queries)
 
 
 def test_a_follower_passes_its_audit(chain):
     assert catch_up(chain.far, chain.producer) > 0
-    succeeds(chain.far, "audit", "--replay")
+    succeeds(chain.far, "audit", "--all")
 
 
 def test_a_wallet_sees_the_producers_pool_through_a_follower(chain):

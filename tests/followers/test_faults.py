@@ -28,7 +28,7 @@ def survive(producer, follower, *faults):
     catch_up(follower, producer)
     check_kept(receipts, producer, follower)
     assert not network_of(follower)["evidence"]
-    succeeds(follower, "audit", "--replay")
+    succeeds(follower, "audit", "--all")
 
 
 def test_kill_on_either_side_loses_no_receipt(tmp_path):

@@ -3,6 +3,7 @@
 import pytest
 from eth_account import Account
 
+from cluster.network.keys import add_key
 from tests.followers.clusters import (
     catch_up,
     check_kept,
@@ -73,9 +74,11 @@ def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
 
 
 def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to(tmp_path):
-    backup = tmp_path / "backup"
+    backup, signer = tmp_path / "backup", add_key(tmp_path / "chain.producer.key")
     with (
-        cluster_in(tmp_path, "producer", *devnet_with(tmp_path)) as producer,
+        cluster_in(
+            tmp_path, "producer", *devnet_with(tmp_path, producer=f"0x{signer.hex()}")
+        ) as producer,
         follower_of(producer, tmp_path) as follower,
     ):
         pay_at(producer)

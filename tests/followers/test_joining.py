@@ -91,12 +91,12 @@ def test_the_chain_of_a_release_gets_a_producer_and_is_followed_with_trust(tmp_p
             ),
             "no producer",
         )
-        pay_at(producer, 3)
+        wait_for(lambda: network_of(producer)["producer"], "the change never holds")
         with follower_of(
             producer, tmp_path, "--trust", network_of(producer)["producer"]
         ) as follower:
-            pay_at(follower)
-            catch_up(follower, producer)
+            assert catch_up(follower, producer) > 0
+            succeeds(follower, "audit", "--all")
 
 
 def test_one_command_runs_three_clusters(tmp_path):

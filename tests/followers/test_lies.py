@@ -22,6 +22,7 @@ from tests.followers.clusters import (
     catch_up,
     cluster_in,
     devnet_with,
+    follower_of,
     head_of,
     log_of,
     network_of,
@@ -149,16 +150,17 @@ def test_an_invalid_block_stops_the_follower_and_is_proved_to_another_node(produ
     assert (code, "block 3 is valid" in " ".join(said.split())) == (1, True), said
 
 
-def test_a_second_history_of_the_same_key_stops_the_follower(producer, tmp_path):
+def test_a_second_history_stops_the_follower_and_the_signing_of_its_producer(producer, tmp_path):
     flags = devnet_with(tmp_path)
-    with cluster_in(tmp_path, "twin", *flags) as twin:
+    with follower_of(producer, tmp_path) as follower, cluster_in(tmp_path, "twin", *flags) as twin:
         pay_at(twin, value=2)
-        with cluster_in(tmp_path, "follower", *flags, "--follow", twin.url) as follower:
-            catch_up(follower, twin)
-    with cluster_in(tmp_path, "follower", "--follow", producer.url) as follower:
-        wait_for(lambda: network_of(follower)["evidence"], "the second history isn't noticed")
+        with follower_of(twin, tmp_path, name="deceived") as deceived:
+            catch_up(deceived, twin)
+        catch_up(follower, producer)
+        follower.stop()
+        with cluster_in(tmp_path, "follower", "--follow", twin.url):
+            wait_for(lambda: "signs nothing" in (network_of(twin)["trouble"] or ""), "it signs on")
+        with deceived, cluster_in(tmp_path, "follower", "--follow", deceived.url) as follower:
+            wait_for(lambda: network_of(follower)["evidence"], "the second history isn't noticed")
     (file,) = (follower.data_dir / "evidence").iterdir()
     assert "has signed two blocks" in succeeds(producer, "verify", str(file))
-    Operator(producer).request(
-        "admin_resume"
-    )  # it has been shown its own signature on the other block

@@ -10,7 +10,6 @@ import asyncio
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import orjson
@@ -76,11 +75,11 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
-from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 from tests.jsonrpc.headers import GWEI, SHARD_COUNT, root_block, shard_header
+from tests.jsonrpc.memory_network import MemoryNetwork
 from tests.jsonrpc.memory_shard import MemoryShard
 
 CHAIN_ID = 20803
@@ -134,7 +133,7 @@ class MemoryCluster:
         ]
         self.roots = [root_block(None, summaries, (), EMPTY_BLOOM)]
         self.filter_positions = FilterPositions()
-        self.network = SimpleNamespace(status=NetworkStatus())
+        self.network = MemoryNetwork(self.roots)
         self.blocks: dict[BlockId, ShardBlock] = {}
         self.block_receipts: dict[BlockId, list[Receipt]] = {}
         self.mined: dict[Hash32, MinedTransaction] = {}
@@ -281,7 +280,10 @@ class MemoryCluster:
             for i in range(SHARD_COUNT)
         ]
         slaves = (SlaveStatus("slave-0", True), SlaveStatus("slave-1", False))
-        return ClusterView(tuple(shards), slaves, "master-0", self.member_status, 1, self.trouble)
+        network = self.network.status, len(self.network.met)
+        return ClusterView(
+            tuple(shards), slaves, "master-0", self.member_status, 1, self.trouble, *network
+        )
 
     async def request(self, query: Query[Any, Result]) -> Result:
         shard: Any = MemoryShard(self, getattr(query, "shard_id", None))

@@ -51,6 +51,9 @@ class MemoryShard:
     def shows_code_to_all(self, _: Recipient) -> bool:
         return self._cluster.any_key
 
+    def state_page(self, epoch, shard_count, start):
+        return [(start, b"\2")], b""
+
     def oldest_state(self) -> int:
         return self._cluster.oldest_state
 

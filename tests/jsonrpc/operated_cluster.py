@@ -15,6 +15,7 @@ from quarkparsec.moving.states import SlaveUp
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.topology import Move, SlavePlace, Topology, alone
 from quarkparsec.types import Epoch
+from quarkparsec.wire.network import HandOverTo
 from quarkparsec.wire.operations import (
     AddSlave,
     Moves,
@@ -23,6 +24,7 @@ from quarkparsec.wire.operations import (
     RemoveSlave,
     RulesChanged,
 )
+from quarkparsec.wire.queries import Encoded
 from tests.jsonrpc.cluster import MemoryCluster
 from tests.jsonrpc.headers import SHARD_COUNT
 
@@ -60,6 +62,13 @@ class OperatedCluster(MemoryCluster):
         return RulesChanged(
             change.block, self.first_rules.encode(), self.first_rules.changed(change).encode()
         )
+
+    async def change_producer(self, order):
+        self.asked.append(order)
+        if isinstance(order, HandOverTo):
+            change = RuleChange(order.block, producer=order.producer)
+            return await self.change_rules(change, is_dry_run=order.is_dry_run)
+        return Encoded(b"the message")
 
     async def operate(self, operation: Operation) -> Moves:
         match operation:

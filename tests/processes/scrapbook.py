@@ -45,10 +45,12 @@ class Scrapbook:
         ]
         self.answers: Final = self.look()
 
-    def look(self) -> dict[str, Any]:
+    def look(self, rpc: JsonRpc | None = None) -> dict[str, Any]:
         """Ask all queries. Returns the answers by query."""
         queries = [*self._state, *self._calls, *self._chain, *self._pool]
-        answers = dict(zip(map(str, queries), self._rpc.request_all(queries), strict=True))
+        answers = dict(
+            zip(map(str, queries), (rpc or self._rpc).request_all(queries), strict=True)
+        )
         for number, network in enumerate(self._networks):
             seen = network.request_all(self._state)
             answers |= {
@@ -57,9 +59,9 @@ class Scrapbook:
             }
         return answers
 
-    def check(self) -> None:
-        """All answers are still the same."""
-        now = self.look()
+    def check(self, other: RunningCluster | None = None) -> None:
+        """All answers are still the same, or the same at another cluster."""
+        now = self.look(other and JsonRpc(other.url))
         different = [
             f"{query}: {before} → {now[query]}"
             for query, before in self.answers.items()

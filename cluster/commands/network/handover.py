@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sys
+import time
 from pathlib import Path
 from typing import Any, Final
 
@@ -109,13 +110,12 @@ def _hand_over(
 
 
 async def _has_taken_over(url: str) -> bool:
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(TAKEOVER_WAIT_S):
-            while True:
-                with contextlib.suppress(Unavailable):
-                    if (await ask_network(url))[1].role == "producer":
-                        return True
-                await asyncio.sleep(_POLL_S)
+    deadline_s = time.monotonic() + TAKEOVER_WAIT_S
+    while time.monotonic() < deadline_s:
+        with contextlib.suppress(Unavailable):
+            if (await ask_network(url))[1].role == "producer":
+                return True
+        await asyncio.sleep(_POLL_S)
     return False
 
 

@@ -15,8 +15,6 @@ from msgspec.structs import replace
 from cluster.command import Command
 from cluster.config import EtcdConfig, check_config, save_config, with_retention
 from cluster.disk.durable import make_folder, sync_tree, write_file
-from cluster.genesis_file import read_genesis
-from cluster.local.chosen_chain import new_chain
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
@@ -25,10 +23,8 @@ from cluster.local.shape import RpcPorts
 from cluster.network.keys import KEY_FILE, add_key
 from cluster.options import GenesisPath, data_dir_option, follow_options
 from cluster.progress import progress_bars
-from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.progress import Track
 
 CERTIFICATE_DAYS: Final = 36_500
 """Nothing would warn of its end, and only these hosts trust it."""
@@ -68,11 +64,6 @@ CERTIFICATE_DAYS: Final = 36_500
     help="Prune blocks that are older, such as 30d or 100000.",
     show_default="all",
 )
-@click.option(
-    "--for-restore",
-    is_flag=True,
-    help="The genesis file is that of a backup, so it may have any timestamp.",
-)
 @follow_options
 def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
@@ -88,7 +79,7 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     config = with_retention(config, options["keep_blocks"])
     urls, trusted = options["follow"], options["trust"]
     with progress_bars() as track:
-        text, chain = _chain(genesis, track, has_begun=bool(options["for_restore"] or urls))
+        text, chain = begun_chain(genesis, None, track)
     if urls:
         check_followable(chain, trusted)
         config = replace(config, follow=urls, trust=UNSET if trusted is None else data(trusted))
@@ -100,13 +91,6 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
         _write_etcd(directory.path, config.etcd)
     save_config(directory.config, config)
     click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
-
-
-def _chain(path: Path, track: Track, *, has_begun: bool) -> tuple[bytes, Genesis]:
-    """A migrated chain keeps the record of its migration, because a restore into the new cluster needs it."""
-    if has_begun or b'"migrated"' in read_genesis(path):
-        return begun_chain(path, None, track)
-    return new_chain(path, None, dev=False, track=track)
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:

@@ -101,9 +101,8 @@ class BatchServer:
         if task is None or (task.done() and not _size(task)):
             self._make_room()
             task = self._batches[first, count] = asyncio.create_task(self._make(first, count))
-            task.add_done_callback(
-                _size
-            )  # asyncio complains about an error that nobody has looked at
+            # asyncio complains about an error that nobody has looked at.
+            task.add_done_callback(_size)
         return await asyncio.shield(task)
 
     async def _make(self, first: int, count: int) -> bytes:

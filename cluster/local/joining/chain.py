@@ -66,7 +66,7 @@ def begun_chain(path: Path, shards: int | None, track: Track) -> tuple[bytes, Ge
     text = read_genesis(path)
     if b'"migrated"' in text and "migrated" in raw_fields(text):
         return text, parse_genesis(text, track=track)
-    return new_chain(path, shards, dev=False, track=track, for_restore=True)
+    return new_chain(path, shards, dev=False, track=track)
 
 
 def check_followable(genesis: Genesis, trusted: Recipient | None) -> None:

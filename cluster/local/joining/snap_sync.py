@@ -109,9 +109,8 @@ class _Download:
                 await self._fetch_shards(chain.head_number(), shards)
                 return chain.head_number()
             finally:
-                await (
-                    asyncio.get_running_loop().shutdown_default_executor()
-                )  # its threads use the databases
+                # Its threads use the databases.
+                await asyncio.get_running_loop().shutdown_default_executor()
                 for source in self._sources:
                     await source.close()
 

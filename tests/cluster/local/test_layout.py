@@ -10,10 +10,8 @@ from pathlib import Path
 import msgspec
 import orjson
 import pytest
-from click.testing import CliRunner
 
 from cluster import data_lock
-from cluster.commands.operating.new_cluster import main as new_cluster
 from cluster.config import SlaveConfig, load_config, load_secret, save_config
 from cluster.data_lock import DataLock, slave_lock
 from cluster.genesis_file import load_genesis
@@ -250,7 +248,8 @@ def test_an_edit_of_the_chains_own_genesis_file_is_named(tmp_path):
 
 def own_file(tmp_path, **changes):
     path = tmp_path / "mine.json"
-    path.write_text(json.dumps(json.loads(DEVNET.read_bytes()) | changes))
+    fields = json.loads(DEVNET.read_bytes()) | changes
+    path.write_text(json.dumps({name: each for name, each in fields.items() if each is not None}))
     return ORDINARY._replace(genesis=path)
 
 
@@ -268,7 +267,7 @@ def test_settings_that_were_changed_in_the_file_hold_from_the_next_start(tmp_pat
 def test_the_devnet_goes_on_without_the_contracts_that_it_has_got_since(tmp_path):
     contracts = dict(list(json.loads(DEVNET.read_bytes())["well_known"].items())[:-2])
     directory = DataDirectory(tmp_path / "data")
-    directory.prepare(own_file(tmp_path, well_known=contracts))
+    directory.prepare(own_file(tmp_path, well_known=contracts, producer=None))
     directory.prepare(ORDINARY._replace(genesis=DEVNET))
     assert len(load_identity(directory.config).genesis.well_known) == len(contracts)
 
@@ -303,16 +302,8 @@ def test_the_kept_blocks_stay_until_they_are_changed(tmp_path):
     assert "keep_blocks" not in directory.config.read_text()
 
 
-def test_only_a_new_chain_is_refused_for_a_timestamp_in_the_future(tmp_path, monkeypatch):
-    path, directory = tmp_path / "late.json", DataDirectory(tmp_path / "data")
-    path.write_bytes(orjson.dumps({**orjson.loads(DEVNET.read_bytes()), "timestamp": 9 * 10**9}))
-    options = ORDINARY._replace(genesis=path)
-    with pytest.raises(InvalidInput, match="9000000000 is more than a day in the future"):
-        directory.prepare(options)
-    with monkeypatch.context() as earlier_release:
-        earlier_release.setattr("cluster.genesis_file.FUTURE_S_MAX", 2**64)
-        config = directory.prepare(options)
-    assert directory.prepare(options) == config
-    hosts = f"--genesis={path}", f"--data-dir={tmp_path / 'hosts'}", "--replicas=1", "127.0.0.1"
-    assert CliRunner().invoke(new_cluster, hosts).exit_code == 2
-    assert CliRunner().invoke(new_cluster, [*hosts, "--for-restore"]).exit_code == 0
+def test_a_timestamp_in_the_future_is_warned_of_but_the_file_of_a_release_opens(tmp_path, capsys):
+    directory = DataDirectory(tmp_path / "data")
+    directory.prepare(own_file(tmp_path, timestamp=9 * 10**9))
+    assert "9000000000 is more than a day in the future" in capsys.readouterr().err
+    assert load_identity(directory.config).genesis.timestamp == 9 * 10**9

@@ -6,10 +6,12 @@ from typing import Any
 
 import pytest
 
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveStage
+from quarkparsec.wire.network import Appoint, HandOverTo, Resume
 from quarkparsec.wire.operations import (
     AddSlave,
     DrainView,
@@ -87,7 +89,16 @@ def test_a_change_of_rules_is_answered_with_the_rules_before_and_after(door, clu
         "atBlock": "0x9",
         "after": after,
     }
-    assert cluster.changes == [(9, "osaka", 2**24, None, None, None, None, None)]
+    assert cluster.changes == [RuleChange(9, "osaka", 2**24)]
+
+
+def test_the_producer_is_changed_by_three_orders(door, cluster) -> None:
+    successor, url = b"\7" * 20, "https://successor.example"
+    answer = door.request("admin_handOver", f"0x{successor.hex()}", url, 9)
+    assert (answer["atBlock"], answer["after"]["producer"]) == ("0x9", f"0x{successor.hex()}")
+    assert door.request("admin_appoint", "0x01") == "the message"
+    assert door.request("admin_resume") is True
+    assert cluster.asked == [HandOverTo(successor, url, 9, False), Appoint(b"\1"), Resume()]
 
 
 def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:
