@@ -63,6 +63,9 @@ PROMISES = {
         "tests/processes/test_masters.py::test_receipts_stay_when_the_leading_master_is_killed",
         "tests/simulation/test_replicas.py::test_the_promises_hold",
     ),
+    "anybody can check it": (
+        "tests/simulation/test_clusters.py::test_followers_show_the_producers_blocks",
+    ),
     "data of releases opens": (
         "tests/releases/test_reopen.py::test_a_chain_of_a_release_goes_on[b273210]",
     ),

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from multiprocessing import get_context
+from multiprocessing.synchronize import Event
 from pathlib import Path
 from typing import Final
 
@@ -30,7 +31,7 @@ from quarkparsec.network.sources import FETCH_WAIT_MS, Request
 
 SHARDS: Final = 4
 CATCH_UP_S: Final = 600
-PAYMENTS_IN_BLOCK: Final = 50
+PAYMENTS_IN_BLOCK: Final = 20
 
 FOLLOWER_CPU_GOAL: Final = 0.7
 DELAY_MS_GOAL: Final = 50
@@ -38,10 +39,10 @@ SERVING_GOAL: Final = 1.1
 
 
 @benchmark("network")
-@count_option("--transactions", 20_000, "payments in each load")
+@count_option("--transactions", 10_000, "payments in each load")
 @count_option("--rounds", 3, "loads of each kind")
 @count_option("--followers", 10, "followers that ask the producer at once")
-@count_option("--blocks", 100, "blocks in the shorter chain that is synced")
+@count_option("--blocks", 300, "blocks in the shorter chain that is synced")
 def network(results: Results, transactions: int, rounds: int, followers: int, blocks: int) -> None:
     """Measure followers: their CPU time, their delay, their cost for the producer, and their first sync."""
     with running_cluster(SHARDS, 2, "-q") as producer:
@@ -115,12 +116,14 @@ def _serving(
 ) -> None:
     """Whole followers would take this machine's cores. These send a follower's requests, and drop the blocks."""
     costs: dict[int, list[float]] = {0: [], count: []}
-    for asking in (0, count) * rounds:
+    spawning = get_context("spawn")
+    for asking in (0, count) * 3 * rounds:  # the difference is smaller than the noise of one load
+        is_ready = spawning.Event()
         arguments = producer.url, producer.data_dir / "genesis.json", producer.head(), asking
-        process = get_context("spawn").Process(target=_fetch_blocks, args=arguments)
+        process = spawning.Process(target=_fetch_blocks, args=(*arguments, is_ready))
         process.start()
         try:
-            _wait(lambda: int(producer.call("net_peerCount"), 16) == asking, "no followers")  # noqa: B023
+            _wait(is_ready.is_set, "the followers don't start")
             spent = cpu_meter(producer.processes)
             producer.load(Transfers(), transactions)
             costs[asking].append(US_PER_S * sum(spent().values()) / transactions)
@@ -140,7 +143,7 @@ def _serving(
         )
 
 
-def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int) -> None:
+def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready: Event) -> None:
     genesis = load_genesis(genesis_file)
 
     async def follow(name: str) -> None:
@@ -158,12 +161,13 @@ def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int) -> None:
     async def follow_all() -> None:
         await asyncio.gather(*(follow(f"0x{secrets.token_hex(8)}") for _ in range(count)))
 
+    is_ready.set()
     asyncio.run(follow_all())
 
 
 def _syncing(results: Results, blocks: int) -> None:
     rows = []
-    with running_cluster(SHARDS, 2, "-q") as producer:
+    with running_cluster(SHARDS, 2, "-q", "--min-epoch-ms", "0") as producer:
         for goal in (blocks, 10 * blocks):
             while (left := goal - producer.head()) > 0:
                 producer.load(
