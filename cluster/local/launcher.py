@@ -48,6 +48,7 @@ from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
 from cluster.migration.directory import migrate
+from cluster.network.keys import KEY_FILE, read_keys
 from cluster.options import (
     GenesisPath,
     console_level_option,
@@ -173,6 +174,7 @@ def main(
     with directory.lock() as lock, PortReservations() as ports, ExitStack() as locks:
         lock.take_alone()
         if clean:
+            directory.check_can_begin(wanted)
             directory.clear()
         config = _prepare(console, directory, lock, wanted, ports, logs)
         others = prepare_followers(directory, config, wanted, count - 1, ports, locks)
@@ -201,8 +203,15 @@ def _prepare(
         lock.take_alone()
     if (wanted.replicas or 1) > 1:  # before anything is written
         check_installed()
+    if (
+        wanted.joining.sync == "snap"
+        and directory.chains
+        and not directory.unfinished_sync.exists()
+    ):
+        console.print("--sync snap is for a new follower; this one goes on from its last block")
     with progress_bars() as track:
         config = directory.prepare(wanted, ports, track)
+    read_keys(directory.path / KEY_FILE)  # the master would refuse wrong ones again and again
     config = _without_running_slaves(console, directory, config)
     reserve_ports(config, ports)
     if config.etcd is not None:

@@ -151,6 +151,14 @@ class DataDirectory:
                 f"choose another one with --data-dir"
             )
 
+    def check_can_begin(self, options: Options) -> None:
+        """Raise InvalidInput if these options need something of the folder that `clear` would delete."""
+        _check_has_source(options.joining)
+        if options.genesis is not None and options.genesis.resolve().is_relative_to(
+            self.path.resolve()
+        ):
+            raise InvalidInput(f"--clean would delete {options.genesis}; copy it elsewhere first")
+
     def clear(self) -> None:
         """Delete the contents of the folder except its lock. Raises Rejected while a slave still runs.
 
@@ -191,9 +199,8 @@ class DataDirectory:
                 f"{self.path} holds a chain, but {CONFIG_FILE} is missing; "
                 f"restore the file, or choose another --data-dir"
             )
-        elif options.joining != Joining() and not options.joining.urls:
-            raise InvalidInput("--trust and --sync belong to --follow")
         else:
+            _check_has_source(options.joining)
             path = options.genesis or DEVNET
             if options.joining.urls:
                 text, genesis = followed_chain(
@@ -351,6 +358,11 @@ class DataDirectory:
             held = with_replicas(held, replicas, rpc_ports, ports)
         held = replace(held, min_epoch_ms=options.min_epoch_ms)
         return with_rpc_ports(held, rpc_ports, ports)
+
+
+def _check_has_source(joining: Joining) -> None:
+    if joining != Joining() and not joining.urls:
+        raise InvalidInput("--trust and --sync belong to --follow, which a new follower needs")
 
 
 def check_options(options: Options) -> None:

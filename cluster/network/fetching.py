@@ -96,6 +96,6 @@ def check_chain(genesis: Genesis, genesis_hash: str) -> None:
 def explained(error: QuarkparsecError) -> str:
     """Why a source has given no blocks, and what helps."""
     if isinstance(error, RpcError) and error.code == PRUNED_HISTORY:
-        advice = "follow another source, or begin again with --clean --sync snap"
+        advice = "follow another source, or begin in another --data-dir with --sync snap"
         return f"it has pruned the blocks that this node needs; {advice}"
     return str(error)

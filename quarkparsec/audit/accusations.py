@@ -70,6 +70,10 @@ class Accusations:
                 return self._check_block(batch, producers.of(0))
             ours = BlockSignature.decode(evidence.signature)
             signer, _ = common_signer(self._genesis, ours, batch)
+            if signer not in producers and (head := self._chain.head_number()) < ours.number:
+                raise Unavailable(
+                    f"this node ends at block {head}, so it doesn't know the producer of block {ours.number}"
+                )
             if signer not in producers:
                 raise Rejected(f"{data(signer)} has never been the producer of this chain")
             return two_histories(self._genesis, ours, batch)

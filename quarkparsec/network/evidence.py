@@ -92,6 +92,7 @@ def common_signer(
         raise InvalidInput(f"there is no second block {ours.number}")
     if signer != ours.signer(genesis):
         raise InvalidInput(
-            f"it has another block {ours.number}, from another producer, {data(signer)}"
+            f"it has another block {ours.number}, from another producer, {data(signer)}. "
+            "If the owner has appointed that one, this node's last blocks are lost: begin in another --data-dir"
         )
     return signer, headers[0].hash

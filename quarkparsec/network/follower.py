@@ -130,7 +130,7 @@ class Follower:
         if not statuses:
             return "this cluster follows, but has no source; start it with --follow URL"
         if all(each.trouble for each in statuses):
-            return f"no source is usable: {statuses[0].trouble}"
+            return f"no source is usable: {'; '.join(dict.fromkeys(each.trouble for each in statuses))}"
         if not nearest(statuses):
             return "no source has a way to the producer, so there may be newer blocks"
         return ""

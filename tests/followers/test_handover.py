@@ -87,7 +87,7 @@ def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to
         head = catch_up(follower, producer)
         producer.stop()
         restored = cluster_in(tmp_path, "restored")
-        succeeds(restored, "restore", str(backup))
+        succeeds(restored, "restore", str(backup), "--slaves", "1")
         assert not (restored.data_dir / "producer.key").exists()
         (restored.data_dir / "producer.key").write_bytes(
             (producer.data_dir / "producer.key").read_bytes()
@@ -106,3 +106,7 @@ def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to
             )
             pay_at(restored)
             assert restored.rpc("qp_getSignedBlocks", head + 1, 1)["batch"]
+        with restored:
+            assert network_of(restored)["role"] == "producer"
+        with cluster_in(tmp_path, "restored", "--follow", producer.url) as restored:
+            assert network_of(restored)["role"] == "follower"

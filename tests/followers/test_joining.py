@@ -6,6 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.local.layout import DataDirectory
+from tests.cluster.local.test_layout import ORDINARY
 from tests.conformance.blocks.load import Load
 from tests.followers.clusters import (
     catch_up,
@@ -116,3 +118,20 @@ def test_one_command_runs_three_clusters(tmp_path):
         assert [network_of(each)["role"] for each in clusters] == ["follower", "follower"]
     finally:
         first.stop()
+
+
+@pytest.mark.parametrize(
+    ("flags", "words"),
+    [
+        (("--clean", "--sync", "snap"), "belong to --follow"),
+        (("--clean", "--genesis", "{}/genesis.json"), "--clean would delete"),
+        ((), "must be a private key"),
+    ],
+)
+def test_a_refused_start_deletes_nothing(tmp_path, flags, words):
+    DataDirectory(tmp_path).prepare(ORDINARY)
+    (tmp_path / "producer.key").write_text("garbage")
+    flags = [each.format(tmp_path) for each in flags]
+    code, said = run_script("run_cluster", "--data-dir", tmp_path, "--port", 0, *flags)
+    assert (code, words in said) == (2, True), said
+    assert (tmp_path / "producer.key").read_text() == "garbage"

@@ -151,16 +151,16 @@ def test_an_invalid_block_stops_the_follower_and_is_proved_to_another_node(produ
 
 
 def test_a_second_history_stops_the_follower_and_the_signing_of_its_producer(producer, tmp_path):
-    flags = devnet_with(tmp_path)
-    with follower_of(producer, tmp_path) as follower, cluster_in(tmp_path, "twin", *flags) as twin:
+    with cluster_in(tmp_path, "twin", *devnet_with(tmp_path)) as twin:
         pay_at(twin, value=2)
         with follower_of(twin, tmp_path, name="deceived") as deceived:
             catch_up(deceived, twin)
-        catch_up(follower, producer)
-        follower.stop()
+        with (
+            follower_of(producer, tmp_path) as follower,
+            cluster_in(tmp_path, "deceived", "--follow", follower.url) as deceived,
+        ):
+            wait_for(lambda: network_of(deceived)["evidence"], "the second history isn't noticed")
         with cluster_in(tmp_path, "follower", "--follow", twin.url):
             wait_for(lambda: "signs nothing" in (network_of(twin)["trouble"] or ""), "it signs on")
-        with deceived, cluster_in(tmp_path, "follower", "--follow", deceived.url) as follower:
-            wait_for(lambda: network_of(follower)["evidence"], "the second history isn't noticed")
-    (file,) = (follower.data_dir / "evidence").iterdir()
+    (file,) = (deceived.data_dir / "evidence").iterdir()
     assert "has signed two blocks" in succeeds(producer, "verify", str(file))

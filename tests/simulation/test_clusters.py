@@ -5,6 +5,7 @@ QUARKPARSEC_NETWORK_SEEDS=2000 runs that many seeds instead of 8.
 
 import re
 from dataclasses import replace
+from random import Random
 
 import pytest
 from msgspec.structs import replace as with_values
@@ -25,6 +26,8 @@ from tests.simulation.clusters.forgeries import FORGERIES
 from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.clusters.world import NetworkWorld
 from tests.simulation.faults import Faults
+from tests.simulation.tokens import token_traffic
+from tests.simulation.traffic import draw_splits
 
 SEEDS = amount("NETWORK_SEEDS", 8, quick=1)
 ROUGH = Faults(loss=0.02, repetition=0.1, delay_ms_max=20, crash=0.002, power_cut=0.5)
@@ -33,6 +36,16 @@ ROUGH = Faults(loss=0.02, repetition=0.1, delay_ms_max=20, crash=0.002, power_cu
 @pytest.mark.parametrize("seed", range(1, SEEDS + 1))
 def test_followers_show_the_producers_blocks_despite_crashes_splits_and_handovers(seed):
     assert NetworkWorld(seed).run().acknowledged > 0
+
+
+@pytest.mark.parametrize("seed", range(1, SEEDS // 2 + 1))
+def test_so_they_do_with_a_token_whose_rows_are_on_all_shards(seed):
+    assert (
+        NetworkWorld(seed, traffic=token_traffic(Random(seed), draw_splits(seed)))
+        .run()
+        .acknowledged
+        > 0
+    )
 
 
 def honest_blocks(stop=None):

@@ -15,7 +15,7 @@ from trie import HexaryTrie
 from trie.exceptions import BadTrieProof, InvalidNode, ValidationError
 
 from cluster.network.client import SourceClient
-from cluster.network.fetching import ClusterView, Quantity, check_chain, learn_producers
+from cluster.network.fetching import ClusterView, Quantity, learn_producers
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.quantities import data, parse_data, quantity
@@ -75,8 +75,14 @@ class LightClient:
     async def block(self, number: int | None) -> RootBlock:
         """A root block that its producer vouches for; by default the node's latest."""
         view = await self._client.call(ClusterView, "qp_getCluster")
-        check_chain(self._genesis, view.network.genesis_hash if view.network else "")
-        number = int(view.epoch, 16) if number is None else number
+        if view.network is None or view.network.genesis_hash != data(self._genesis.hash):
+            raise Unavailable(
+                "it has another chain than --genesis and --shards say, by default the devnet"
+            )
+        head = int(view.epoch, 16)
+        number = head if number is None else number
+        if number > head:
+            raise Unavailable(f"it has no block {number}; its latest is {head}")
         packed = await self._client.find(bytes, "qp_getSignedRoot", number) if number else None
         if packed is None:
             raise Unavailable(f"the node has no signature for block {number}")

@@ -50,7 +50,8 @@ def followed_chain(
     text, genesis = begun_chain(path or DEVNET, shards, track)
     if view is not None and view.genesis_hash != data(genesis.hash):
         raise InvalidInput(
-            f"{name} has another chain than {path or 'the devnet'}; ask its operator for genesis.json in its data "
+            f"{name} has another chain than {path or 'the devnet'} with {genesis.shard_count} shards; "
+            "ask its operator for genesis.json in its data "
             "directory, and name that with --genesis. A development chain can't be followed"
         )
     check_followable(genesis, joining.trusted)

@@ -67,6 +67,8 @@ class StoredRole(msgspec.Struct, frozen=True):
     """Since when this database has followed, by the wall clock; 0 if it never has."""
     doubt: str = ""
     """Why it signs nothing."""
+    left: tuple[str, ...] = ()
+    """The configured sources when it last took over. An operator who names another one wants it to follow."""
 
     def batch(self) -> Batch:
         """The write that stores it."""
@@ -113,6 +115,8 @@ class Role:
         self._effects: Final = effects
         self._stored = StoredRole.read(reader)
         self._has_resumed = False
+        if self._stored.follows is False and not set(settings.sources) <= set(self._stored.left):
+            self._stored = replace(self._stored, follows=True, since_s=0, sources=())
 
     @property
     def follows(self) -> bool:
@@ -156,6 +160,8 @@ class Role:
             self._stored = replace(old, follows=False, doubt="")
         elif after != before and after not in self.keys:
             self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
+        if (followed and not self.follows) or is_appointed(block):
+            self._stored = replace(self._stored, left=self._configured)
         return {} if self._stored == old else self._stored.batch()
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
@@ -206,7 +212,7 @@ class Role:
         if not (self.follows or self.doubt):
             raise Rejected("this cluster produces and signs already")
         self._check_is_idle()
-        self._store(follows=False, doubt="")
+        self._store(follows=False, doubt="", left=self._configured)
         self._has_resumed = True
 
     def appointment(self, head: RootBlock) -> str:

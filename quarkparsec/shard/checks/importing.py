@@ -62,9 +62,8 @@ def import_round(
 def report_of(open_round: OpenRound, outcome: BuiltBlock | str) -> LaneEnded:
     """What the master is told about it."""
     if isinstance(outcome, BuiltBlock):
-        return replace(
-            lane_ended(open_round, Lane.IN_SHARD), credited=to_amount(outcome.block.fees)
-        )
+        ended = lane_ended(open_round, Lane.TRANSFERS)  # all lanes have run, so it wants no other
+        return replace(ended, lane=Lane.IN_SHARD, credited=to_amount(outcome.block.fees))
     shard_id, words = open_round.lane_router.shard_id, outcome[:FAULT_CHARACTERS_MAX]
     return LaneEnded(shard_id, open_round.round, Lane.IN_SHARD, to_amount(0), (), (), fault=words)
 
