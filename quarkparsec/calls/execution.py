@@ -82,7 +82,8 @@ def scene_of(
     journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
     here.history = journal.history = block.history_contract()
     check_target(here, transaction, block.fork)
-    return journal, wanted, override(journal, block, query.overrides, transaction.named)
+    block = override(journal, block, query.overrides, transaction.named)
+    return journal, wanted.with_fee_cap(block.base_fee), block
 
 
 def shards_of(

@@ -69,6 +69,8 @@ def _override_block(block: BlockContext, wanted: BlockOverrides) -> BlockContext
         "base_fee": None if base_fee is None else from_amount(base_fee),
         "blob_base_fee": None if blob_base_fee is None else from_amount(blob_base_fee),
     }
+    if hashes := dict(wanted.block_hashes):
+        fields["block_hash"] = lambda number: hashes.get(number) or block.block_hash(number)
     return block._replace(**{name: value for name, value in fields.items() if value is not None})
 
 

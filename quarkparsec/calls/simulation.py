@@ -235,7 +235,7 @@ class _Simulation:
         if wanted > gas_left:
             words = f"block gas limit reached: remaining: {gas_left}, required: {wanted}"
             raise Refused(BLOCK_GAS_EXCEEDED, words)
-        call = decode_call(planned.call)
+        call = decode_call(planned.call).with_fee_cap(block.base_fee)
         call = call._replace(
             gas_limit=Gas(min(wanted, self._gas_left)), frame_key=self._frame_key(call, block)
         )
@@ -292,7 +292,7 @@ class _Simulation:
         check_permitted(transaction, block.permissions if self._query.validates else sizes)
         if self._query.validates:
             check_nonce(transaction, expected)
-        if self._query.validates or call.max_fee_per_gas or call.max_priority_fee_per_gas:
+        if self._query.validates or call.max_fee_per_gas:
             check_fees(call, block)
         return transaction
 

@@ -82,6 +82,8 @@ def _simple(wanted: CallObject, block: BlockReference, *overrides: Any) -> Simpl
         or wanted.chain_id is not None
         or request.value
         or request.max_fee_per_gas
+        or request.max_priority_fee_per_gas
+        or wanted.max_fee_per_blob_gas == 0
         or request.access_list
         or request.authorizations
         or Overrides(*overrides) != NO_OVERRIDES

@@ -11,7 +11,7 @@ from quarkparsec.chain.transaction import (
     Authorization,
     Transaction,
 )
-from quarkparsec.types import Gas, Hash32, Recipient, ShardKey, Slot, Wei
+from quarkparsec.types import WORD_MAX, Gas, Hash32, Recipient, ShardKey, Slot, Wei
 from quarkparsec.wire.amounts import from_amount, to_amount
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import UnsignedCall
@@ -26,7 +26,7 @@ class CallMessage(NamedTuple):
     value: Wei = Wei(0)
     data: bytes = b""
     max_fee_per_gas: Wei = Wei(0)
-    """0 means that gas is free."""
+    """0 means that gas is free; with a priority fee, that the cap is left to `with_fee_cap`."""
     max_priority_fee_per_gas: Wei = Wei(0)
     access_list: AccessList = ()
     authorizations: tuple[Authorization, ...] = ()
@@ -38,6 +38,13 @@ class CallMessage(NamedTuple):
     """The IP address that it came from. Calls of different clients take turns."""
     overrides: Overrides = NO_OVERRIDES
     """What it assumes about accounts and its block."""
+
+    def with_fee_cap(self, base_fee: Wei) -> CallMessage:
+        """If the call only names a priority fee, give it the cap that geth chooses for such a transaction."""
+        tip = self.max_priority_fee_per_gas
+        if self.max_fee_per_gas or not tip:
+            return self
+        return self._replace(max_fee_per_gas=Wei(min(tip + 2 * base_fee, WORD_MAX)))
 
     def unsigned(self) -> Transaction:
         """The call as a transaction, without nonce and signature."""

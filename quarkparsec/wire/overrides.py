@@ -39,6 +39,8 @@ class BlockOverrides(msgspec.Struct, frozen=True, array_like=True):
     prevrandao: Hash32 | None = None
     base_fee: Amount | None = None
     blob_base_fee: Amount | None = None
+    block_hashes: tuple[tuple[int, Hash32], ...] = ()
+    """What BLOCKHASH returns for some numbers."""
 
 
 class Overrides(msgspec.Struct, frozen=True, array_like=True):

@@ -180,3 +180,25 @@ def test_only_precompiled_contracts_move_and_only_to_free_places(cluster: Cluste
     moved = account(IDENTITY, precompile_to=CONTRACT)
     with pytest.raises(Rejected, match="is already overridden"):
         ask(cluster, call(NOBODY), assuming(moved, account(CONTRACT, nonce=1)))
+
+
+def test_a_lone_tip_is_paid_on_top_of_the_base_fee(cluster: ClusterInMemory) -> None:
+    overrides = assuming(
+        account(CONTRACT, code=assemble(f"BASEFEE GASPRICE {returning(2)}")),
+        account(NOBODY, balance=to_amount(10**18)),
+        base_fee=to_amount(10),
+    )
+    tipping = call(CONTRACT, max_priority_fee_per_gas=to_amount(3))
+    assert numbers(ask(cluster, tipping, overrides)) == [13, 10]
+
+
+def test_earlier_blocks_can_have_other_hashes(cluster: ClusterInMemory) -> None:
+    code = assemble(f"8 BLOCKHASH 7 BLOCKHASH {returning(2)}")
+    overrides = assuming(account(CONTRACT, code=code), number=9, block_hashes=((7, word(5)),))
+    assert numbers(ask(cluster, call(CONTRACT), overrides)) == [5, 0]
+
+
+def test_a_creation_has_no_authorizations(cluster: ClusterInMemory) -> None:
+    creation = call(None, authorizations=[(b"", CONTRACT, 0, 0, b"\x01", b"\x01")])
+    with pytest.raises(Rejected, match="cannot be used to create contract"):
+        ask(cluster, creation, Overrides())

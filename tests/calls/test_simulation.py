@@ -231,3 +231,10 @@ def test_a_scheduled_fork_brings_the_history_contract_at_its_block() -> None:
         b"",
         Header.decode(before.header).hash,
     )
+
+
+def test_a_lone_tip_gets_a_cap_from_its_block(cluster: ClusterInMemory) -> None:
+    tipping = planned(RICH, POOR, gas=21_000, max_priority_fee_per_gas=to_amount(3))
+    (call,) = calls_of(ask(cluster, simulation(block(tipping), validates=True)))
+    sent = decode_transaction(call.raw, RICH, is_signed=False)
+    assert (sent.max_fee_per_gas, sent.max_priority_fee_per_gas) == (2 * BASE_FEE + 3, 3)

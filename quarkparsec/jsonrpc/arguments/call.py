@@ -2,7 +2,7 @@
 
 Tools send different things, so anything with a clear meaning is accepted. `data` and `input` may both be there if
 they are equal (cast does that). Null members count as missing. Unknown members are ignored (web3.js sends `hardfork`
-and `networkId`), and so is `type`. Blobs are refused.
+and `networkId`), and so is `type`, as in geth. Blobs are refused.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.transaction import AccessList, Authorization
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.members import as_list, as_object, optional, required
+from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional, required
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_count,
@@ -27,6 +27,13 @@ from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The default sender."""
 
+CALL_MEMBERS: Final = Members(
+    "from to gas gasPrice maxFeePerGas maxPriorityFeePerGas value nonce data input accessList chainId "
+    "authorizationList maxFeePerBlobGas blobVersionedHashes blobs"
+)
+_ENTRY_MEMBERS: Final = Members("address storageKeys")
+_AUTHORIZATION_MEMBERS: Final = Members("chainId address nonce yParity r s")
+
 _FEE_MEMBERS: Final = frozenset({"gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"})
 
 
@@ -37,13 +44,15 @@ class CallObject(NamedTuple):
     chain_id: int | None
     """The one that the client expects, if any."""
     nonce: int | None
+    """As in geth, a single call runs with its sender's own nonce, whatever this one is."""
     gas_limit: int | None
     """As the client has sent it."""
+    max_fee_per_blob_gas: int | None = None
 
 
 def parse_call(value: object) -> CallObject:
     """Read a transaction object. Raises InvalidInput."""
-    members = as_object(value)
+    members = CALL_MEMBERS.of(value)
     if members.get("blobVersionedHashes") or members.get("blobs"):
         raise InvalidInput("transaction type not supported: blob transactions")
     max_fee, max_priority_fee = _parse_fees(members)
@@ -64,6 +73,7 @@ def parse_call(value: object) -> CallObject:
         optional(members, "chainId", parse_uint256),
         optional(members, "nonce", parse_count),
         gas_limit,
+        optional(members, "maxFeePerBlobGas", parse_uint256),
     )
 
 
@@ -91,14 +101,14 @@ def _parse_fees(members: dict[str, Any]) -> tuple[Wei, Wei]:
             )
         return Wei(price), Wei(price)
     if cap is None:
-        return Wei(0), Wei(0)
+        return Wei(0), Wei(tip or 0)
     if tip is not None and cap < tip:
         raise InvalidInput(f"maxFeePerGas ({cap}) < maxPriorityFeePerGas ({tip})")
     return Wei(cap), Wei(tip or 0)
 
 
 def _parse_access_list(value: object) -> AccessList:
-    return tuple([_parse_access_list_entry(as_object(entry)) for entry in as_list(value)])
+    return tuple([_parse_access_list_entry(_ENTRY_MEMBERS.of(entry)) for entry in as_list(value)])
 
 
 def _parse_access_list_entry(entry: dict[str, Any]) -> tuple[Recipient, tuple[Slot, ...]]:
@@ -107,7 +117,9 @@ def _parse_access_list_entry(entry: dict[str, Any]) -> tuple[Recipient, tuple[Sl
 
 
 def _parse_authorizations(value: object) -> tuple[Authorization, ...]:
-    return tuple([_parse_authorization(as_object(entry)) for entry in as_list(value)])
+    return tuple(
+        [_parse_authorization(_AUTHORIZATION_MEMBERS.of(entry)) for entry in as_list(value)]
+    )
 
 
 def _parse_authorization(entry: dict[str, Any]) -> Authorization:

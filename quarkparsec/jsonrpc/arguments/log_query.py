@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.log import TOPICS_MAX, LogFilter, TopicAlternatives
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height
+from quarkparsec.jsonrpc.arguments.members import Members
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash, parse_recipient
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
+from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.types import Hash32, Recipient
+
+_MEMBERS: Final = Members("blockHash fromBlock toBlock address topics")
 
 
 class LogQuery(NamedTuple):
@@ -21,13 +25,17 @@ class LogQuery(NamedTuple):
     last: Height
     wanted: LogFilter
 
+    def check_order(self) -> None:
+        """Raise RpcError if the last block is before the first, so that no log can ever match."""
+        if isinstance(self.first, int) and isinstance(self.last, int) and self.first > self.last:
+            raise invalid_params("invalid block range params")
+
 
 def parse_log_query(value: object) -> LogQuery:
     """Read a filter object. Raises InvalidInput."""
-    if type(value) is not dict:
-        raise InvalidInput("expected an object")
-    block_hash = value.get("blockHash")
-    first, last = value.get("fromBlock"), value.get("toBlock")
+    members = _MEMBERS.of(value)
+    block_hash = members.get("blockHash")
+    first, last = members.get("fromBlock"), members.get("toBlock")
     if block_hash is not None and (first is not None or last is not None):
         raise InvalidInput(
             "cannot specify both BlockHash and FromBlock/ToBlock, choose one or the other"
@@ -36,7 +44,7 @@ def parse_log_query(value: object) -> LogQuery:
         None if block_hash is None else parse_hash(block_hash),
         Tag.LATEST if first is None else parse_height(first),
         Tag.LATEST if last is None else parse_height(last),
-        LogFilter(_parse_recipients(value.get("address")), _parse_topics(value.get("topics"))),
+        LogFilter(_parse_recipients(members.get("address")), _parse_topics(members.get("topics"))),
     )
 
 

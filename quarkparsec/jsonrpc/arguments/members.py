@@ -1,9 +1,12 @@
-"""Objects with named members. Null counts as missing, and an error names the member."""
+"""Objects with named members. Null counts as missing, and an error names the member.
+
+geth reads names in any case, and programs in Go rely on that: they send `Tracer`, after the field of geth's struct.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 from quarkparsec.errors import InvalidInput
 
@@ -15,6 +18,31 @@ def as_object(value: object) -> dict[str, Any]:
     if type(value) is not dict:
         raise InvalidInput("expected an object")
     return value
+
+
+class Members:
+    """The names that an object may have."""
+
+    def __init__(self, names: str, **other_names: str) -> None:
+        """`names` has spaces between them. Each of `other_names` stands for one of them."""
+        self._names: Final = frozenset(names.split())
+        usual = {name: name for name in self._names} | other_names
+        self._usual: Final = {given.lower(): name for given, name in usual.items()}
+
+    def of(self, value: object) -> dict[str, Any]:
+        """Read an object: its known members, under their usual names. Raises InvalidInput."""
+        members = as_object(value)
+        if self._names.issuperset(members):
+            return members
+        known: dict[str, Any] = {}
+        for given, member in members.items():
+            name = self._usual.get(given.lower())
+            if name is None or member is None:
+                continue
+            if name in known and known[name] != member:
+                raise InvalidInput(f"{name}: given twice, with different values")
+            known[name] = member
+        return known
 
 
 def as_list(value: object) -> list[object]:

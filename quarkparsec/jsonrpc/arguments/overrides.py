@@ -1,17 +1,19 @@
 """What a call assumes about accounts and its block: the state overrides and block overrides of geth.
 
-An account has `state`, which replaces its whole storage, or `stateDiff`, which replaces some words. Older names of
-block members are accepted, too. A call has no difficulty, which is ignored, and no withdrawals, which are refused.
+An account has `state`, which replaces its whole storage, or `stateDiff`, which replaces some words. A block may also
+have anvil's `blockHash`, and its names for the other members. A call has no difficulty, which is ignored, and no
+withdrawals, which are refused.
 """
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final
 
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.members import as_object, optional
+from quarkparsec.jsonrpc.arguments.members import Members, as_object, optional
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_hash,
@@ -27,11 +29,21 @@ from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
 _ACCOUNT_BYTES: Final = 128
 """What an account counts without code and storage."""
 
-_OTHER_NAMES: Final = {
-    "coinbase": "feeRecipient",
-    "random": "prevRandao",
-    "baseFee": "baseFeePerGas",
-}
+_BLOCK_HASHES_MAX: Final = 256
+"""BLOCKHASH reaches no further back."""
+
+_DECIMAL: Final = re.compile(r"[0-9]{1,19}")
+"""Such a number is below 2^64."""
+
+_ACCOUNT_MEMBERS: Final = Members("nonce balance code state stateDiff movePrecompileToAddress")
+_BLOCK_MEMBERS: Final = Members(
+    "number time gasLimit feeRecipient prevRandao baseFeePerGas blobBaseFee blockHash beaconRoot withdrawals",
+    blockNumber="number",
+    timestamp="time",
+    coinbase="feeRecipient",
+    random="prevRandao",
+    baseFee="baseFeePerGas",
+)
 
 
 def parse_state_overrides(value: object) -> tuple[AccountOverride, ...]:
@@ -44,7 +56,7 @@ def parse_state_overrides(value: object) -> tuple[AccountOverride, ...]:
 
 def parse_block_overrides(value: object) -> BlockOverrides:
     """Read the overrides of a block."""
-    members = {_OTHER_NAMES.get(name, name): each for name, each in as_object(value).items()}
+    members = _BLOCK_MEMBERS.of(value)
     for name in ("beaconRoot", "withdrawals"):
         if members.get(name):
             raise InvalidInput(f'block override "{name}" is not supported for this RPC method')
@@ -57,6 +69,7 @@ def parse_block_overrides(value: object) -> BlockOverrides:
         prevrandao=optional(members, "prevRandao", parse_hash),
         base_fee=optional(members, "baseFeePerGas", _parse_amount),
         blob_base_fee=optional(members, "blobBaseFee", _parse_amount),
+        block_hashes=optional(members, "blockHash", _parse_block_hashes, ()),
     )
 
 
@@ -65,7 +78,7 @@ BLOCK_OVERRIDES: Final = Argument("block overrides", parse_block_overrides, Bloc
 
 
 def _parse_account(name: str, value: object) -> AccountOverride:
-    members = as_object({} if value is None else value)
+    members = _ACCOUNT_MEMBERS.of({} if value is None else value)
     state = optional(members, "state", _parse_storage)
     changes = optional(members, "stateDiff", _parse_storage)
     if state is not None and changes is not None:
@@ -92,6 +105,17 @@ def _parse_code(value: object) -> bytes:
 def _parse_storage(value: object) -> dict[Slot, Hash32]:
     words: dict[str, Any] = as_object(value)
     return {Slot(parse_hash(slot)): parse_hash(word) for slot, word in words.items()}
+
+
+def _parse_block_hashes(value: object) -> tuple[tuple[int, Hash32], ...]:
+    """Read hashes by block number, which is decimal as for anvil, or a quantity."""
+    hashes = as_object(value)
+    if len(hashes) > _BLOCK_HASHES_MAX:
+        raise InvalidInput(f"expected at most {_BLOCK_HASHES_MAX} blocks")
+    return tuple(
+        (int(number) if _DECIMAL.fullmatch(number) else parse_uint64(number), parse_hash(each))
+        for number, each in hashes.items()
+    )
 
 
 def _parse_amount(value: object) -> Amount:

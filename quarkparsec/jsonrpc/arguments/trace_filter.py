@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height, resolve_epoch
+from quarkparsec.jsonrpc.arguments.members import optional
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_recipient
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
 from quarkparsec.jsonrpc.node import Node
@@ -44,7 +45,7 @@ def parse_trace_filter(value: object) -> TraceFilter:
         raise InvalidInput("mode: expected union or intersection")
     return TraceFilter(
         parse_height(value.get("fromBlock") or "earliest"),
-        parse_height(value.get("toBlock") or Tag.LATEST.value),
+        optional(value, "toBlock", parse_height, Tag.LATEST),
         CallFilter(
             _parse_accounts(value.get("fromAddress")),
             _parse_accounts(value.get("toAddress")),

@@ -1,7 +1,8 @@
 """The options of debug_trace*: which tracer, and what it shows.
 
 Unknown members are ignored, and so are `reexec` and `debug`, which mean nothing here. A short `timeout` is respected,
-but not one that is longer than the node allows.
+but not one that is longer than the node allows. `txIndex` is refused: shards can show each other their states after a
+block, but not within one.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.members import optional
+from quarkparsec.jsonrpc.arguments.members import Members, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
@@ -35,6 +36,9 @@ _STEP_SWITCHES: Final = {
 }
 """The options of the struct logger, and their names here."""
 
+_OPPOSITES: Final = {"disableMemory": "enable_memory", "disableReturnData": "enable_return_data"}
+"""Options of anvil, which only count without those of geth."""
+
 _TRACER_SWITCHES: Final = {
     "onlyTopCall": "only_top_call",
     "withLog": "with_log",
@@ -46,6 +50,12 @@ _TRACER_SWITCHES: Final = {
     "convertParityErrors": "convert_errors",
 }
 """The members of `tracerConfig`."""
+
+_MEMBERS: Final = Members(
+    "tracer tracerConfig timeout limit " + " ".join(_STEP_SWITCHES | _OPPOSITES)
+)
+_CONFIG_MEMBERS: Final = Members(" ".join(_TRACER_SWITCHES))
+_CALL_MEMBERS: Final = Members("stateOverrides blockOverrides txIndex")
 
 _UNITS_MS: Final = {
     "ns": 1e-6,
@@ -64,17 +74,22 @@ _NAME_SHOWN_MAX: Final = 80
 
 def parse_trace_options(value: object) -> TraceOptions:
     """Read the options. Raises InvalidInput, and RpcError for an unknown tracer."""
-    members = _object(value)
+    members = _MEMBERS.of(value)
     limit = members.get("limit") or 0
     if type(limit) is not int or limit < 0:
         raise InvalidInput("limit: expected a number")
     tracer = _tracer(members.get("tracer"))
-    switches = _switches(members, _STEP_SWITCHES)
+    opposites = _switches(members, _OPPOSITES)
+    switches: dict[str, Any] = {name: not is_off for name, is_off in opposites.items()}
+    switches |= _switches(members, _STEP_SWITCHES)
     if tracer:
-        config = members.get("tracerConfig")
-        switches = {} if config is None else _switches(_object(config), _TRACER_SWITCHES)
+        config = optional(members, "tracerConfig", _CONFIG_MEMBERS.of, {})
+        switches = _switches(config, _TRACER_SWITCHES)
     time_ms = _time_ms(members.get("timeout"))
-    return TraceOptions(tracer=tracer, limit=limit, time_ms=time_ms, **switches)
+    options = TraceOptions(tracer=tracer, limit=limit, time_ms=time_ms, **switches)
+    if tracer == "prestateTracer" and options.diff_mode and options.include_empty:
+        raise InvalidInput("cannot use diffMode with includeEmpty")
+    return options
 
 
 class CallTraceOptions(NamedTuple):
@@ -87,7 +102,9 @@ class CallTraceOptions(NamedTuple):
 
 def parse_call_trace_options(value: object) -> CallTraceOptions:
     """Read the options for a call. Raises the same errors."""
-    members = _object(value)
+    members = _CALL_MEMBERS.of(value)
+    if members.get("txIndex") is not None:
+        raise InvalidInput("txIndex is not supported: a call runs after a block, not within it")
     return CallTraceOptions(
         parse_trace_options(value),
         optional(members, "stateOverrides", parse_state_overrides) or (),
@@ -97,12 +114,6 @@ def parse_call_trace_options(value: object) -> CallTraceOptions:
 
 TRACE_OPTIONS: Final = Argument("options", parse_trace_options, TraceOptions())
 CALL_TRACE_OPTIONS: Final = Argument("options", parse_call_trace_options, CallTraceOptions())
-
-
-def _object(value: object) -> dict[str, Any]:
-    if type(value) is not dict:
-        raise InvalidInput("expected an object")
-    return value
 
 
 def _switches(members: dict[str, Any], names: dict[str, str]) -> dict[str, Any]:

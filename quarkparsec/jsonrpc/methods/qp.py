@@ -96,6 +96,8 @@ async def choose_key(
     node: Node, client: Client, choice: KeyChoice, recipient: Recipient | None
 ) -> dict[str, str]:
     """A shard key for a contract that depends on no other: random, from a recipient, or from the caller's network."""
+    if recipient is not None and choice != "recipient":
+        raise invalid_params(f'invalid argument 1: "{choice}" takes no recipient')
     if choice == "random":
         key = random_key(node.entropy())
     elif choice == "network":

@@ -112,6 +112,8 @@ def read_kind(namespace: Namespace, name: str, option: object) -> SubscriptionKi
     if kind is None:
         words = f'no "{name[:_NAME_SHOWN_MAX]}" subscription in {namespace} namespace'
         raise RpcError(METHOD_NOT_FOUND, words)
+    if option and not isinstance(kind, (Logs, Incoming, Course)):
+        raise invalid_params(f'invalid argument 1: the "{name}" subscription has no option')
     return kind
 
 
@@ -119,7 +121,9 @@ def _read_eth(name: str, option: object) -> SubscriptionKind | None:
     if name == "newHeads":
         return Heads()
     if name == "logs":
-        return Logs(parse_log_query({} if option is None else option).wanted)
+        query = parse_log_query({} if option is None else option)
+        query.check_order()
+        return Logs(query.wanted)
     if name == "newPendingTransactions":
         return Incoming(option is not None and parse_bool(option))
     if name == "syncing":

@@ -80,6 +80,7 @@ _CALL: Final = members(
     gasPrice=QUANTITY,
     maxFeePerGas=QUANTITY,
     maxPriorityFeePerGas=QUANTITY,
+    maxFeePerBlobGas=QUANTITY,
     value=QUANTITY,
     input=DATA,
     data=DATA,
@@ -105,6 +106,7 @@ _BLOCK_OVERRIDES: Final = members(
     prevRandao=HASH,
     baseFeePerGas=QUANTITY,
     blobBaseFee=QUANTITY,
+    blockHash=map_of(HASH),
 )
 
 _SIMULATION: Final = members(
@@ -137,6 +139,8 @@ _TRACE_OPTIONS: Final[Mapping[str, Schema]] = {
     "disableStorage": BOOLEAN,
     "enableMemory": BOOLEAN,
     "enableReturnData": BOOLEAN,
+    "disableMemory": BOOLEAN,
+    "disableReturnData": BOOLEAN,
 }
 
 _TRACE_FILTER: Final = members(

@@ -121,10 +121,12 @@ def check_fees(call: CallMessage, block: BlockContext) -> None:
 
 
 def _terms(journal: Journal, call: CallMessage, block: BlockContext) -> GasTerms:
-    """What the call pays. Raises Rejected if the sender can't, or if the gas limit is too low."""
+    """What the call pays. Raises Rejected if the sender can't, or if no transaction could be like it."""
     _check_funds(journal, call)
     transaction = call.unsigned()
     check_type(transaction, block.fork)
+    if call.authorizations and call.to is None:
+        raise Rejected("EIP-7702 transaction cannot be used to create contract")
     intrinsic = intrinsic_gas(transaction, block.fork)
     floor = floor_gas(transaction, block.fork)
     if call.gas_limit < max(intrinsic, floor):

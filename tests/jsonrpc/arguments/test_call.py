@@ -9,6 +9,7 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.call import parse_call
 from quarkparsec.limits import CALL_GAS_MAX
+from quarkparsec.types import Wei
 
 TO = "0x" + "70" * 20
 SLOT = "0x" + "01" * 32
@@ -77,6 +78,14 @@ def test_a_gas_price_is_cap_and_tip_at_once() -> None:
     assert (request.max_fee_per_gas, request.max_priority_fee_per_gas) == (5, 5)
     request = parse_call({"maxFeePerGas": "0x5", "maxPriorityFeePerGas": "0x2"}).request
     assert (request.max_fee_per_gas, request.max_priority_fee_per_gas) == (5, 2)
+
+
+def test_a_lone_tip_gets_a_cap_from_the_base_fee() -> None:
+    request = parse_call({"maxPriorityFeePerGas": "0x2"}).request.with_fee_cap(Wei(10))
+    assert (request.max_fee_per_gas, request.max_priority_fee_per_gas) == (22, 2)
+    for fees in ({}, {"maxPriorityFeePerGas": "0x0"}, {"gasPrice": "0x5"}):
+        request = parse_call(fees).request
+        assert request.with_fee_cap(Wei(10)) == request
 
 
 def test_lists_are_read() -> None:

@@ -80,3 +80,18 @@ def test_a_call_has_no_withdrawals() -> None:
     withdrawals = [{"index": "0x0"}]
     with pytest.raises(InvalidInput, match='"withdrawals" is not supported'):
         parse_block_overrides({"withdrawals": withdrawals})
+
+
+def test_a_block_is_read_as_anvil_reads_it() -> None:
+    given = {"blockNumber": "0x1", "timestamp": "0x2", "blockHash": {"10": WORD, "0x10": WORD}}
+    block_hash = Hash32(b"\x02" * 32)
+    hashes = ((10, block_hash), (16, block_hash))
+    assert parse_block_overrides(given) == BlockOverrides(1, 2, block_hashes=hashes)
+
+
+@pytest.mark.parametrize(
+    "hashes", [WORD, {"9" * 20: WORD}, {"1": "0x1"}, dict.fromkeys(map(str, range(257)), WORD)]
+)
+def test_malformed_block_hashes_are_refused(hashes: object) -> None:
+    with pytest.raises(InvalidInput, match="blockHash: "):
+        parse_block_overrides({"blockHash": hashes})

@@ -25,6 +25,7 @@ def test_by_default_the_whole_chain_is_searched() -> None:
     [
         [],
         {"mode": "xor"},
+        {"toBlock": 0},
         {"toAddress": ["0x1"]},
         {"toAddress": [ANN] * (LOG_FILTER_ITEMS_MAX + 1)},
     ],

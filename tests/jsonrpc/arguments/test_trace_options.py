@@ -28,9 +28,17 @@ from quarkparsec.wire.traces import TraceOptions
         ),
         ({"tracer": "callTracer", "disableStorage": True}, TraceOptions("callTracer")),
         ({"stateOverrides": {}}, TraceOptions()),
+        ({"disableMemory": False}, TraceOptions(enable_memory=True)),
+        ({"disableReturnData": False}, TraceOptions(enable_return_data=True)),
+        (
+            {"disableMemory": True, "disableReturnData": False, "enableReturnData": False},
+            TraceOptions(),
+        ),
     ],
 )
-def test_options_are_those_of_geth(given: dict[str, Any], expected: TraceOptions) -> None:
+def test_options_are_those_of_geth_and_anvil(
+    given: dict[str, Any], expected: TraceOptions
+) -> None:
     assert parse_trace_options(given) == expected
 
 
@@ -86,3 +94,15 @@ def test_the_options_of_a_call_have_its_overrides_among_them() -> None:
 def test_malformed_overrides_are_refused(name: str) -> None:
     with pytest.raises(InvalidInput):
         parse_call_trace_options({name: {"number": -1}})
+
+
+def test_a_call_cannot_be_traced_within_a_block() -> None:
+    assert parse_call_trace_options({"txIndex": None}) == parse_call_trace_options({})
+    with pytest.raises(InvalidInput, match="txIndex is not supported"):
+        parse_call_trace_options({"txIndex": "0x0"})
+
+
+def test_a_difference_has_no_empty_accounts() -> None:
+    config = {"diffMode": True, "includeEmpty": True}
+    with pytest.raises(InvalidInput, match="cannot use diffMode with includeEmpty"):
+        parse_trace_options({"tracer": "prestateTracer", "tracerConfig": config})

@@ -191,3 +191,9 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "gasLimit": hex(2**25),
     }
     assert door.request("qp_getRules", "0x4") is None
+
+
+@pytest.mark.parametrize("choice", ["random", "network"])
+def test_a_recipient_is_refused_where_it_would_not_count(door: Door, choice: str) -> None:
+    error = door.refusal("qp_chooseKey", choice, "0x" + BOB.hex())
+    assert error["message"] == f'invalid argument 1: "{choice}" takes no recipient'

@@ -87,6 +87,24 @@ def test_a_client_subscribes_until_it_unsubscribes(
             "invalid argument 1: expected true or false",
         ),
         ("qp_subscribe", ["transaction"], -32602, "missing value for required argument 1"),
+        (
+            "eth_subscribe",
+            ["logs", {"fromBlock": "0x9", "toBlock": "0x8"}],
+            -32602,
+            "invalid block range params",
+        ),
+        (
+            "eth_subscribe",
+            ["newHeads", {"includeTransactions": True}],
+            -32602,
+            'invalid argument 1: the "newHeads" subscription has no option',
+        ),
+        (
+            "qp_subscribe",
+            ["cluster", HASH],
+            -32602,
+            'invalid argument 1: the "cluster" subscription has no option',
+        ),
     ],
 )
 def test_what_is_no_kind_is_refused(

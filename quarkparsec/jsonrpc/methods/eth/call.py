@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -15,6 +17,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.jsonrpc.views.transaction import access_list_view
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import Overrides
 
 
@@ -32,6 +35,9 @@ async def estimate_gas(
 ) -> str:
     """The lowest gas limit with which a transaction would succeed in the next block."""
     request = check_call(node, client, wanted, *overrides)
+    block_gas_limit = request.overrides.block.gas_limit
+    if wanted.gas_limit is None and block_gas_limit is not None:
+        request = request._replace(gas_limit=min(request.gas_limit, block_gas_limit))
     return quantity(await node.estimate_gas(request, await resolve_epoch(node, block)))
 
 
@@ -57,7 +63,10 @@ def check_chain_id(node: Node, wanted: CallObject) -> None:
 def check_call(node: Node, client: Client, wanted: CallObject, *overrides: Any) -> CallMessage:
     """The call of a client, if it is for this chain. Raises RpcError."""
     check_chain_id(node, wanted)
-    return wanted.request._replace(client=client.network_address, overrides=Overrides(*overrides))
+    assumed = Overrides(*overrides)
+    if wanted.max_fee_per_blob_gas == 0:  # as in geth, the base fee isn't above its cap
+        assumed = replace(assumed, block=replace(assumed.block, blob_base_fee=to_amount(0)))
+    return wanted.request._replace(client=client.network_address, overrides=assumed)
 
 
 ARGUMENTS: Final = (

@@ -35,6 +35,7 @@ _GONE: Final = b""
 
 async def new_filter(node: Node, client: Client, query: LogQuery) -> str:
     """Begin to collect the logs of new blocks that match a filter. Returns the filter's id."""
+    query.check_order()
     return await _create(
         node, client, LogsFilter(node.filter_positions.at(node.head().number), query)
     )

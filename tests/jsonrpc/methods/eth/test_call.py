@@ -95,3 +95,33 @@ def test_an_access_list_comes_with_the_gas_and_the_error_of_the_call(
     assert door.request("eth_createAccessList", CALL, "latest") == answer
     cluster.accesses = cluster.accesses._replace(error="execution reverted")
     assert door.request("eth_createAccessList", CALL) == answer | {"error": "execution reverted"}
+
+
+def test_an_estimate_stays_within_the_block_that_it_assumes(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    for call in (CALL, CALL | {"gas": hex(50_000)}):
+        door.request("eth_estimateGas", call, "latest", None, {"gasLimit": hex(30_000)})
+    assert [request.gas_limit for request, _ in cluster.calls] == [30_000, 50_000]
+
+
+def test_blob_gas_is_free_for_a_call_that_offers_nothing(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    for cap in ("0x0", "0x1", None):
+        door.request("eth_call", CALL | {"maxFeePerBlobGas": cap})
+    fees = [request.overrides.block.blob_base_fee for request, _ in cluster.calls]
+    assert fees == [to_amount(0), None, None]
+
+
+@pytest.mark.parametrize("member", [{"maxPriorityFeePerGas": "0x1"}, {"maxFeePerBlobGas": "0x0"}])
+def test_the_read_cache_does_not_answer_a_call_with_fees(
+    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch, member: dict[str, str]
+) -> None:
+    class Cache:
+        async def outputs(self, _: str, calls: list[object]) -> dict[object, bytes]:
+            return dict.fromkeys(calls, b"\x01")
+
+    monkeypatch.setattr(cluster, "read_cache", Cache())
+    assert door.request("eth_call", CALL) == "0x01"
+    assert door.request("eth_call", CALL | member) == "0x"

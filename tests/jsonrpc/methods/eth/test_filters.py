@@ -145,3 +145,9 @@ def test_a_filter_whose_next_block_is_pruned_is_gone(door, cluster, creation):
     assert door.refusal("eth_getFilterChanges", behind) == NOT_FOUND
     assert door.request("eth_uninstallFilter", behind) is False
     assert len(door.request("eth_getFilterChanges", in_time)) == 1
+
+
+def test_a_filter_that_ends_before_it_begins_is_refused(door: Door) -> None:
+    error = door.refusal("eth_newFilter", {"fromBlock": "0x9", "toBlock": "0x8"})
+    assert error == {"code": -32602, "message": "invalid block range params"}
+    assert door.request("eth_newFilter", {"fromBlock": "0x9", "toBlock": "0x9"})
