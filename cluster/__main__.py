@@ -23,6 +23,7 @@ from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
 from cluster.lifeline import end_with_parent
+from cluster.limits import THREAD_STACK_BYTES
 from cluster.logs import LogOptions, start_logging
 from cluster.migration.directory import migrate
 from cluster.open_files import allow_open_files
@@ -30,14 +31,11 @@ from cluster.options import log_options
 from cluster.progress import progress_to_launcher
 from cluster.stop_signal import stop_signal
 from cluster.system_errors import explain
-from quarkparsec.errors import Incompatible, QuarkparsecError
+from quarkparsec.errors import Incompatible, InvalidInput, QuarkparsecError
 
 SWITCH_INTERVAL_S: Final = 0.0005
 """How long another thread can hold the interpreter while the event loop waits. Python's default, 5 ms, would delay
 every message."""
-
-THREAD_STACK_BYTES: Final = 16 * 2**20
-"""Contracts that call each other as deeply as they may need 1.5 MB. The default depends on `ulimit -s`."""
 
 GARBAGE_THRESHOLDS: Final = (50_000, 20, 50)
 """How often Python searches for reference cycles. With the defaults, it would scan all cached accounts and nodes over
@@ -70,12 +68,22 @@ def main() -> None:
 @config_option
 @log_options
 @optional_name_option
-def master(config: Path, logs: LogOptions, name: str | None) -> None:
+@click.option("--in-memory", is_flag=True, help="Keep a development chain in memory alone.")
+def master(config: Path, logs: LogOptions, name: str | None, in_memory: bool) -> None:
     """Coordinate the epochs. A single master also serves JSON-RPC."""
     from cluster.master.process import run_master
 
-    name = name or _only_name(config, logs, "master")
-    _run(config, logs, name, run_master, lock=LOCK_FILE)
+    async def work(identity: Identity, name: str, stop: asyncio.Event) -> None:
+        if identity.genesis.development:
+            from cluster.development.process import run_chain
+
+            await run_chain(identity, name, stop, in_memory=in_memory)
+        elif in_memory:
+            raise InvalidInput("--in-memory is for development chains")
+        else:
+            await run_master(identity, name, stop)
+
+    _run(config, logs, name or _only_name(config, logs, "master"), work, lock=LOCK_FILE)
 
 
 @main.command()
@@ -86,7 +94,15 @@ def slave(config: Path, logs: LogOptions, name: str) -> None:
     """Hold shards and execute their transactions."""
     from cluster.slave.process import run_slave
 
-    _run(config, logs, name, run_slave, lock=slave_lock(name))
+    async def work(identity: Identity, name: str, stop: asyncio.Event) -> None:
+        if identity.genesis.development:
+            from cluster.development.process import stand_by
+
+            await stand_by(identity, name, stop)
+        else:
+            await run_slave(identity, name, stop)
+
+    _run(config, logs, name, work, lock=slave_lock(name))
 
 
 @main.command()

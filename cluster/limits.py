@@ -325,5 +325,5 @@ SCANNED_BYTES_MAX: Final = 2**20
 ASKING_TIMEOUT_MS: Final = 1_000
 """Time for the answer. A call waits no longer for a shard that is away."""
 
-MINED_TIMEOUT_MS: Final = 5_000
-"""How long a development chain waits for the block of a transaction before it answers."""
+THREAD_STACK_BYTES: Final = 16 * 2**20
+"""Contracts that call each other as deeply as they may need 1.5 MB. The default depends on `ulimit -s`."""

@@ -1,6 +1,7 @@
 """Progress bars for long work: in a command itself, or in the processes that a launcher has started.
 
-Such a process writes a line to standard output for each report, and its launcher shows the bar.
+Such a process writes a line to standard output for each report, and its launcher shows the bar. What contracts print
+takes the same way.
 """
 
 from __future__ import annotations
@@ -35,6 +36,9 @@ REPORT_VARIABLE: Final = "QUARKPARSEC_REPORT_PROGRESS"
 
 _LINE: Final = re.compile("\x1e([0-9]+) ([0-9]+) (.+)\n")
 """It begins with ASCII's record separator, unlike the reason for an exit."""
+
+PRINTED: Final = "\x1f"
+"""ASCII's unit separator begins a line that a contract has printed."""
 
 
 class StageProgress(NamedTuple):
@@ -107,9 +111,18 @@ def progress_to_launcher() -> Track:
     return _reporting(_send) if os.environ.pop(REPORT_VARIABLE, None) else untracked
 
 
+def print_at_launcher(text: str) -> None:
+    """Show what a contract has printed. Without a launcher, it goes to standard output all the same."""
+    _write("".join(f"{PRINTED}{line}\n" for line in text.split("\n")))
+
+
 def _send(progress: StageProgress) -> None:
+    _write(progress.line())
+
+
+def _write(lines: str) -> None:
     with contextlib.suppress(OSError):  # the launcher has ended
-        os.write(sys.stdout.fileno(), progress.line().encode())
+        os.write(sys.stdout.fileno(), lines.encode())
 
 
 def _reporting(report: Callable[[StageProgress], None]) -> Track:

@@ -325,33 +325,23 @@ LENT_CODE_BYTES_MAX: Final = 2**20
 
 # --- development chains
 
-DEVELOPMENT_ORDERS_MAX: Final = 1_000
-"""Orders of a development chain's owner that may wait. Tests send a few at once."""
-
 SNAPSHOTS_MAX: Final = 1_000
 """Snapshots to which a development chain can go back."""
+
+STATE_DUMP_BYTES_MAX: Final = 64 * 2**20
+"""The JSON of a state that is loaded, once it is inflated."""
 
 IMPERSONATED_MAX: Final = 1_000
 """Accounts that are impersonated one by one. There is a switch for all accounts, too."""
 
-MINED_BLOCKS_MAX: Final = 100_000
-"""Blocks of a single order. Votes in governance tests last 50,000 blocks."""
+MINED_BLOCKS_MAX: Final = 1 << 40
+"""Blocks of a development chain. Tests mine to numbers such as 2^32 to see what overflows."""
 
 CHOSEN_TIME_S_MAX: Final = 1 << 42
 """No order moves the clock further. That is after the year 100,000, and still fits 64 bits in milliseconds."""
 
 SUPPLY_MAX: Final = (1 << 256) - 1
 """All balances together. If their sum fits a word of the EVM, no payment can overflow."""
-
-DEVELOPMENT_PATIENCE: Final = 10
-"""A block has so many times the usual time. Tests expect all that waits in one block, also on a busy machine. Lane 2
-still ends before a waiting shard counts as silent."""
-
-EMPTY_BLOCKS_MIN: Final = 3
-"""From this number on, empty blocks are made without the shards. That costs as much as two ordinary blocks."""
-
-EMPTY_BLOCKS_AT_ONCE: Final = 1_000
-"""The master makes so many before it answers others."""
 
 # --- a network of clusters
 

@@ -31,17 +31,21 @@ class Reader(Protocol):
         """Entries with start ≤ key < stop, in ascending order of keys."""
 
 
-class Store(Reader, Protocol):
-    """A store that can be read and written."""
-
-    def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
-        """Apply `batch` atomically. With `sync`, return only when it and all earlier ones are durable."""
+class Source(Reader, Protocol):
+    """A store, as those see it who only read."""
 
     def snapshot(self) -> Reader:
         """A view that isn't affected by later writes."""
 
     def size_bytes(self) -> int:
         """The approximate size."""
+
+
+class Store(Source, Protocol):
+    """A store that can be read and written."""
+
+    def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
+        """Apply `batch` atomically. With `sync`, return only when it and all earlier ones are durable."""
 
 
 class MemoryStore:

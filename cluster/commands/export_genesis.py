@@ -21,6 +21,7 @@ from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
+from quarkparsec.development.chain import commit_amendments
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.store import RootStore
 
@@ -63,6 +64,8 @@ def main(data_dir: Path, block: int | None, file_format: str, output: Path) -> N
         TemporaryDirectory(prefix=UNFINISHED_PREFIX, dir=output.parent) as folder,
         fetched(identity, Path(folder), track) as (root, shards),
     ):
+        if identity.genesis.development and block is None:
+            commit_amendments(identity.genesis, root, shards)
         export = Export(
             identity.genesis, RootStore(root), shards, block, for_geth=file_format == "geth"
         )

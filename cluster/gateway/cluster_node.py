@@ -17,24 +17,25 @@ from typing import Any, Final, cast
 from cluster.driver import now_ms
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
-from cluster.gateway.chain_clock import timestamp_after
 from cluster.gateway.network.forwarding import Forwarder
 from cluster.gateway.network.serving import BatchServer
+from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.read_cache import ReadCache
-from cluster.gateway.remote_calls import RemoteCalls
+from cluster.gateway.remote_calls import RemoteCalls, error_of
 from cluster.gateway.remote_traces import RemoteTraces
 from cluster.gateway.router import Router
 from cluster.gateway.shared_filters import SharedFilters
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.gateway.workbench import Workbench
 from cluster.identity import Identity
-from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS, MINED_TIMEOUT_MS
+from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.errors import (
     InvalidInput,
+    Rejected,
     Unavailable,
 )
 from quarkparsec.gateway.history_account import with_history
@@ -58,6 +59,7 @@ from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadSize
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import read_response
 from quarkparsec.root.blocks import swept_percent
+from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.types import (
     Address,
     Epoch,
@@ -67,7 +69,15 @@ from quarkparsec.types import (
     Stage,
 )
 from quarkparsec.wire import queries
-from quarkparsec.wire.development import CarriedOut, Drop, Order, ReadSettings, Settings
+from quarkparsec.wire.development import (
+    CarriedOut,
+    Drop,
+    DumpState,
+    Order,
+    ReadFailure,
+    ReadSettings,
+    Settings,
+)
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkOrder
 from quarkparsec.wire.operations import (
@@ -97,7 +107,8 @@ class ClusterNode:
         self.network: Final = BatchServer(router, self.request_all, self._workbench)
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
-        self.read_cache: Final = ReadCache(router)
+        self.read_cache: Final = None if self.is_development else ReadCache(router)
+        """The owner of a development chain changes accounts without a block."""
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
         traces = RemoteTraces(router, calls)
         self.submit = admission.submit
@@ -145,8 +156,11 @@ class ClusterNode:
     def last_seen_head(self) -> RootBlock:
         return self._router.root.head()
 
-    async def next_timestamp(self) -> int:
-        return await timestamp_after(self._router, self.head())
+    async def next_plan(self) -> EpochPlan:
+        return await next_plan(self._router, self.head())
+
+    async def pending_block(self) -> RootBlock | None:
+        return await pending_block(self._router)
 
     async def until_head_changed(self) -> None:
         """Wait until the head, or anything else, has changed."""
@@ -327,20 +341,16 @@ class ClusterNode:
     async def settings(self) -> Settings:
         return await self._order(ReadSettings(), Settings)
 
-    async def until_mined(self, transaction_hash: Hash32) -> None:
-        if not (await self.settings()).at_once:
-            return
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(MINED_TIMEOUT_MS / 1000):
-                while True:
-                    head_changed = self._router.head_changed
-                    status = await self.transaction_status(transaction_hash)
-                    is_waiting = (
-                        status is not None and Stage.REFUSED < status.stage < Stage.COMMITTED
-                    )
-                    if status is None or not is_waiting or status.is_queued:
-                        return
-                    await head_changed.wait()
+    async def failure(self, transaction_hash: Hash32) -> Rejected | None:
+        answer = await self._router.root.request(ReadFailure(transaction_hash))
+        return (
+            error_of(answer, None, development=True)
+            if isinstance(answer, queries.CallResponse)
+            else None
+        )
+
+    async def dump_state(self) -> bytes:
+        return (await self._order(DumpState(), queries.Encoded)).value
 
     async def drop(self, transaction_hash: Hash32) -> bool:
         found = await self.transaction_status(transaction_hash)

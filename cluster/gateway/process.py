@@ -10,7 +10,7 @@ import asyncio
 import logging
 import os
 import time
-from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
+from cluster.gateway.in_process import LocalCluster
 from cluster.gateway.page.faucet import faucet_method, load_faucet_key
 from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
@@ -79,9 +80,14 @@ async def serve(
     *,
     has_public: bool = True,
     has_admin: bool = True,
+    local: LocalCluster | None = None,
+    on_listening: Callable[[int], None] = lambda _: None,
 ) -> None:
-    """Serve JSON-RPC and the admin methods until `stop`. Raises Unavailable if a port isn't available."""
-    router = Router(identity, identity.credentials(Role.GATEWAY, config.name))
+    """Serve JSON-RPC and the admin methods until `stop`. Raises Unavailable if a port isn't available.
+
+    `local`: the master and the slaves, if they are in this process. `on_listening` gets the public port.
+    """
+    router = Router(identity, identity.credentials(Role.GATEWAY, config.name), local)
     meter = GatewayMeter(config.name, is_in_master=config == identity.config.gateway_in_master)
     router.root.measure = meter.measure
     async with open_node(
@@ -90,18 +96,18 @@ async def serve(
         publisher = Publisher(node)
         scrapes = Scrapes(router, meter, node.network)
         public = _public_server(identity, config, node, publisher, meter, scrapes)
-        admin = _admin_server(identity, config, node)
+        admin = _admin_server(identity, config, node) if has_admin else None
         try:
             if has_public:
-                await public.start(config.host, config.port)
+                on_listening(await public.start(config.host, config.port))
             # This is last: if it accepts this directory's token, the other port belongs to this cluster, too.
-            if has_admin:
+            if admin:
                 await admin.start(config.admin.host, config.admin.port)
             if has_public:
                 log.info("JSON-RPC on http://%s:%d", config.host, config.port)
             await stop.wait()
         finally:
-            await asyncio.gather(public.stop(), admin.stop())
+            await asyncio.gather(*(each.stop() for each in (public, admin) if each))
             publisher.close()
 
 

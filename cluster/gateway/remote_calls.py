@@ -9,12 +9,11 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
-from cluster.gateway.chain_clock import timestamp_after
+from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
-from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.next_block import plan_after
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.node import (
     Accesses,
     CallFailed,
@@ -84,7 +83,7 @@ class RemoteCalls:
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         """Run a simulation in the shard of its first call. Raises the same errors as `Node.simulate`."""
         parent = await self._root_block(epoch)
-        environment = await self._environment(epoch, is_next=True)
+        environment = await self._following(parent)
         requests = [call.request for block in wanted.blocks for call in block.calls]
 
         async def attempt() -> Simulated:
@@ -117,10 +116,10 @@ class RemoteCalls:
         environment: BlockEnvironment,
     ) -> CallResponse:
         answer, key = await self._ask(kind, CallResponse, request, environment)
-        if answer.error == REVERTED:
-            raise ExecutionReverted(answer.output, _elsewhere(answer, key))
         if answer.error:
-            raise CallFailed(answer.error)
+            raise error_of(
+                answer, _elsewhere(answer, key), development=self._router.genesis.development
+            )
         return answer
 
     async def _ask(
@@ -143,24 +142,35 @@ class RemoteCalls:
         return await self._router.settled(attempt)
 
     async def _environment(self, epoch: Epoch, *, is_next: bool) -> BlockEnvironment:
-        """What a call on the state after an epoch sees: that block, or the next one."""
+        """What a call on the state after an epoch sees: that block, or the next one. A pending block has room."""
         block = await self._root_block(epoch)
-        if not is_next:
-            return environment_of(block)
-        if epoch < self._router.root.head().number:
-            child = await self._root_block(Epoch(epoch + 1))
+        if is_next and block.number <= self._router.root.head().number:
+            return await self._following(block)
+        return environment_of(block)
+
+    async def _following(self, block: RootBlock) -> BlockEnvironment:
+        if block.number < self._router.root.head().number:
+            child = await self._root_block(Epoch(block.number + 1))
             header = child.header
-            timestamp = max(header.timestamp, block.header.timestamp + 1)  # as `timestamp_after`
+            timestamp = max(header.timestamp, block.header.timestamp + 1)  # as `plan_after`
             return _after(block, timestamp, header.base_fee, header.prevrandao, child.rules)
-        timestamp = await timestamp_after(self._router, block)
-        plan = plan_after(block, self._router.genesis.rules, timestamp)
+        plan = await next_plan(self._router, block)
         return _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
-        block = await self._router.root.by_number(epoch)
-        if block is None:
+        block = await self._router.root.by_number(epoch) or await pending_block(self._router)
+        if block is None or block.number != epoch:
             raise Unavailable(f"root block {epoch} isn't available")
         return block
+
+
+def error_of(
+    answer: CallResponse, elsewhere: ContractElsewhere | None, *, development: bool
+) -> Rejected:
+    """Why a call has failed. Hardhat's matchers need data in every such error, and geth sends none."""
+    if answer.error == REVERTED:
+        return ExecutionReverted(answer.output, elsewhere)
+    return CallFailed(answer.error, has_data=development)
 
 
 def environment_of(block: RootBlock) -> BlockEnvironment:
@@ -191,7 +201,7 @@ def _after(
         parent.hash,
         parent.shard_count,
         encode_rules(rules),
-        parent.header.gas_limit if rules is None else rules.gas_limit * parent.shard_count,
+        parent.header.gas_limit if rules is None else rules.block_gas_limit(parent.shard_count),
         is_next=True,
     )
 

@@ -138,9 +138,13 @@ class RootFollower:
         return self._head
 
     @property
+    def is_connected(self) -> bool:
+        return self._connection is not None
+
+    @property
     def trouble(self) -> TroubleChanged:
         """What stops the chain or some of its shards, according to the master's last report."""
-        if self._trouble.chain or (self._connection is not None and self._knows_latest()):
+        if self._trouble.chain or (self.is_connected and self._knows_latest()):
             return self._trouble
         words = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
         return TroubleChanged(words, self._trouble.shards)
@@ -199,6 +203,10 @@ class RootFollower:
         raise InvalidInput(f"a gateway doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
+        self.hear(message)
+
+    def hear(self, message: Message) -> None:
+        """Take a notice of the master."""
         if isinstance(message, RootCommitted):
             self.first_kept = Epoch(message.first_kept)
             self._take(RootBlock.decode(message.block))

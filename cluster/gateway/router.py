@@ -16,6 +16,8 @@ from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 
 from cluster.bus.connection import Credentials
+from cluster.bus.links import SlaveLinks
+from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
 from cluster.gateway.root_follower import RootFollower
 from cluster.gateway.slaves import Slaves
 from cluster.identity import Identity
@@ -55,12 +57,15 @@ class Arrangement(NamedTuple):
 class Router:
     """Finds the shard of an account and the slave of a shard."""
 
-    def __init__(self, identity: Identity, credentials: Credentials) -> None:
+    def __init__(
+        self, identity: Identity, credentials: Credentials, local: LocalCluster | None = None
+    ) -> None:
+        """`local`: the master and the slaves, if they are in this process."""
         masters = identity.config.masters
-        self.root: Final = RootFollower(
+        self.root: Final = (LocalRoot if local else RootFollower)(
             masters, credentials, self._take_block, self._rearrange, self._return, self._go_back
         )
-        self.slaves: Final = Slaves(credentials)
+        self.slaves: Final = Slaves(LocalLinks(local) if local else SlaveLinks(credentials))
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()
@@ -71,6 +76,8 @@ class Router:
         self._returns = 0
         self.head_changed = asyncio.Event()
         """Set and replaced when there is a new block, or the arrangement changes."""
+        if local and isinstance(self.root, LocalRoot):
+            self.root.attach(local, masters[0].name)
 
     async def run(self) -> None:
         """Stay connected to the master and all slaves until the task is cancelled."""

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Final, TypeVar
+from typing import Final, Protocol, TypeVar
 
-from cluster.bus.connection import Credentials
-from cluster.bus.links import SlaveLinks
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.gateway.resubmission import with_new_leaders
 from quarkparsec.root.topology import ShardGroup, Topology
@@ -16,11 +14,28 @@ from quarkparsec.wire.envelope import Message
 Response = TypeVar("Response")
 
 
+class Link(Protocol):
+    async def request(self, message: Message) -> Message:
+        """Ask one slave. Raises its error, or Unavailable."""
+
+
+class Links(Protocol):
+    """The ways to the slaves of a topology."""
+
+    def follow(self, topology: Topology) -> None: ...
+
+    def link(self, name: str) -> Link | None: ...
+
+    def is_connected(self, name: str) -> bool: ...
+
+    def close(self) -> None: ...
+
+
 class Slaves:
     """The slaves of the latest topology."""
 
-    def __init__(self, credentials: Credentials) -> None:
-        self._links: Final = SlaveLinks(credentials)
+    def __init__(self, links: Links) -> None:
+        self._links: Final = links
         self._topology: Topology | None = None
 
     def follow(self, topology: Topology) -> list[ShardId]:

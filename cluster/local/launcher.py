@@ -13,11 +13,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import aiohttp
 import click
 import msgspec
+from click.core import ParameterSource
 from rich.console import Console
 
 from cluster.command import Command
@@ -94,6 +96,11 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     is_flag=True,
     help="A development chain, with the methods of hardhat and anvil: its owner may change everything.",
 )
+@click.option(
+    "--in-memory",
+    is_flag=True,
+    help="A development chain that ends with its process. It needs no data directory.",
+)
 @data_dir_option
 @click.option(
     "--rpc-port",
@@ -147,6 +154,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 def main(
     data_dir: Path,
     clean: bool,
+    in_memory: bool,
     quiet: bool,
     logs: LogOptions,
     start_timeout_s: float,
@@ -162,6 +170,8 @@ def main(
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] else 0
     joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
     count = options.pop("clusters")
+    if in_memory:
+        options["dev"], data_dir = True, _temporary_folder()
     wanted = Options(**options, rules=rules, joining=joining)
     if count > 1 and wanted.dev:
         raise InvalidInput(
@@ -179,9 +189,29 @@ def main(
         config = _prepare(console, directory, lock, wanted, ports, logs)
         others = prepare_followers(directory, config, wanted, count - 1, ports, locks)
         lock.share()
+        children = processes(config, dev=wanted.dev, in_memory=in_memory)
         asyncio.run(
-            run(console, directory, config, logs, start_timeout_s, quiet=quiet, others=others)
+            run(
+                console,
+                directory,
+                config,
+                logs,
+                start_timeout_s,
+                children,
+                quiet=quiet,
+                others=others,
+            )
         )
+
+
+def _temporary_folder() -> Path:
+    """The place of the configuration and the log of a chain in memory, until the command ends."""
+    context = click.get_current_context()
+    if context.get_parameter_source("data_dir") is not ParameterSource.DEFAULT:
+        raise InvalidInput(
+            "a chain in memory has no data directory; leave out --data-dir or --in-memory"
+        )
+    return Path(context.with_resource(TemporaryDirectory(prefix="quarkparsec-")))
 
 
 def _prepare(
@@ -232,14 +262,15 @@ def _without_running_slaves(
     return msgspec.structs.replace(config, slaves=slaves)
 
 
-def processes(config: ClusterConfig) -> list[Child]:
-    """The processes of a cluster on this machine."""
+def processes(config: ClusterConfig, *, dev: bool = False, in_memory: bool = False) -> list[Child]:
+    """The processes of a cluster on this machine. The master of a development chain does the slaves' work."""
+    flags = {"master": ["--in-memory"]} if in_memory else {}
     return [
-        Child(name, (kind, "--name", name))
+        Child(name, (kind, "--name", name, *flags.get(kind, ())))
         for kind, names in (
             ("etcd", member_names(config)),
             ("master", [master.name for master in config.masters]),
-            ("slave", [slave.name for slave in config.slaves]),
+            ("slave", [slave.name for slave in config.slaves if not dev]),
             ("gateway", [gateway.name for gateway in config.own_gateways]),
         )
         for name in names
@@ -252,6 +283,7 @@ async def run(
     config: ClusterConfig,
     logs: LogOptions,
     start_timeout_s: float,
+    children: list[Child],
     *,
     quiet: bool = False,
     others: Sequence[tuple[DataDirectory, ClusterConfig]] = (),
@@ -262,7 +294,6 @@ async def run(
     this one.
     """
     stop = stop_signal()
-    children = processes(config)
     reports: list[asyncio.Task[None]] = []
     async with (
         Watchdog(console, directory, children, logs) as watchdog,

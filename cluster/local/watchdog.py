@@ -26,7 +26,7 @@ from cluster.local.layout import DataDirectory
 from cluster.local.log_files import LogFile, print_record
 from cluster.local.start_progress import StartProgress
 from cluster.logs import LogOptions
-from cluster.progress import REPORT_VARIABLE, parse_progress
+from cluster.progress import PRINTED, REPORT_VARIABLE, parse_progress
 from cluster.system_errors import explain
 from quarkparsec.restarts import Restarts
 
@@ -146,14 +146,17 @@ class Watchdog:
             self.progress.end(child.name)
 
     async def _read_output(self, child: Child, process: asyncio.subprocess.Process) -> str:
-        """Pass on the progress that a process reports. Returns all else that it writes: the reason for its exit."""
+        """Pass on progress, and what contracts print. Returns all else that a process writes: the reason for its
+        exit."""
         reason, rest = "", b""
         while process.stdout is not None and (
             piece := await process.stdout.read(io.DEFAULT_BUFFER_SIZE)
         ):
             *lines, rest = (rest + piece).split(b"\n")
             for line in (each.decode(errors="replace") + "\n" for each in lines):
-                if (progress := parse_progress(line)) is None:
+                if line.startswith(PRINTED):
+                    self._console.out(f"console.log: {line[1:-1]}", highlight=False)
+                elif (progress := parse_progress(line)) is None:
                     reason += line
                 else:
                     self.progress.take(child.name, progress)

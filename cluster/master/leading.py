@@ -24,7 +24,6 @@ from cluster.disk.free_space import shortage
 from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
-from cluster.master.dev_orders import DevOrders
 from cluster.master.etcd_log import Deposed
 from cluster.master.following import Following
 from cluster.master.health import HealthMonitor
@@ -51,10 +50,8 @@ from quarkparsec.root.states import (
     Joined,
     LinkDown,
     LinkUp,
-    Ordered,
     Rearranged,
     Refuted,
-    Rewound,
     RoomRead,
     Starting,
 )
@@ -63,7 +60,6 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch
 from quarkparsec.wire.copies import ReadRootHashes
-from quarkparsec.wire.development import Order, ReadSettings
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, Work
 from quarkparsec.wire.member_status import (
@@ -86,7 +82,6 @@ from quarkparsec.wire.root_queries import (
     RootCommitted,
     TopologyChanged,
     TroubleChanged,
-    WentBack,
 )
 from quarkparsec.wire.session import Peer, Role
 
@@ -101,7 +96,7 @@ MAKE_READY_MS: Final = 2_000
 
 log = logging.getLogger("master")
 
-_Order = Operation | Reshard | ChangeRules | Order | ReadSettings | NetworkOrder
+_Order = Operation | Reshard | ChangeRules | NetworkOrder
 
 _FOREVER_MS: Final = 2**31
 """For how long a single master leads: until it ends, and then it can't say so."""
@@ -162,7 +157,6 @@ class Master:
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
         self._following: Final = Following(identity, machine, driver, store, self._tell_gateways)
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
-        self._dev_orders: Final = DevOrders(machine, driver)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
             machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
@@ -250,7 +244,7 @@ class Master:
         return read_root(self._store, self._chain, self._directory, message)
 
     async def _obey(self, message: _Order) -> Message:
-        """Do what an operator wants, or the owner of a development chain. Raises Rejected."""
+        """Do what an operator wants. Raises Rejected."""
         if isinstance(message, Reshard):
             return await self._reshard(message.shard_count)
         if isinstance(message, NetworkOrder):
@@ -260,9 +254,7 @@ class Master:
         if isinstance(message, ChangeRules):
             self._signing.look()
             return await self._rule_orders.change(message)
-        if isinstance(message, Operation):
-            return await self.moves.handle(message)
-        return await self._dev_orders.handle(message)
+        return await self.moves.handle(message)
 
     def closed(self, connection: Connection) -> None:
         self._gateways.discard(connection)
@@ -411,11 +403,6 @@ class Master:
             self._following.committed()
         elif isinstance(effect, Refuted):
             self._following.refuted(effect)
-        elif isinstance(effect, Rewound):
-            self._tell_gateways(WentBack(effect.block.encode()))
-            self._rule_orders.last = effect.block
-        elif isinstance(effect, Ordered):
-            self._dev_orders.finish(effect)
         elif isinstance(effect, Rearranged | Held):
             if isinstance(effect, Rearranged):
                 self._tell_topology(effect.topology)

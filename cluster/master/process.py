@@ -42,12 +42,12 @@ async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None
     While the disk is full, there is no master. The gateway keeps running, and says why.
     """
     begun = asyncio.Event()
-    await _until_one_ends(
+    await until_one_ends(
         [stop.wait(), _serve(identity, begun), _run_masters(identity, name, begun)]
     )
 
 
-async def _until_one_ends(works: Sequence[Coroutine[Any, Any, object]]) -> None:
+async def until_one_ends(works: Sequence[Coroutine[Any, Any, object]]) -> None:
     """Run these together. Then the others are ended, in their order. Raises the error of the first."""
     tasks = [asyncio.create_task(work) for work in works]
     try:
@@ -79,7 +79,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                     work = _lead(identity, name, database, meter, begun)
                 else:
                     work = _take_turns(identity, name, database, access, meter, begun)
-                await _until_one_ends([work, _prune(database)])
+                await until_one_ends([work, _prune(database)])
         except DiskFull as full:
             log.error("%s", _standstill(full))
             begun.set()

@@ -15,7 +15,7 @@ from cluster.master.rule_orders import RuleOrders
 from cluster.network.keys import KEY_FILE, read_keys
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.network.snapshot import landmarks_page
 from quarkparsec.network.urls import check_url
 from quarkparsec.root.machine import RootMachine
@@ -76,8 +76,6 @@ class Signing:
     async def answer(self, query: wire.NetworkQuery) -> Message:
         """Raises InvalidInput, PrunedHistory, Rejected, Unavailable."""
         machine, head = self._machine, self._machine.head.number
-        if self._genesis.development:
-            raise Rejected("a development chain can go back, so it can't be followed")
         match query:
             case wire.Witness():
                 shown = BlockSignature.decode(query.signature)

@@ -63,6 +63,13 @@ class SlaveMeter:
         name = self._folder.name
         yield from measure_process(name)
         yield from measure_disk(self._folder)
+        yield from self.measure_shards(sizes_bytes, pools)
+
+    def measure_shards(
+        self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
+    ) -> Iterator[Measurement]:
+        """The same without the process and its disk."""
+        name = self._folder.name
         yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():
             yield Metric.TRANSACTIONS_TOTAL.at(count, name, lane.name.lower())

@@ -50,7 +50,6 @@ from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import CopyQuery
-from quarkparsec.wire.development import Drop
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -264,9 +263,6 @@ class Slave:
                 return await self.moves.handle(host, message)
             if isinstance(message, ReadReplica):
                 return host.has()
-            if isinstance(message, Drop) and isinstance(host, ShardHost):
-                host.drop(Hash32(message.hash))
-                return queries.Nothing()
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
     async def _ask_for_call(self, query: PassedOn) -> Message:

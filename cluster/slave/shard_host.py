@@ -33,7 +33,7 @@ from quarkparsec.shard.events import (
     StartDryRun,
 )
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.shard.states import Absent, Idle, Joining, Replaying, Rewinding
+from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import FromShard
@@ -122,15 +122,6 @@ class ShardHost(OpenShard):
         self.driver.run(lambda: self.machine.admit(now_ms(), candidate))
         return candidate.transaction.hash
 
-    def drop(self, transaction_hash: Hash32) -> None:
-        """Drop a transaction for the owner of a development chain. Raises Rejected on any other chain."""
-        if not self._genesis.development:
-            raise Rejected("this isn't a development chain")
-        pool = self.machine.pool
-        if (waiting := pool.find(transaction_hash)) is not None:
-            pool.refusals.note(waiting, "dropped by the chain's owner")
-            pool.drop(transaction_hash)
-
     def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> None:
         """Tell the shard what a transaction needs of others. Does nothing if the shard has stopped."""
         with contextlib.suppress(Unavailable):
@@ -141,9 +132,7 @@ class ShardHost(OpenShard):
 
         After a crash, the master first has to decide about the block that was sealed last.
         """
-        await self._until(
-            lambda: not isinstance(self.machine.state, Absent | Joining | Replaying | Rewinding)
-        )
+        await self._until(lambda: not isinstance(self.machine.state, Absent | Joining | Replaying))
 
     async def joined(self) -> None:
         """Wait until the database says which root block names its last block. Raises Unavailable.

@@ -17,6 +17,7 @@ from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.queries import (
     FindStatus,
     FindTransaction,
+    FoundTransaction,
     StatusResponse,
     TransactionResponse,
 )
@@ -30,7 +31,7 @@ class TransactionLookup:
 
     async def find(self, request: FindTransaction) -> TransactionResponse:
         """The transaction, in a block or in a pool. Raises Elsewhere, Unavailable."""
-        return TransactionResponse(*await self._search(WHERE, find_transaction, request))
+        return TransactionResponse(*await self._search(WHERE, _find, request))
 
     async def find_status(self, request: FindStatus) -> StatusResponse:
         """How far the transaction has come. Raises Elsewhere, Unavailable."""
@@ -83,3 +84,7 @@ class TransactionLookup:
                 yield host
         if away is not None:
             raise away
+
+
+def _find(machine: ShardMachine, blocks: BlockStore, wanted: Hash32) -> FoundTransaction | None:
+    return find_transaction(machine.shard_id, machine.pool, blocks, wanted)

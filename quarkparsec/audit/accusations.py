@@ -117,7 +117,7 @@ class Accusations:
             opening = open_block(
                 genesis, parent.summaries[shard_id].block_hash, order, self._chain.hash_of
             )
-            open_round = begin_round(order, opening, state, Pool(rules_of(genesis)), Hints(), 1)
+            open_round = begin_round(order, opening, state, Pool(rules_of(genesis)), Hints())
             outcome = import_round(genesis, state, open_round, plan.blocks[shard_id])
             lane.ended[shard_id] = report_of(open_round, outcome)
             if not isinstance(outcome, str):

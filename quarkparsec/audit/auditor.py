@@ -28,7 +28,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -224,7 +224,7 @@ class Auditor:
     def _check_blocks(self, first: Epoch, last: Epoch, *, builds_genesis: bool = True) -> None:
         for shard_id, slave, store in self._all_replicas():
             self._catch_up(shard_id, slave, store)
-        numbers = self._track("root blocks", range(self._chain.oldest(), last + 1))
+        numbers = self._track("root blocks", self._stored(self._chain.oldest(), last))
         check_root_chain(
             self._chain, self._genesis, numbers, self.findings, builds_genesis=builds_genesis
         )
@@ -235,7 +235,7 @@ class Auditor:
         rows = self._chain.rows(max(first, 1), last + 1)
         was_empty = False
         for _, (number, row) in zip(
-            self._track("shard blocks", range(max(first, 1), last + 1)), rows, strict=False
+            self._track("shard blocks", self._stored(max(first, 1), last)), rows, strict=False
         ):
             # Two empty blocks have no bodies, and the root chain's check has compared their money.
             is_skipped, was_empty = was_empty and row[:1] == EMPTY, row[:1] == EMPTY
@@ -277,7 +277,7 @@ class Auditor:
     # --- states
 
     def _check_tables(self, first: Epoch, last: Epoch) -> None:
-        for number in self._track("states", range(first, last + 1)):
+        for number in self._track("states", self._stored(first, last)):
             root = self._root(number)
             if root is not None:
                 track = (
@@ -323,7 +323,7 @@ class Auditor:
         )
         if first_block and (begun := self._root(first_block)) is not None:
             self._money.check(begun, replay.sums)
-        for number in self._track("blocks run again", range(first_block + 1, last + 1)):
+        for number in self._track("blocks run again", self._stored(first_block + 1, last)):
             epoch = self._epoch(number)
             if epoch is None:
                 return
@@ -333,6 +333,9 @@ class Auditor:
                 self._money.remember(root.number, replay.sums)
             else:
                 self._money.check(root, replay.sums)
+
+    def _stored(self, first: int, last: int) -> Collection[int]:
+        return self._chain.outside_gaps(range(first, last + 1))
 
     def _epoch(self, number: int) -> tuple[RootBlock, RootBlock] | None:
         """A root block and its parent; None if one of them is unusable, or they don't fit together."""

@@ -34,7 +34,7 @@ def check_root_chain(
     *,
     builds_genesis: bool = True,
 ) -> None:
-    """Check root blocks `numbers`, which are consecutive and start at the oldest one that is kept.
+    """Check root blocks `numbers`, which are consecutive but for gaps, and start at the oldest one that is kept.
 
     `builds_genesis`: block 0 is made again from the accounts of the genesis file, which takes long if they are many.
     """
@@ -42,9 +42,14 @@ def check_root_chain(
         with findings.at(epoch, None, "root chain") as report:
             if is_landmark(row):
                 _check_alone(chain.require(epoch), genesis, report)
+    if (gap := next(chain.gaps(), None)) and not genesis.development:
+        with findings.at(gap.first, None, "root chain") as report:
+            report("blocks are left out, as only a development chain may")
     parent: RootBlock | None = None
     empty, is_skipped = EmptyBlocks(chain), False
+    last = -1
     for number in numbers:
+        is_skipped, last = is_skipped or 0 <= last < number - 1, number
         if empty.follows(number):
             is_skipped = True
             continue

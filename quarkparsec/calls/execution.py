@@ -45,14 +45,16 @@ def execute(
     ask: AskAny,
     query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses,
     out_of_time: Callable[[], bool],
+    console: Callable[[bytes], None] | None = None,
 ) -> CallResponse | AccessesResponse:
-    """Run a call, estimate its gas, or find its access list.
+    """Run a call, estimate its gas, or find its access list. Only a call prints on the `console`.
 
     Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
     """
     journal, wanted, block = scene_of(chain, reader, ask, query)
     try:
         if isinstance(query, queries.ReadOnlyCall):
+            block = block._replace(console=console)
             return _to_answer(journal, call(journal, wanted, block, out_of_time))
         if isinstance(query, queries.ListAccesses):
             access_list, result = list_accesses(journal, wanted, block, out_of_time)

@@ -101,7 +101,7 @@ def environment_in(block: ShardBlock, shard_count: int) -> BlockEnvironment:
         header.prevrandao,
         header.hash,
         rules=encode_rules(rules),
-        gas_limit=0 if rules is None else shard_count * rules.gas_limit,
+        gas_limit=0 if rules is None else rules.block_gas_limit(shard_count),
     )
 
 

@@ -311,6 +311,8 @@ class RootBlock:
     @cached_property
     def gas_as_fullest(self) -> Gas:
         """The gas that the cluster would have used if every shard had been as full as the fullest one."""
+        if self.rules and self.rules.shares_gas:
+            return self.header.gas_used
         headers = [self.summaries[shard_id].shard_header() for shard_id in self.participants]
         limit = self.header.gas_limit
         return Gas(max([each.gas_used * limit // each.gas_limit for each in headers], default=0))

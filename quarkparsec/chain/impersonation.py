@@ -1,6 +1,6 @@
 """Transactions that somebody sends for an account without its key. Only development chains accept them.
 
-They are of type 2, and in place of a signature they name the sender:  r = "stand-in" ‖ recipient ‖ shard key,  s = 1.
+In place of a signature they name the sender:  r = "stand-in" ‖ recipient ‖ shard key,  s = 1.
 The shard key is there because a contract needn't live at its home. Nobody can find a private key with which such a
 signature is true. So on every other chain, it belongs to an account without money.
 """

@@ -5,7 +5,7 @@ Lane 2, in the serial order of the lane (position, then ticket):
 - *Call*: a transaction was executed here under a ticket. It is the next of the body's ticketed entries. `borrowed` is
   what it read of other shards, so a replay needs nothing else.
 - *WriteSet*: what a transaction that was executed elsewhere changed here.
-- *Intervention*: what the owner of a development chain changed here. Such a block has no transactions.
+- *Intervention*: what the owner of a development chain changed here. It comes before all transactions.
 
 Lane 3: transfers are entries of the body like any other. *Row credits* are sent, too: what transactions of lanes 1
 and 2 have added to rows of other shards. Lane 4: *credits*, money or row credits, by the shard that sent them,

@@ -94,6 +94,13 @@ class ChainRules(NamedTuple):
     appointment: bytes = b""
     """The owner's signature, if these rules began with an appointment."""
 
+    shares_gas: bool = False
+    """Whether `gas_limit` is also that of all shards together. Only the owner of a development chain chooses that."""
+
+    def block_gas_limit(self, shard_count: int) -> Gas:
+        """The gas limit of the cluster's block."""
+        return Gas(self.gas_limit * (1 if self.shares_gas else shard_count))
+
     @property
     def permissions(self) -> Permissions:
         """What transactions are checked against."""
@@ -140,13 +147,15 @@ class ChainRules(NamedTuple):
         """rlp([since, fork, gas limit, transaction gas limit, coinbase, history since]).
 
         Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
-        always do, and so do the producer, the owner and the appointment.
+        always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 comes last.
         """
         return _encode_rules(self)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
         """Read decoded rules. Raises InvalidInput."""
+        if isinstance(item, list) and len(item) in (7, 10) and item[-1] == b"\1":
+            return cls.from_item(item[:-1])._replace(shares_gas=True)
         if not isinstance(item, list) or len(item) not in (6, 9, 12):
             raise InvalidInput("the rules of a block have six, nine or twelve fields")
         change = RuleChange.from_item(item[:5] + item[6:11])
@@ -279,6 +288,7 @@ def _encode_rules(rules: ChainRules) -> bytes:
     is_usual = not keys and rules.permissions == USUAL_PERMISSIONS
     rest = b"" if is_usual else _encode_rest(*rules.permissions)
     rest += keys and keys + rlp.encode_bytes(rules.appointment)
+    rest += b"\1" * rules.shares_gas
     return rlp.wrap_list(
         _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )

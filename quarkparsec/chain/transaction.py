@@ -306,7 +306,7 @@ def _decode_legacy(raw: bytes, sender: Recipient | None, cluster: int | None) ->
         sender,
         keccak(raw),
         raw,
-        key,
+        impersonated_key(raw, sender) if impersonated_in(raw) == sender else key,
         key,
     )
 

@@ -12,7 +12,6 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.types import Demand, Wei
@@ -65,11 +64,11 @@ def block_rewards(
 def fee_history_view(
     blocks: Sequence[RootBlock],
     rewards: Sequence[Sequence[str]] | None,
-    following: RootBlock | None = None,
+    next_base_fee: Wei,
 ) -> dict[str, Any]:
-    """The answer of eth_feeHistory for one or more consecutive blocks, and the one after them if it exists."""
+    """The answer of eth_feeHistory for one or more consecutive blocks."""
     base_fees = [block.header.base_fee for block in blocks]
-    base_fees.append(following.header.base_fee if following else base_fee_after(blocks[-1]))
+    base_fees.append(next_base_fee)
     view: dict[str, Any] = {
         "oldestBlock": quantity(blocks[0].number),
         "baseFeePerGas": [quantity(base_fee) for base_fee in base_fees],

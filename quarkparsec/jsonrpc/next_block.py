@@ -1,16 +1,20 @@
-"""The block after the latest one, as far as it is known before the master opens its epoch.
+"""The block after the latest one, as far as it is known before it is made.
 
-Its number, base fee, seed and rules follow from its parent. Its time is a guess, and it has no transactions, because
-only the shards decide which ones they take from their pools. This is the block that the tag `pending` names.
+Its number, base fee, seed and rules follow from its parent, unless the owner of a development chain has chosen them.
+Its time is a guess. On other chains it has no transactions, because only the shards decide which ones they take from
+their pools. This is the block that the tag `pending` names.
 """
 
 from __future__ import annotations
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.limits import OSAKA_TRANSACTION_GAS_MAX
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
-from quarkparsec.types import Epoch, Wei
+from quarkparsec.types import Epoch, Gas, Hash32, Wei
+from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.development import NextBlock, Settings
 from quarkparsec.wire.epoch import Round
 
 
@@ -19,12 +23,38 @@ def rules_after(parent: RootBlock, first_rules: ChainRules) -> ChainRules | None
     return parent.next_rules if parent.number else first_rules.made_true(Epoch(1))
 
 
-def plan_after(parent: RootBlock, first_rules: ChainRules, timestamp: int) -> EpochPlan:
-    """What the master would decide for the next epoch at this time, if no shard had work."""
-    plan = plan_epoch(parent, Round(Epoch(parent.number + 1), 0, 0), (), {}, 1_000 * timestamp)
-    return plan._replace(rules=rules_after(parent, first_rules))
+def next_rules(parent: RootBlock, first_rules: ChainRules, chosen: NextBlock) -> ChainRules:
+    """The same on a development chain, whose next block is always a true one."""
+    number = Epoch(parent.number + 1)
+    rules = parent.next_rules or first_rules.made_true(number)
+    if chosen.coinbase is not None:
+        rules = rules.changed(RuleChange(number, coinbase=chosen.coinbase))
+    if chosen.gas_limit is not None:
+        limit = Gas(chosen.gas_limit)
+        most = min(limit, OSAKA_TRANSACTION_GAS_MAX) if rules.fork == "osaka" else limit
+        rules = rules.changed(RuleChange(number, None, limit, Gas(most)))._replace(shares_gas=True)
+    return rules
 
 
-def block_after(parent: RootBlock, first_rules: ChainRules, timestamp: int) -> RootBlock:
-    """The next block, if it were made at this time and stayed empty."""
-    return build_root_block(parent, plan_after(parent, first_rules, timestamp), {}, Wei(0))
+def plan_after(
+    parent: RootBlock, first_rules: ChainRules, clock_ms: int, settings: Settings
+) -> EpochPlan:
+    """What would be decided for the next epoch now, if no shard had work. `clock_ms` is the clock on the wall.
+
+    Its time is at least a second after the parent's. Some contracts do something once per second, such as storing a
+    price. If the latest block has already done that, an estimate with its timestamp would be too low.
+    """
+    time_ms, chosen = settings.next_time_ms(clock_ms, parent.header.timestamp), settings.next_block
+    plan = plan_epoch(parent, Round(Epoch(parent.number + 1), 0, 0), (), {}, time_ms)
+    if chosen == NextBlock():
+        return plan._replace(rules=rules_after(parent, first_rules))
+    return plan._replace(
+        rules=next_rules(parent, first_rules, chosen),
+        base_fee=plan.base_fee if chosen.base_fee is None else from_amount(chosen.base_fee),
+        seed=plan.seed if chosen.seed is None else Hash32(chosen.seed),
+    )
+
+
+def empty_block(parent: RootBlock, plan: EpochPlan) -> RootBlock:
+    """The block of that plan, if it stays empty."""
+    return build_root_block(parent, plan, {}, Wei(0))

@@ -8,8 +8,8 @@ An implementation must keep these rules:
 
 - `head()` is cheap and never goes back. Nothing after it is visible: an answer about a later epoch counts as no
   answer.
-- An `epoch` that is passed in exists (0 ≤ epoch ≤ head). The state at epoch e is the state after the shard's last
-  block ≤ e.
+- An `epoch` that is passed in exists (0 ≤ epoch ≤ head), or is that of the `pending_block`. The state at epoch e is
+  the state after the shard's last block ≤ e.
 - The cluster finds the account that a query is about: a contract where it lives, a user at home. With a `key`, a
   user's account is recipient ‖ key, read in the key's shard as it appears under that key (state/visibility.py).
 - A method that takes a sequence returns one answer for each member, in the same order. The sequence may be empty.
@@ -38,6 +38,7 @@ from quarkparsec.network.serving import Serving
 from quarkparsec.queries.accounts import AccountInfo
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
+from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import (
     Address,
@@ -85,6 +86,11 @@ class ExecutionReverted(Rejected):
 
 class CallFailed(Rejected):
     """A call ran and failed for another reason (out of gas, invalid opcode, …), with geth's message."""
+
+    def __init__(self, words: str, *, has_data: bool = False) -> None:
+        super().__init__(words)
+        self.has_data = has_data
+        """Whether the client is told that there is no return data."""
 
 
 # --- requests and answers
@@ -300,6 +306,11 @@ class Node(Protocol):
         """The rules of the genesis file. They are those of every block that names none."""
 
     @property
+    def is_development(self) -> bool:
+        """Whether it is a development chain. Tests mine millions of empty blocks there, which cost nothing to
+        search."""
+
+    @property
     def first_kept(self) -> Epoch:
         """The first block that isn't pruned; 0 if none is. Block 0 itself always stays."""
 
@@ -328,8 +339,11 @@ class Node(Protocol):
     def last_seen_head(self) -> RootBlock:
         """The last root block that the node has heard of. It is committed, but there may be later ones."""
 
-    async def next_timestamp(self) -> int:
-        """The time that the next block is expected to have. It is later than the head's."""
+    async def next_plan(self) -> EpochPlan:
+        """The values that the next block is expected to have. Its time is later than the head's."""
+
+    async def pending_block(self) -> RootBlock | None:
+        """The next block with the transactions that wait, if the node can know it and there are any."""
 
     def cluster_view(self) -> ClusterView:
         """The shards and slaves, as far as the node knows them now."""
@@ -465,8 +479,11 @@ class DevApi(Node, Protocol):
     async def settings(self) -> Settings:
         """How the chain behaves at present."""
 
-    async def until_mined(self, transaction_hash: Hash32) -> None:
-        """Wait until a transaction is in a block, if one is made at once, or has been refused."""
+    async def failure(self, transaction_hash: Hash32) -> Rejected | None:
+        """Why a transaction has failed that was just mined; None if it hasn't, or still waits."""
+
+    async def dump_state(self) -> bytes:
+        """The latest state, as anvil dumps it."""
 
     async def drop(self, transaction_hash: Hash32) -> bool:
         """Remove a transaction from its pool. Returns whether it was there."""

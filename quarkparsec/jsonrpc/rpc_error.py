@@ -28,7 +28,7 @@ from quarkparsec.errors import (
     TooManyResults,
     Unavailable,
 )
-from quarkparsec.jsonrpc.node import ExecutionReverted, SimulationRefused
+from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted, SimulationRefused
 from quarkparsec.jsonrpc.revert import revert_data, revert_words
 
 PARSE_ERROR: Final = -32700
@@ -81,6 +81,8 @@ def as_rpc_error(error: QuarkparsecError, first_kept: int = 0) -> RpcError | Non
     if isinstance(error, ExecutionReverted):
         words = revert_words(error.data, error.elsewhere)
         return RpcError(REVERTED, words, data(revert_data(error.data, error.elsewhere)))
+    if isinstance(error, CallFailed) and error.has_data:
+        return RpcError(SERVER_ERROR, str(error), "0x")
     if isinstance(error, SimulationRefused):
         return RpcError(error.code, str(error))
     if isinstance(error, PrunedHistory):

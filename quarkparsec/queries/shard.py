@@ -14,7 +14,7 @@ from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import StateHead, read_oldest
 from quarkparsec.state.view import StateView
-from quarkparsec.store import Store
+from quarkparsec.store import Source
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
 
 
@@ -26,7 +26,7 @@ class Shard:
         genesis: Genesis,
         shard_id: ShardId,
         pool: Pool | None,
-        store: Store,
+        store: Source,
         shard_count: int,
     ) -> None:
         """`pool`: None in a replica that doesn't lead."""

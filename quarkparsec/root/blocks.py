@@ -148,7 +148,9 @@ def root_header(
             ordered_root([header.transactions_root for header in headers]),
             ordered_root([header.receipts_root for header in headers]),
         )
-    gas_limit = (plan.rules or parent.summaries[0].shard_header()).gas_limit
+        gas_limit = Gas(parent.summaries[0].shard_header().gas_limit * parent.shard_count)
+    else:
+        gas_limit = plan.rules.block_gas_limit(parent.shard_count)
     return Header(
         parent_hash=parent.hash,
         coinbase=(plan.rules or parent.header).coinbase,
@@ -157,7 +159,7 @@ def root_header(
         receipts_root=roots.receipts,
         logs_bloom=union(header.logs_bloom for header in headers),
         number=plan.round.epoch,
-        gas_limit=Gas(gas_limit * parent.shard_count),
+        gas_limit=gas_limit,
         gas_used=Gas(sum(header.gas_used for header in headers)),
         timestamp=plan.timestamp,
         prevrandao=plan.seed,

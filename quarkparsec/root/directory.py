@@ -72,7 +72,7 @@ class Directory:
             yield Epoch(int.from_bytes(key[len(_SUCCESSION) :], "big"))
 
     def forget(self, block: RootBlock, head: Epoch) -> Batch:
-        """The rows to write when `block` is deleted, and `head` is the last one again (`development.jumps`)."""
+        """The rows to write when `block` is deleted, and `head` is the last one again."""
         last = head.to_bytes(_EPOCH_BYTES, "big")
         batch: Batch = {_HEAD: last}
         for summary in block.summaries:

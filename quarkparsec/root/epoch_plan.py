@@ -38,7 +38,6 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.development import AccountChange
 from quarkparsec.wire.epoch import LaneEnded
 
 _SEED_DOMAIN: Final = b"quarkparsec epoch seed"
@@ -58,8 +57,6 @@ class EpochPlan(NamedTuple):
     """Of each joined shard, whether it takes part or not."""
     takes_heavy: frozenset[ShardId]
     """The shards that execute heavy transactions (root/schedule.py)."""
-    changes: Mapping[ShardId, tuple[AccountChange, ...]] | None = None
-    """What the owner of a development chain changes in each shard. Such an epoch has no transactions."""
 
     rules: ChainRules | None = None
     """Those of a true block."""

@@ -16,7 +16,6 @@ from quarkparsec.root.states import (
     AwaitingSeals,
     Effect,
     Event,
-    Jumping,
     Starting,
     State,
     WritingRootBlock,
@@ -28,7 +27,7 @@ from quarkparsec.wire.epoch import Commit, Join, Welcome
 def check_new_head(before: State, event: Event) -> None:
     """Rule 1: the head has changed, so its write has just become durable."""
     invariant(
-        isinstance(before, WritingRootBlock | Jumping)
+        isinstance(before, WritingRootBlock)
         and isinstance(event, Persisted)
         and event.token == before.token,
         "root rule 1: only a durable root block becomes the head",

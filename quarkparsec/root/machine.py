@@ -14,8 +14,7 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 4. A message without an answer is repeated. The shards' answers are idempotent, and so is counting them.
 5. Answers count only from joined members and for the current round.
 6. A shard never applies a block that isn't on the root chain. So if one has more than the root chain, the root chain
-   has lost its end, and the master stops. Otherwise, it would begin a second history. Only the owner of a development
-   chain may want that. Then the shard goes back.
+   has lost its end, and the master stops. Otherwise, it would begin a second history.
 
 A request of an operator (more shards, other slaves, a shard on another slave) is refused with Rejected before
 anything changes, or is under way when the call returns: see `rearrangement`, and `rule_changes` for new rules.
@@ -37,7 +36,6 @@ from quarkparsec.limits import RESEND_MS
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block, read_summary
-from quarkparsec.root.development.miner import DevMiner
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.membership import Member, Membership
@@ -65,10 +63,8 @@ from quarkparsec.root.states import (
     EpochCommitted,
     Event,
     InRound,
-    Jumping,
     LinkDown,
     LinkUp,
-    Rewound,
     RoomRead,
     Starting,
     State,
@@ -83,7 +79,6 @@ from quarkparsec.root.topology import Move, SlavePlace, Topology
 from quarkparsec.store import Store
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
 from quarkparsec.wire.replication import ReplicaState
 
@@ -102,10 +97,6 @@ class RootMachine:
         self._window: Final = Window(genesis, store, retention)
         self._store: Final = store
         self._effects: Final = Effects[Told]()
-        self._miner: Final = (
-            DevMiner(genesis, store, self._effects) if genesis.development else None
-        )
-        """The orders of a development chain's owner."""
         self._tick_ms = 0
         """When to check next whether messages must be repeated."""
         self._state: State = Starting(0)
@@ -117,23 +108,17 @@ class RootMachine:
         self.importer: Final = Importer(genesis, self._effects)
         self.role: Final = Role(genesis, store, network, self.importer, self._effects)
         self._rule_changes: Final = RuleChanges(genesis, store, self.role, self._effects)
-        self._begin_term()
-
-    def _begin_term(self) -> None:
-        """Read the root chain. Nothing else counts of what was known in earlier terms."""
-        chain = RootStore(self._store)
         self._head = chain.head()
-        self._hashes = RecentHashes(chain)
-        self._members = Membership(self._head.shard_count, self._term, self._effects)
-        self._rearrangement = Rearrangement(chain.topology(), self._members, self._effects)
-        self._schedule = Schedule(
-            self._genesis,
+        self._hashes: Final = RecentHashes(chain)
+        self._members: Final = Membership(self._head.shard_count, self._term, self._effects)
+        self._rearrangement: Final = Rearrangement(chain.topology(), self._members, self._effects)
+        self._schedule: Final = Schedule(
+            genesis,
             self._term,
             self._tickets,
             self._members,
             self._rearrangement,
             self._rule_changes,
-            self._miner,
         )
 
     # --- what can be read
@@ -189,8 +174,6 @@ class RootMachine:
             self._tickets.written(event.token)
             self._rule_changes.written(event.token)
             self._rearrangement.written(now_ms, event.token)
-            if self._miner is not None:
-                self._miner.written(event.token)
         transition = TRANSITIONS[type(event)].get(type(self._state))
         before, head = self._state, self._head
         if transition is not None:
@@ -218,8 +201,6 @@ class RootMachine:
     def check_change(self, change: RuleChange) -> Outlook:
         """What a change of rules would do if it were asked for now. Raises Rejected."""
         now = self._state
-        if isinstance(now, Jumping):
-            raise Rejected("the chain is going to another block; try again in a moment")
         last = now.block if isinstance(now, WritingRootBlock) else self._head
         is_old = isinstance(now, InRound) and now.plan.rules is None
         return self._rule_changes.check(last, change, is_old=is_old)
@@ -268,57 +249,6 @@ class RootMachine:
         """Give up all replicas of a shard but the leader's. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.leave_alone, shard_id)
 
-    # --- the orders of a development chain's owner
-
-    def take_order(self, now_ms: int, number: int, order: Order) -> list[Effect]:
-        """Carry out an order; `Ordered` with the same number tells its result. Raises Rejected."""
-        self._now_ms = now_ms
-        return self.request(
-            now_ms, self._dev_miner.take, self._clock_ms, self._head, number, order
-        )
-
-    @property
-    def settings(self) -> Settings:
-        """How a development chain behaves. Raises Rejected for any other one."""
-        return self._dev_miner.settings
-
-    @property
-    def _dev_miner(self) -> DevMiner:
-        if self._miner is None:
-            raise Rejected("this isn't a development chain")
-        return self._miner
-
-    @property
-    def _clock_ms(self) -> int:
-        """The clock on the wall."""
-        return self._now_ms + self._schedule.clock_ahead_ms
-
-    def _jump_if_asked(self, between: Between) -> State:
-        """Give the root chain another end, if its owner wants that. All shards must be idle."""
-        head = self._head
-        is_idle = all(one.is_caught_up(head.number) for one in self._members)
-        if self._miner is None or not is_idle or self._rule_changes.wanted:
-            return between
-        batch = self._miner.jump(self._clock_ms, head, self._term)
-        if batch is None:
-            return between
-        return Jumping(self._effects.persist(batch | rows.term_batch(self._term + 1), sync=True))
-
-    def _land(self, jumping: Jumping, event: Persisted) -> State:
-        """Begin a new term, so that no message from before the jump counts."""
-        if event.token != jumping.token:
-            return jumping
-        before, schedule = self._head, self._schedule
-        self._term += 1
-        self._begin_term()
-        self._schedule.has_room = schedule.has_room
-        self._schedule.clock_ahead_ms = schedule.clock_ahead_ms
-        is_later = self._head.number > before.number
-        self._effects.announce((EpochCommitted if is_later else Rewound)(self._head))
-        self._members.invite_all(self._now_ms)
-        self._tick_ms = self._now_ms + RESEND_MS
-        return Between()
-
     # --- the machine's environment
 
     def _read_room(self, now: State, event: RoomRead) -> State:
@@ -327,7 +257,7 @@ class RootMachine:
 
     def _read_clock(self, now: State, event: ClockRead) -> State:
         self._schedule.clock_ahead_ms = event.ahead_ms
-        self.role.note_time(self._clock_ms)
+        self.role.note_time(self._now_ms + event.ahead_ms)
         return now
 
     def _upgrade(self, now: State, _: AllUpgraded) -> State:
@@ -364,8 +294,7 @@ class RootMachine:
         )
         if is_past or member.is_held:
             return now
-        if self._miner is None:
-            invariants.check_complete(self._head, event)
+        invariants.check_complete(self._head, event)
         if event.join_attempt > member.join_attempt:
             member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
@@ -496,8 +425,6 @@ class RootMachine:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
         batch |= self._window.batch(block, is_whole=not self._members.away, rows=batch)
         batch |= self.role.batch(self._head, block)
-        if self._miner is not None:
-            batch |= self._miner.batch(self._clock_ms)
         if splits:
             return self._rearrangement.divide(batch)
         return self._effects.persist(batch, sync=True)
@@ -508,8 +435,6 @@ class RootMachine:
             return writing
         self._head = writing.block
         self._schedule.committed(self._now_ms, self._head)
-        if self._miner is not None:
-            self._miner.committed()
         self._hashes.follow(self._head, writing.skipped)
         self.importer.committed(self._head)
         first_kept = RootStore(self._store).first_kept()
@@ -549,8 +474,6 @@ class RootMachine:
         """Between two epochs, take out the shards to be held, and open the next epoch if it is due."""
         if isinstance(self._state, Between):
             self._rearrangement.take_holds(self._head)
-            self._state = self._jump_if_asked(self._state)
-        if isinstance(self._state, Between):
             self._state = self._open_if_due(self._state)
         self._wake()
         return self._effects.take()
@@ -570,7 +493,7 @@ _Transition = Callable[[RootMachine, Any, Any], State]
 
 
 def _always(transition: _Transition) -> dict[type, _Transition]:
-    return {Starting: transition, Jumping: transition, **_once_started(transition)}
+    return {Starting: transition, **_once_started(transition)}
 
 
 def _once_started(transition: _Transition) -> dict[type, _Transition]:
@@ -594,7 +517,6 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     Persisted: {
         Starting: RootMachine._begin,
         WritingRootBlock: RootMachine._commit,
-        Jumping: RootMachine._land,
     },
     Tick: _once_started(RootMachine._tick),
 }

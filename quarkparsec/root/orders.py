@@ -37,7 +37,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         plan.present,
         plan.tickets[shard_id],
         shard_id in plan.takes_heavy,
-        None if plan.changes is None else plan.changes.get(shard_id, ()),
+        None,
         encode_rules(plan.rules),
         plan.blocks.get(shard_id),
     )

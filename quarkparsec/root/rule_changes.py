@@ -94,19 +94,7 @@ class RuleChanges:
             raise Rejected("the chain is switching to true blocks; try again after its next block")
         if self.wanted is not None:
             raise Rejected("another change is being recorded; try again in a moment")
-        earliest = Epoch(last.number + 2)
-        wanted = wanted._replace(block=wanted.block or earliest)
-        if wanted.block < earliest:
-            raise Rejected(
-                f"block {wanted.block} is too soon: block {earliest - 1} records the change, "
-                f"so it can hold from block {earliest} on"
-            )
-        upcoming = still_upcoming(last)
-        before = _rules_at(rules, upcoming, wanted.block)
-        after = _rules_at(rules, with_change(rules, upcoming, wanted), wanted.block)
-        if after._replace(since=before.since) == before:
-            raise Rejected(f"block {wanted.block} has these rules already")
-        return Outlook(wanted.block, before, after, Epoch(earliest - 1))
+        return outlook_of(last, rules, wanted)
 
     def want(self, change: RuleChange) -> None:
         """Let the next root block record a change that has been checked."""
@@ -116,6 +104,23 @@ class RuleChanges:
         """The upcoming changes of the block after `parent`, which has these rules."""
         upcoming, wanted, self.wanted = still_upcoming(parent), self.wanted, None
         return with_change(rules, upcoming, wanted) if rules and wanted else upcoming
+
+
+def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outlook:
+    """What a change does if the block after `last`, which has these rules, records it. Raises Rejected."""
+    earliest = Epoch(last.number + 2)
+    wanted = wanted._replace(block=wanted.block or earliest)
+    if wanted.block < earliest:
+        raise Rejected(
+            f"block {wanted.block} is too soon: block {earliest - 1} records the change, "
+            f"so it can hold from block {earliest} on"
+        )
+    upcoming = still_upcoming(last)
+    before = _rules_at(rules, upcoming, wanted.block)
+    after = _rules_at(rules, with_change(rules, upcoming, wanted), wanted.block)
+    if after._replace(since=before.since) == before:
+        raise Rejected(f"block {wanted.block} has these rules already")
+    return Outlook(wanted.block, before, after, Epoch(earliest - 1))
 
 
 def _rules_at(rules: ChainRules, upcoming: Iterable[RuleChange], block: Epoch) -> ChainRules:

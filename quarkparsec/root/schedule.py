@@ -4,11 +4,9 @@ An epoch opens when there is work: `min_epoch_ms` after the last one if a transa
 waiting transactions are priced below the base fee (an empty block lowers the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split or change of rules opens an epoch, too. None opens while a joined shard hasn't applied the head. On a
-development chain, the owner can change all this (`development.miner`).
+requested split or change of rules opens an epoch, too. None opens while a joined shard hasn't applied the head.
 
-If no shard has work and nothing else is pending, none takes part: the root block is all that is stored. On a
-development chain, the coinbase's home always does, because an order to mine may overtake the news of a transaction.
+If no shard has work and nothing else is pending, none takes part: the root block is all that is stored.
 
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
@@ -17,8 +15,7 @@ unless there are dozens of them.
 All shards wait for the slowest one, and only heavy transactions are slow (`shard/candidate.py`). So a long epoch is
 followed by light ones for as long as it took: payments have half of the time for themselves, however many heavy
 transactions arrive. And for a minute, the shards of one slave take turns with heavy transactions, one shard in each
-epoch. They share one interpreter, so their times would add up. A development chain does neither: it has one user,
-who expects all that waits in the next block.
+epoch. They share one interpreter, so their times would add up.
 
 The shards' brokers need tickets for every attempt at an epoch. The master makes a supply of them durable before it
 grants any.
@@ -34,7 +31,6 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.effects import Effects
 from quarkparsec.root.blocks import coinbase_home
-from quarkparsec.root.development.miner import BlockOptions, DevMiner
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.rearrangement import Rearrangement
@@ -112,7 +108,7 @@ class Pace:
         )
         self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms)
         took_ms = now_ms - self._opened_ms
-        if took_ms >= LONG_EPOCH_MS and not self._genesis.development:
+        if took_ms >= LONG_EPOCH_MS:
             self._light_until_ms = now_ms + took_ms
             self._cautious_until_ms = now_ms + CAUTION_MS
 
@@ -123,18 +119,16 @@ class Pace:
         *,
         heartbeat_ms: int | None = None,
         is_awaited: bool = False,
-        sees_work: bool = True,
     ) -> int | None:
         """When the next attempt may begin; None if there is no reason for one, or a shard lags behind.
 
         `heartbeat_ms`: how often a block is made that nothing needs; 0 means never, and None what the genesis file
-        says. `is_awaited`: the next block is needed, even if it is empty. `sees_work`: waiting transactions are a
-        reason.
+        says. `is_awaited`: the next block is needed, even if it is empty.
         """
         present = [member for member in members if member.joined]
         if not all(member.is_caught_up(head) for member in present):
             return None
-        work = max((member.work for member in present if sees_work), default=Work.NONE)
+        work = max((member.work for member in present), default=Work.NONE)
         soon_ms = self._opened_ms + self._interval_ms
         times_ms = []
         if is_awaited or work == Work.READY:
@@ -199,11 +193,8 @@ class Schedule:
         members: Membership,
         rearrangement: Rearrangement,
         rule_changes: RuleChanges,
-        miner: DevMiner | None = None,
     ) -> None:
-        """`miner`: the orders of a development chain's owner."""
         self._genesis: Final = genesis
-        self._miner: Final = miner
         self._pace: Final = Pace(genesis)
         self._term: Final = term
         self._tickets: Final = tickets
@@ -224,21 +215,9 @@ class Schedule:
 
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
-        is_awaited = self._is_awaited
-        miner = self._miner
-        if miner is None:
-            heartbeat_ms = None if self.has_room else 0
-            return self._pace.due_ms(
-                self._members, head.number, heartbeat_ms=heartbeat_ms, is_awaited=is_awaited
-            )
-        if self._members.away:  # it may have to go back first
-            return None
+        heartbeat_ms = None if self.has_room else 0
         return self._pace.due_ms(
-            self._members,
-            head.number,
-            heartbeat_ms=miner.settings.interval_ms if self.has_room else 0,
-            is_awaited=is_awaited or miner.awaits_block,
-            sees_work=miner.settings.at_once,
+            self._members, head.number, heartbeat_ms=heartbeat_ms, is_awaited=self._is_awaited
         )
 
     def next_plan(self, now_ms: int, head: RootBlock) -> EpochPlan | None:
@@ -255,16 +234,12 @@ class Schedule:
         rules = self._rule_changes.rules_after(head)
         taking_part = participants(self._members, coinbase_home(head))
         is_idle = not (head.fees_pending or any(member.is_ready for member in self._members))
-        if is_idle and not self._is_awaited and rules is not None and self._miner is None:
+        if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
         takes_heavy = self._pace.takes_heavy(now_ms, self._members.present, topology)
-        options = BlockOptions(0, clock_ms)
-        if self._miner is not None:
-            options = self._miner.plan(clock_ms, head, is_empty=bool(self._rule_changes.wanted))
-        taking_part = taking_part if options.changes is None else tuple(options.changes)
-        plan = plan_epoch(head, epoch_round, taking_part, tickets, options.time_ms, takes_heavy)
-        return plan._replace(changes=options.changes, rules=rules)
+        plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, takes_heavy)
+        return plan._replace(rules=rules)
 
     def next_round(self, head: RootBlock) -> Round:
         """The next attempt at the epoch after `head`."""

@@ -12,8 +12,6 @@
 - *AwaitingSeals*: the participants make their blocks durable.
 - *WritingRootBlock*: all headers have arrived, and the root block is being written. It may be durable already, so
   the epoch can't be aborted any more.
-- *Jumping*: the owner of a development chain gives the root chain another end (`development.jumps`), which is being
-  written. After that, a new term begins: Between.
 """
 
 from __future__ import annotations
@@ -86,12 +84,8 @@ class WritingRootBlock(NamedTuple):
     """The empty blocks before it that a follower writes in the same batch."""
 
 
-class Jumping(NamedTuple):
-    token: int
-
-
 InRound = AwaitingLane | AwaitingSeals
-State = Starting | Between | AwaitingLane | AwaitingSeals | WritingRootBlock | Jumping
+State = Starting | Between | AwaitingLane | AwaitingSeals | WritingRootBlock
 
 
 def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
@@ -201,20 +195,6 @@ class Rearranged(NamedTuple):
     topology: Topology
 
 
-class Rewound(NamedTuple):
-    """The owner of a development chain has gone back: this is the last block now."""
-
-    block: RootBlock
-
-
-class Ordered(NamedTuple):
-    """An order of a development chain's owner is done."""
-
-    number: int
-    value: int
-    """What to answer."""
-
-
 class Refuted(NamedTuple):
     """A follower has found the block after its head invalid."""
 
@@ -225,5 +205,5 @@ class Refuted(NamedTuple):
     """False if whoever has passed the block on may have changed it."""
 
 
-Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Rewound, Ordered, Refuted]
+Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Refuted]
 Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Told]

@@ -14,6 +14,8 @@
     FORMAT         → the data format (versions.py)
     POSITION       → the position in the root log, if there are several masters
     DEVELOPMENT    → the settings and snapshots of a development chain
+    AMENDMENT      → its owner's changes of accounts (development/amendments.py)
+    GAP     last   → the first block of one of its gaps, and their interval (gaps.py)
 
 A root block and HEAD are written in one synced batch: that write is the commit point of the epoch. If the block
 splits the shards, the batch contains the new topology, too.
@@ -22,8 +24,8 @@ splits the shards, the batch contains the new topology, too.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import islice
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import islice, takewhile
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
@@ -34,8 +36,9 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
 from quarkparsec.root import block_rows
+from quarkparsec.root.gaps import Gap
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Batch, Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 
@@ -52,6 +55,8 @@ _TICKETS: Final = b"rk"
 TOPOLOGY_ROW: Final = b"rp"
 POSITION_ROW: Final = b"rl"
 DEVELOPMENT_ROW: Final = b"rd"
+AMENDMENT: Final = b"ra"
+_GAP: Final = b"rg"
 
 _PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW, KEPT_ROW, ROLE_ROW, _LAST_SIGNED)
 
@@ -137,6 +142,27 @@ class RootStore:
             if number >= oldest or number == base or _is_landmark(number, row):
                 yield number, row
 
+    def gaps(self, first: int = 0) -> Iterator[Gap]:
+        """The gaps that end with this block or a later one, in order."""
+        for key, row in self._reader.scan(_GAP + _encode(first), prefix_stop(_GAP)):
+            yield Gap(
+                _decode(row[:_NUMBER_BYTES]),
+                _decode(key[len(_GAP) :]),
+                _decode(row[_NUMBER_BYTES:]),
+            )
+
+    def outside_gaps(self, numbers: range) -> Collection[int]:
+        """Those of some consecutive blocks that aren't in a gap."""
+        parts, first = [], numbers.start
+        for gap in takewhile(lambda each: each.first < numbers.stop, self.gaps(first)):
+            parts.append(range(first, gap.first))
+            first = gap.last + 1
+        return (
+            [each for part in (*parts, range(first, numbers.stop)) for each in part]
+            if parts
+            else numbers
+        )
+
     def landmarks(self, first: int) -> Iterator[RootBlock]:
         """The blocks from `first` on that create contracts, split the shards or change the rules. Raises Corrupt."""
         for number, row in self.rows(first, self.head_number() + 1):
@@ -220,7 +246,11 @@ class RootStore:
         return Topology.decode(encoded)
 
     def _row(self, epoch: int) -> bytes | None:
-        return self._reader.get(_BLOCK + _encode(epoch))
+        row = self._reader.get(_BLOCK + _encode(epoch))
+        gap = None if row else next(self.gaps(epoch), None)
+        if gap is None or gap.first > epoch:
+            return row
+        return gap.block(self.require(gap.first - 1), epoch).encode()
 
 
 def block_batch(block: RootBlock) -> Batch:
@@ -256,6 +286,16 @@ def upgrade_batch() -> Batch:
 def forget_batch(block: RootBlock) -> Batch:
     """The rows that delete a block. It must not be the head."""
     return {_BLOCK + _encode(block.number): None, _NUMBER + block.hash: None}
+
+
+def gap_batch(gap: Gap) -> Batch:
+    """The row of a gap."""
+    return {_GAP + _encode(gap.last): _encode(gap.first) + _encode(gap.interval_s)}
+
+
+def forget_gaps_batch(reader: Reader, head: Epoch) -> Batch:
+    """The rows that delete the gaps after a block."""
+    return {_GAP + _encode(gap.last): None for gap in RootStore(reader).gaps(head)}
 
 
 def kept_batch(first_kept: Epoch) -> Batch:
@@ -353,6 +393,8 @@ def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
     yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
     yield from pruned_hashes(reader).items()
     yield from reader.scan(_SIGNED, _SIGNED + _encode(RootStore(reader).head_number() + 1))
+    for table in (AMENDMENT, _GAP):
+        yield from reader.scan(table, prefix_stop(table))
 
 
 def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Batch:
@@ -362,7 +404,9 @@ def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Batch
     """
     chain = RootStore(reader)
     others = {
-        key: value for key, value in rows if key in _PORTABLE or key.startswith((_HASH, _SIGNED))
+        key: value
+        for key, value in rows
+        if key in _PORTABLE or key.startswith((_HASH, _SIGNED, AMENDMENT, _GAP))
     }
     blocks = {key: value for key, value in rows if key not in others}
     head = chain.head_number() if chain.is_begun() else -1

@@ -53,6 +53,9 @@ class BlockContext(NamedTuple):
 
     permissions: Permissions = USUAL_PERMISSIONS
 
+    console: Callable[[bytes], None] | None = None
+    """Gets the input of each call of console.log, on a development chain."""
+
     @property
     def header_gas_limit(self) -> Gas:
         """What GASLIMIT gives."""

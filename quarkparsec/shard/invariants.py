@@ -20,7 +20,6 @@ from quarkparsec.shard.states import (
     InRound,
     Joining,
     Replaying,
-    Rewinding,
     Settling,
     State,
     Storing,
@@ -69,7 +68,7 @@ def check_pool(before: State, event: Event, removed: int) -> None:
     """Rule 4: transactions stay in the pool until a commit, a split, a rewind, or their expiry."""
     invariant(
         removed <= 0
-        or isinstance(before, Committing | Settling | Rewinding)
+        or isinstance(before, Committing | Settling)
         or (isinstance(before, Idle) and isinstance(event, Tick)),
         "shard rule 4: transactions leave the pool when a block commits",
     )

@@ -12,8 +12,7 @@ Rules that hold everywhere, and that `invariants` checks:
    the incarnation is.
 3. Only the master decides whether a sealed block is committed or dropped: with a `Commit`, or with the `Welcome` that
    answers the shard's latest join attempt and names its last committed block. If that block is neither our last one
-   nor the sealed one, this disk has lost acknowledged data: Corrupt. On a development chain, it may also be an
-   earlier one. Then the shard goes back there.
+   nor the sealed one, this disk has lost acknowledged data: Corrupt.
 4. Transactions leave the pool when a block commits, not earlier. Then those leave, too, that the next block's rules
    don't admit, and after a split those of the other half.
 5. A shard that has been split takes part in nothing until its other half exists and is durable. From then on, each
@@ -65,7 +64,6 @@ from quarkparsec.shard.states import (
     InRound,
     Joining,
     Replaying,
-    Rewinding,
     Settling,
     Splitting,
     State,
@@ -210,9 +208,6 @@ class ShardMachine:
         self._term = event.term
         if (lacking := self._chain.first_lacking(event)) is not None:
             return self._join_attempts.ask_for_hashes(self._now_ms, joining, lacking)
-        if self._genesis.development and self._chain.has_more_than(event):
-            job_id = self._effects.run(lambda _: self._chain.rewind(event))
-            return Rewinding(RootHead.of(event), job_id)
         head, hashes = self._chain.head_of(event), tuple(map(Hash32, event.root_hashes))
         record = self._join_attempts.committed(joining, event)
         if record is None or joining.built is not None:
@@ -225,22 +220,6 @@ class ShardMachine:
         if event.job_id != replaying.job_id:
             return replaying
         return self._commit(replaying.head, replaying.root_hashes, event.result)
-
-    # --- going back
-
-    def _write_the_past(self, rewinding: Rewinding, event: JobDone) -> State:
-        if event.job_id != rewinding.number:
-            return rewinding
-        return rewinding._replace(number=self._effects.persist(event.result, sync=False))
-
-    def _be_back(self, rewinding: Rewinding, event: Persisted) -> State:
-        """The shard is where it was. What waits was meant for what came later."""
-        if event.token != rewinding.number:
-            return rewinding
-        self._chain.rewound(rewinding.head._replace(since_ms=self._now_ms))
-        self._round = _NO_ROUND
-        self.pool.clear()
-        return self._be_at_the_head()
 
     # --- a round
 
@@ -473,19 +452,17 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     },
     wire.Commit: {
         **_once_idle(ShardMachine._decide),
-        **dict.fromkeys((Replaying, Rewinding, Committing), ShardMachine._say_working),
+        **dict.fromkeys((Replaying, Committing), ShardMachine._say_working),
     },
     wire.Abort: _once_idle(ShardMachine._abort),
     JobDone: {
         Replaying: ShardMachine._finish_replay,
-        Rewinding: ShardMachine._write_the_past,
         Executing: ShardMachine._end_first_lane,
         Crossing: ShardMachine._follow_lane,
         Building: ShardMachine._make_durable,
     },
     Persisted: {
         Absent: ShardMachine._come_alive,
-        Rewinding: ShardMachine._be_back,
         Storing: ShardMachine._be_sealed,
         Committing: ShardMachine._be_committed,
         Settling: ShardMachine._settle,

@@ -14,11 +14,9 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
 from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, invariant
-from quarkparsec.limits import DEVELOPMENT_PATIENCE
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.replay import replay
-from quarkparsec.shard.blocks.rewinding import last_common, rewind_blocks
 from quarkparsec.shard.blocks.rows import (
     block_batch,
     born_batch,
@@ -116,8 +114,7 @@ class ShardChain:
         is_divided = event.shard_count == self.state.shard_count
         invariant(follows and is_divided, "an epoch follows the root chain's head")
         opening = open_block(self._genesis, self.block_hash, event, self.blocks.root_hash)
-        patience = DEVELOPMENT_PATIENCE if self._genesis.development else 1
-        return begin_round(event, opening, self.state, pool, self._hints, patience)
+        return begin_round(event, opening, self.state, pool, self._hints)
 
     def journal(self) -> Journal:
         """The accounts as the next block finds them."""
@@ -164,31 +161,9 @@ class ShardChain:
             return oldest
         if self.blocks.root_hash(first) == message.root_hashes[0]:
             return None
-        # Its last hash comes again, which shows whether a development chain has gone another way since.
+        # Its last hash comes again, which shows that the others go on from it.
         last, _ = self.blocks.last_root() or (oldest, None)
         return last if last < first else oldest
-
-    def has_more_than(self, message: Welcome) -> bool:
-        """Whether the root chain has gone back since this shard followed it."""
-        is_ahead = self.state.head > message.block_number
-        return is_ahead or self.blocks.knows_root_after(message.epoch)
-
-    def rewind(self, message: Welcome) -> Batch:
-        """The writes that bring the shard back to its last block on the root chain. Raises Corrupt."""
-        then = last_common(self._store, message.block_number, Hash32(message.block_hash))
-        hashes = tuple(map(Hash32, message.root_hashes))
-        return (
-            rewind_blocks(self._store, then.epoch, message.epoch)
-            | self.state.rewind(then)
-            | root_batch(self._store, message.epoch, hashes)
-            | rules_batch(decode_rules(message.rules))
-        )
-
-    def rewound(self, head: RootHead) -> None:
-        """Move to `head`, which is earlier than the last one, once that batch is written."""
-        self.root_head = head
-        self.state.rewound()
-        self.block_hash = self.blocks.head_header(self.state).hash
 
     def batch(
         self, head: RootHead, root_hashes: tuple[Hash32, ...], built: BuiltBlock | None

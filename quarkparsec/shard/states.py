@@ -1,8 +1,7 @@
 """The states of a shard in the epoch protocol, and the data of each.
 
     Absent ──> Joining ──Welcome──┬─────────────────> Committing ──┬─────────────────────────> Idle
-                                  ├──> Replaying ─────────^        └──> Splitting ──> Settling ──^
-                                  └──> Rewinding ───────────────────────────────────────────────^
+                                  └──> Replaying ─────────^        └──> Splitting ──> Settling ──^
 
     Idle ──Open──> Executing ──> AtBarrier ──┬────────────────────────┬──Seal──> Building ──> Storing ──> InDoubt
                                              └──OpenLane──> Crossing ─┘
@@ -14,8 +13,6 @@ Idle.
 - *Joining*: it asks to join until the master welcomes it. It may have a sealed block and not know whether that was
   committed.
 - *Replaying*: that block was committed, but a crash lost its state. A job executes the block again.
-- *Rewinding*: a development chain has gone back to an earlier block, and the shard follows. It has forgotten all that
-  came later, also if it was away meanwhile.
 - *Idle*: the shard has applied the root chain's head, and is between epochs or left out of this one.
 - *Executing*: a job runs lane 1. *AtBarrier*: the lane has ended here. Once it has ended in all shards, the master
   says what comes next. In a follower, that job runs all lanes of the producer's block.
@@ -63,12 +60,6 @@ class Replaying(NamedTuple):
     root_hashes: tuple[Hash32, ...]
     """The hashes of the last root blocks, up to the head."""
     job_id: int
-
-
-class Rewinding(NamedTuple):
-    head: RootHead
-    number: int
-    """Of the job that prepares the writes, and then of the batch."""
 
 
 class Idle(NamedTuple):
@@ -129,6 +120,4 @@ class Settling(NamedTuple):
 
 
 InRound = Executing | AtBarrier | Crossing | Building | Storing | InDoubt
-State = (
-    Absent | Joining | Replaying | Rewinding | Idle | InRound | Committing | Splitting | Settling
-)
+State = Absent | Joining | Replaying | Idle | InRound | Committing | Splitting | Settling

@@ -39,6 +39,7 @@ from quarkparsec.shard.states import (
     State,
     Storing,
 )
+from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Fingerprint, Hash32, Lane, ShardId, Stage
 from quarkparsec.wire.queries import FoundStatus, FoundTransaction, TransactionAck
 
@@ -65,16 +66,25 @@ def status_of(
     Ask only after the shard has been welcomed and has finished any replay. Before that, it can't know whether its
     last block was committed.
     """
-    place = blocks.place(transaction_hash)
-    if place is not None:
-        fingerprint = blocks.fingerprint(place)
-        seen: _Seen | None = _Seen(Stage.COMMITTED, fingerprint, place.position)
-    else:
-        seen = _in_round(machine.state, transaction_hash)
-    if seen is None:
-        return _in_pool(machine, transaction_hash)
+    seen = _in_round(machine.state, transaction_hash)
+    if seen is None or blocks.place(transaction_hash) is not None:
+        return settled_status(machine.shard_id, machine.pool, blocks, transaction_hash)
     stage, fingerprint, position = seen
     return FoundStatus(machine.shard_id, stage, fingerprint.epoch, fingerprint, position)
+
+
+def settled_status(
+    shard_id: ShardId, pool: Pool, blocks: BlockStore, transaction_hash: Hash32
+) -> FoundStatus | None:
+    """The same for a transaction that isn't in the open round."""
+    if (place := blocks.place(transaction_hash)) is not None:
+        return FoundStatus(
+            shard_id, Stage.COMMITTED, place.epoch, blocks.fingerprint(place), place.position
+        )
+    if (item := pool.find(transaction_hash)) is not None:
+        return FoundStatus(shard_id, Stage.ADMITTED, item.epoch, is_queued=pool.is_queued(item))
+    refusal = pool.refusals.find(transaction_hash)
+    return refusal and FoundStatus(shard_id, Stage.REFUSED, refusal.epoch, reason=refusal.reason)
 
 
 def furthest(statuses: Iterable[FoundStatus | None]) -> FoundStatus | None:
@@ -88,21 +98,6 @@ class _Seen(NamedTuple):
     fingerprint: Fingerprint
     position: int = 0
     """The position in the block, once executed."""
-
-
-def _in_pool(machine: ShardMachine, transaction_hash: Hash32) -> FoundStatus | None:
-    item = machine.pool.find(transaction_hash)
-    if item is None:
-        return _refused(machine, transaction_hash)
-    is_queued = machine.pool.is_queued(item)
-    return FoundStatus(machine.shard_id, Stage.ADMITTED, item.epoch, is_queued=is_queued)
-
-
-def _refused(machine: ShardMachine, transaction_hash: Hash32) -> FoundStatus | None:
-    refusal = machine.pool.refusals.find(transaction_hash)
-    if refusal is None:
-        return None
-    return FoundStatus(machine.shard_id, Stage.REFUSED, refusal.epoch, reason=refusal.reason)
 
 
 def _in_round(state: State, transaction_hash: Hash32) -> _Seen | None:
@@ -154,17 +149,17 @@ def _in_block(built: BuiltBlock, stage: Stage, transaction_hash: Hash32) -> _See
 
 
 def find_transaction(
-    machine: ShardMachine, blocks: BlockStore, transaction_hash: Hash32
+    shard_id: ShardId, pool: Pool, blocks: BlockStore, transaction_hash: Hash32
 ) -> FoundTransaction | None:
     """Look for a transaction in the shard's blocks, then in its pool."""
     place = blocks.place(transaction_hash)
     found = blocks.transaction(place) if place is not None else None
     if place is not None and found is not None:
-        return to_found(machine.shard_id, place, found)
-    pooled = machine.pool.find(transaction_hash)
+        return to_found(shard_id, place, found)
+    pooled = pool.find(transaction_hash)
     if pooled is None:
         return None
-    return FoundTransaction(machine.shard_id, 0, 0, 0, pooled.entry.encode(), b"")
+    return FoundTransaction(shard_id, 0, 0, 0, pooled.entry.encode(), b"")
 
 
 def to_found(

@@ -6,6 +6,7 @@ shards, whatever the epoch. `calls/past_shard.py` shows a shard as it was before
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from itertools import islice
 from typing import Final, Protocol
 
@@ -23,10 +24,10 @@ from quarkparsec.state.stored import (
     read_oldest,
     read_place,
 )
-from quarkparsec.state.tables import ACCOUNT, account_key, storage_key
+from quarkparsec.state.tables import ACCOUNT, account_key, code_key, storage_key
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.visible_accounts import StateSource
-from quarkparsec.store import Reader, prefix_stop
+from quarkparsec.store import Batch, Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 
 
@@ -41,6 +42,14 @@ class ShardView(StateSource, Protocol):
         """The code of one of its accounts."""
 
 
+class AmendedReader(ABC):
+    """A database of a development chain, whose owner changes accounts between blocks (`development.amendments`)."""
+
+    @abstractmethod
+    def amended_rows(self, epoch: Epoch | None) -> Batch:
+        """What takes the place of flat rows in the state after a root block, by default the last one."""
+
+
 class StateView:
     """A `ShardView` over a snapshot, for any thread."""
 
@@ -53,6 +62,9 @@ class StateView:
         head = read_head(snapshot).epoch
         self.epoch: Final = head if epoch is None else min(epoch, head)
         self._snapshot: Final = snapshot
+        self._amended: Final = (
+            snapshot.amended_rows(epoch) if isinstance(snapshot, AmendedReader) else {}
+        )
         self.place: Final = read_place(snapshot)
         """The shard that the snapshot belongs to."""
         self._is_head: Final = self.epoch == head
@@ -99,7 +111,7 @@ class StateView:
         return decode_word(self._value(storage_key(recipient, slot)))
 
     def code(self, code_hash: Hash32) -> bytes:
-        return read_code(self._snapshot, code_hash)
+        return self._amended.get(code_key(code_hash)) or read_code(self._snapshot, code_hash)
 
     def changes(
         self, recipient: Recipient, epochs: range, count: int, *, newest: bool
@@ -112,6 +124,8 @@ class StateView:
         return find(self._snapshot, account_key(recipient), kept, count)
 
     def _value(self, key: bytes) -> bytes | None:
+        if key in self._amended:
+            return self._amended[key]
         if self._is_head:
             return self._snapshot.get(key)
         return value_as_of(self._snapshot, key, self.epoch)

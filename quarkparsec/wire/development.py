@@ -1,7 +1,6 @@
-"""What the owner of a development chain asks the master. No other chain knows these messages.
+"""What the owner of a development chain asks for. No other chain knows these messages.
 
-The master answers an order when it is done: the blocks are committed, or every shard has gone back. An order that is
-answered with Rejected has changed nothing.
+An order is answered when it is done. One that is answered with Rejected has changed nothing.
 """
 
 from __future__ import annotations
@@ -31,13 +30,49 @@ class AccountChange(msgspec.Struct, frozen=True, array_like=True):
     words: tuple[tuple[SlotField, WordField], ...] = ()
 
 
-# --- orders that make blocks
+class NextBlock(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What the owner has chosen for the next block. The coinbase and the gas limit stay for later ones."""
+
+    base_fee: WordField | None = None
+    seed: HashField | None = None
+    coinbase: RecipientField | None = None
+    gas_limit: Annotated[int, Meta(ge=0)] | None = None
+
+
+# --- accounts and blocks
 
 
 class ChangeAccount(BusMessage, frozen=True):
-    """Change an account in a block of its own: CarriedOut."""
+    """Change an account: CarriedOut."""
 
     change: AccountChange
+
+
+class LoadState(BusMessage, frozen=True):
+    """Change accounts wherever they live, and go on to a block and its time unless the chain is further:
+    CarriedOut."""
+
+    changes: list[AccountChange]
+    number: Annotated[int, Meta(ge=0)]
+    timestamp: MomentField
+
+
+class DumpState(BusMessage, frozen=True):
+    """Read the latest state in anvil's format: Encoded."""
+
+
+class ReadPending(BusMessage, frozen=True):
+    """Read the block that would be mined now: Encoded, or Nothing if it has no transactions."""
+
+
+class ReadFailure(BusMessage, frozen=True):
+    """Read why a transaction of a recent block has failed: CallResponse, or Nothing if it hasn't."""
+
+    hash: HashField
+
+
+class Drain(BusMessage, frozen=True):
+    """Make blocks as long as a transaction that waits can run: CarriedOut."""
 
 
 class Mine(BusMessage, frozen=True):
@@ -80,6 +115,18 @@ class SetNextTime(BusMessage, frozen=True):
     timestamp: MomentField
 
 
+class SetNextBlock(BusMessage, frozen=True):
+    """Choose some values of the next block. What is None stays: CarriedOut."""
+
+    chosen: NextBlock
+
+
+class SetGasPriceMin(BusMessage, frozen=True):
+    """Mine no transactions that pay less for their gas: CarriedOut."""
+
+    price: WordField
+
+
 class SetMining(BusMessage, frozen=True):
     """Choose when blocks are made. What is None stays: CarriedOut."""
 
@@ -114,6 +161,8 @@ class Settings(BusMessage, frozen=True):
     impersonated: frozenset[bytes] = frozenset()
     """The accounts for which everybody may send transactions."""
     impersonates_all: bool = False
+    next_block: NextBlock = NextBlock()
+    gas_price_min: WordField = b""
 
     def next_time_ms(self, clock_ms: int, last_s: int) -> int:
         """The time of a block made now, after one at `last_s`. `clock_ms` is the clock on the wall."""
@@ -135,13 +184,18 @@ class Drop(AtShard, frozen=True):
 
 Order = (
     ChangeAccount
+    | LoadState
+    | Drain
     | Mine
     | TakeSnapshot
     | Rewind
     | Restart
     | ShiftTime
     | SetNextTime
+    | SetNextBlock
+    | SetGasPriceMin
     | SetMining
     | Impersonate
 )
-DevelopmentMessage = Order | ReadSettings | Settings | CarriedOut | Drop
+Inquiry = ReadSettings | DumpState | ReadPending | ReadFailure
+DevelopmentMessage = Order | Inquiry | Settings | CarriedOut | Drop

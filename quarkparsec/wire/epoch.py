@@ -233,7 +233,7 @@ class Open(Struct, frozen=True, tag=True):
     takes_heavy: bool = True
     """Whether heavy transactions are executed in this epoch."""
     changes: tuple[AccountChange, ...] | None = None
-    """What the owner of a development chain changes here. Such an epoch has no transactions. None: it is ordinary."""
+    """Only release 0.2 sends any, on a development chain. The field keeps the places of the next ones."""
 
     rules: bytes = b""
     """Those of a true block, encoded."""

@@ -7,6 +7,8 @@ A shard may move to another slave while the databases are copied. Then the copyi
 which says where the shard is now.
 
 A replica may be missing: it is on another host, or being copied anew. One replica of each shard is enough.
+
+A development chain may go back meanwhile. So its copies are brought to the last block that they all have.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.migration.directory import check_is_current
 from quarkparsec.audit.auditor import Databases
+from quarkparsec.development.databases import align
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.store import RootStore
@@ -51,6 +54,11 @@ def opened(data_dir: Path, track: Track = untracked) -> Iterator[Databases]:
     where = data_dir if os.access(data_dir, os.W_OK) else None
     with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as open_ones:
         copies = _copy_all(data_dir, Path(folder), open_ones)
+        if identity.genesis.development:
+            shards = {
+                shard_id: next(iter(each.values())) for shard_id, each in copies.shards.items()
+            }
+            align(identity.genesis, copies.master, shards)
 
         def empty_store(shard_id: ShardId) -> LevelDBStore:
             return _open(Path(folder) / "replay" / shard_folder(shard_id), open_ones)

@@ -11,7 +11,8 @@ A running cluster is read over the bus, and pauses for nothing:
 A split before step 2, or a leader that is lost or moves while it sends, raises Unavailable: the caller starts again.
 
 A stopped cluster is read from its folders, but only if all its processes belong to this machine. One host of several
-can't know whether the others have gone on without it, and old data must not pass for a new backup.
+can't know whether the others have gone on without it, and old data must not pass for a new backup. A
+development chain is always read from its folders.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
-from quarkparsec.store import MemoryStore, Reader
+from quarkparsec.store import MemoryStore, Store
 from quarkparsec.sync.consistent_cut import advance
 from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, ShardId
@@ -58,8 +59,8 @@ _AFTER_ALL: Final = 2**62
 class Fetched(NamedTuple):
     """The shards are at the head of the root chain."""
 
-    root: Reader
-    shards: Mapping[ShardId, Reader]
+    root: Store
+    shards: Mapping[ShardId, Store]
 
 
 def fetched(identity: Identity, folder: Path, track: Track) -> AbstractContextManager[Fetched]:
@@ -69,7 +70,8 @@ def fetched(identity: Identity, folder: Path, track: Track) -> AbstractContextMa
     """
     config = identity.config
     keepers = {each.name for each in (*config.masters, *config.slaves)}
-    if not is_in_use(identity.folder) and keepers <= names_here(config):
+    is_stopped = not is_in_use(identity.folder) and keepers <= names_here(config)
+    if is_stopped or identity.genesis.development:
         return _from_folders(identity.folder)
     return _from_bus(identity, folder, track)
 
@@ -86,7 +88,7 @@ def _from_folders(data_dir: Path) -> Iterator[Fetched]:
         yield Fetched(databases.master, shards)
 
 
-def _complete_replica(databases: Databases, shard_id: ShardId) -> Reader:
+def _complete_replica(databases: Databases, shard_id: ShardId) -> Store:
     chain = RootStore(databases.master)
     head = chain.head().number
     for store in databases.shards[shard_id].values():
@@ -111,15 +113,10 @@ def _from_bus(identity: Identity, folder: Path, track: Track) -> Iterator[Fetche
         new_databases(Path(copies), _topology(client).shard_count) as (root, shards),
     ):
         rows = _fetch_snapshots(client, shards, track)
-        try:
-            _fetch_root_chain(client, root, rows)
-            for shard_id in map(ShardId, track("catching up", list(shards))):
-                blocks = partial(_blocks_after, client, shard_id)
-                advance(identity.genesis, RootStore(root), shard_id, shards[shard_id], blocks)
-        except Corrupt as error:
-            if identity.genesis.development:
-                raise Unavailable(f"the chain seems to have gone back: {error}") from error
-            raise
+        _fetch_root_chain(client, root, rows)
+        for shard_id in map(ShardId, track("catching up", list(shards))):
+            blocks = partial(_blocks_after, client, shard_id)
+            advance(identity.genesis, RootStore(root), shard_id, shards[shard_id], blocks)
         yield Fetched(root, shards)
 
 

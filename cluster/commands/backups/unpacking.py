@@ -14,9 +14,9 @@ from cluster.disk.workspace import new_databases, put
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
+from quarkparsec.development.record import read_record
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.progress import Track
-from quarkparsec.root.development.record import read_record
 from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.store import MemoryStore
 from quarkparsec.sync.consistent_cut import detach

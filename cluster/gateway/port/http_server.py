@@ -146,8 +146,8 @@ class HttpServer:
             lingering_time=HTTP_LINGER_MS / 1000,
         )
 
-    async def start(self, host: str, port: int) -> None:
-        """Listen. Raises Unavailable if the port isn't available."""
+    async def start(self, host: str, port: int) -> int:
+        """Listen, and return the port. Raises Unavailable if the port isn't available."""
         log.addFilter(_is_our_fault)
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
         loop = asyncio.get_running_loop()
@@ -157,6 +157,7 @@ class HttpServer:
             )
         except OSError as error:
             raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
+        return int(self._listener.sockets[0].getsockname()[1])
 
     async def stop(self) -> None:
         """Close the port, let running requests finish for a while, and close all connections."""

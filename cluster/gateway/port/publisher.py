@@ -51,6 +51,7 @@ from quarkparsec.jsonrpc.pubsub.reports import (
 )
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
 from quarkparsec.jsonrpc.views.marks import log_count
+from quarkparsec.root.gaps import end_of_gap
 from quarkparsec.types import Epoch
 
 log = logging.getLogger("pubsub")
@@ -174,6 +175,8 @@ class Publisher:
         following = filter_positions.at(Epoch(filter_positions.find(told) + 1))
         try:
             (block,) = await self._node.root_blocks([following.epoch])
+            if (last := end_of_gap(block.header)) is not None:
+                return following._replace(epoch=last)
             await tell(block)
         except PrunedHistory:
             return self._give_up(kind, Epoch(max(following.epoch, self._node.first_kept - 1)))
@@ -190,11 +193,13 @@ class Publisher:
         await self._tell(Heads(), [head_report(block)], block.number)
 
     async def _tell_logs(self, block: RootBlock) -> None:
-        filters = [kind.wanted for kind in self._subscriptions.kinds(Logs)]
+        kinds = [kind for kind in self._subscriptions.kinds(Logs) if kind.covers(block.number)]
+        found = await find_pages(self._node, block, {kind.wanted for kind in kinds})
         owed = [
-            OwedLogs(subscription, wanted, found)
-            for wanted, found in (await find_pages(self._node, block, filters)).items()
-            for subscription in self._audience(Logs(wanted), block.number)
+            OwedLogs(subscription, kind.wanted, found[kind.wanted])
+            for kind in kinds
+            if kind.wanted in found
+            for subscription in self._audience(kind, block.number)
         ]
         self._feeds.add(owed, log_count(block))
 

@@ -1,8 +1,8 @@
 """References to blocks: a tag, a number, a hash, or an object with a number or a hash (EIP-1898).
 
 Every committed block is final, so `latest`, `safe` and `finalized` are the same block. `earliest` is the genesis
-block. `pending` is the next block (`next_block`). It is empty, so its state is that of the latest one; only the next
-nonce of a sender comes from the pool.
+block. `pending` is the next block (`next_block`). On a development chain, it has the transactions that wait. On
+others it is empty, so its state is that of the latest one; only the next nonce of a sender comes from the pool.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, PrunedHistory
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
-from quarkparsec.jsonrpc.next_block import block_after
+from quarkparsec.jsonrpc.next_block import empty_block
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.types import Epoch, Hash32
@@ -84,11 +84,16 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
     return found.number
 
 
+async def resolve_state(node: Node, block: BlockReference) -> Epoch:
+    """The same, but the state of `pending` may be that after the next block."""
+    pending = await node.pending_block() if block is Tag.PENDING else None
+    return pending.number if pending else await resolve_epoch(node, block)
+
+
 async def find_block(node: Node, block: BlockReference) -> RootBlock | None:
     """The block, or None if it doesn't exist."""
     if block is Tag.PENDING:
-        timestamp = await node.next_timestamp()
-        return block_after(node.head(), node.first_rules, timestamp)
+        return await node.pending_block() or empty_block(node.head(), await node.next_plan())
     if isinstance(block, Tag):
         return node.head()
     if isinstance(block, bytes):

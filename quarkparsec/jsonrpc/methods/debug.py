@@ -20,7 +20,7 @@ from quarkparsec.jsonrpc.arguments.block import (
     Tag,
     find_block,
     parse_height,
-    resolve_epoch,
+    resolve_state,
 )
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
@@ -57,7 +57,7 @@ async def trace_call(
 ) -> orjson.Fragment:
     """The same for a call in the state after a block."""
     request = check_call(node, client, wanted, options.accounts, options.block)
-    epoch = await resolve_epoch(node, block)
+    epoch = await resolve_state(node, block)
     trace = await node.trace_call(request, epoch, options.trace, is_next=block is Tag.PENDING)
     return orjson.Fragment(trace.json)
 

@@ -17,7 +17,7 @@ from quarkparsec.jsonrpc.arguments.block import (
     Tag,
     find_block,
     parse_explorer_block,
-    resolve_epoch,
+    resolve_state,
 )
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_hash, parse_recipient
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -47,7 +47,7 @@ async def get_api_level(_: Node) -> int:
 
 async def has_code(node: Node, recipient: Recipient, block: BlockReference) -> bool:
     """Whether there is a contract at an address."""
-    return bool(await node.request(ReadCode(recipient, await resolve_epoch(node, block))))
+    return bool(await node.request(ReadCode(recipient, await resolve_state(node, block))))
 
 
 async def trace_transaction(node: Node, client: Client, wanted: Hash32) -> orjson.Fragment | None:

@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.arguments.block import (
     Tag,
     find_block,
     parse_height,
-    resolve_epoch,
+    resolve_state,
 )
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_address,
@@ -71,7 +71,7 @@ async def get_rules(node: Node, which: BlockReference) -> dict[str, Any] | None:
 
 async def get_balance(node: Node, address: Address, block: BlockReference) -> str:
     """The balance at an address in wei."""
-    epoch = await resolve_epoch(node, block)
+    epoch = await resolve_state(node, block)
     account = await node.request(ReadAccount(address.recipient, epoch, key=address.shard_key))
     return quantity(account.balance if account else 0)
 
@@ -82,7 +82,7 @@ async def get_transaction_count(node: Node, address: Address, block: BlockRefere
         return quantity(
             await node.request(ReadPendingNonce(address.recipient, key=address.shard_key))
         )
-    epoch = await resolve_epoch(node, block)
+    epoch = await resolve_state(node, block)
     account = await node.request(ReadAccount(address.recipient, epoch, key=address.shard_key))
     return quantity(account.nonce if account else 0)
 

@@ -35,7 +35,7 @@ async def get_content(node: Node) -> dict[str, Any]:
 
 async def get_content_from(node: Node, sender: Recipient) -> dict[str, Any]:
     """The waiting transactions of one sender, by nonce."""
-    waiting = await _waiting(node, sender)
+    waiting = await read_waiting(node, sender)
     return {
         part: {
             str(each.transaction.nonce): pending_transaction_view(each.transaction)
@@ -52,7 +52,7 @@ async def inspect(node: Node) -> dict[str, Any]:
 
 
 async def _by_sender(node: Node, view: Callable[[Transaction], Any]) -> dict[str, Any]:
-    waiting = await _waiting(node, None)
+    waiting = await read_waiting(node, None)
 
     def views() -> dict[str, Any]:
         parts: dict[str, Any] = {part: defaultdict(dict) for part, _ in _PARTS}
@@ -64,7 +64,7 @@ async def _by_sender(node: Node, view: Callable[[Transaction], Any]) -> dict[str
     return await node.render_view(len(waiting), views)
 
 
-async def _waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTransaction]:
+async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTransaction]:
     """The waiting transactions of all shards. They are asked in turn, because the limit is for all together."""
     waiting: list[WaitingTransaction] = []
     left_bytes = TXPOOL_BYTES_MAX

@@ -51,6 +51,12 @@ class Logs(SubscriptionKind, frozen=True):
     """The logs of each new block that match a filter."""
 
     wanted: LogFilter
+    first: int = 0
+    last: int | None = None
+
+    def covers(self, number: int) -> bool:
+        """Whether a block is in the filter's range."""
+        return self.first <= number and (self.last is None or number <= self.last)
 
     @property
     def weight(self) -> int:
@@ -123,7 +129,8 @@ def _read_eth(name: str, option: object) -> SubscriptionKind | None:
     if name == "logs":
         query = parse_log_query({} if option is None else option)
         query.check_order()
-        return Logs(query.wanted)
+        first = query.first if isinstance(query.first, int) else 0
+        return Logs(query.wanted, first, query.last if isinstance(query.last, int) else None)
     if name == "newPendingTransactions":
         return Incoming(option is not None and parse_bool(option))
     if name == "syncing":

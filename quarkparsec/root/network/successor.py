@@ -51,6 +51,8 @@ def check_successor(
     _check_rules(block, parent, genesis, report)
     if block.number <= genesis.first_block:
         plan = plan._replace(base_fee=block.header.base_fee)
+    if genesis.development:  # its owner may choose both
+        plan = plan._replace(base_fee=block.header.base_fee, seed=block.header.prevrandao)
     if genesis.migration is None or block.number != genesis.first_block:
         for summary in summaries:
             _check_summary(summary, plan, parent, report)
@@ -90,7 +92,8 @@ def _check_rules(
         if due.owner is None or appointer(genesis, rules, parent.hash) != due.owner:
             report("the owner hasn't appointed the block's producer")
         due = due.appointed(block.number, rules.producer, rules.appointment)
-    if rules != due:
+    is_chosen = genesis.development and rules is not None and rules.since == block.number
+    if rules != due and not is_chosen:
         report("the block's rules aren't those that the blocks before it have recorded")
     if rules is None:
         return

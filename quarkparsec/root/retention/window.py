@@ -59,9 +59,8 @@ class Window:
     """Moves the first kept block along with the head."""
 
     def __init__(self, genesis: Genesis, reader: Reader, retention: Retention | None) -> None:
-        """A development chain keeps everything, because it may go back to any block."""
         self._reader: Final = reader
-        self._retention: Final = None if genesis.development else retention
+        self._retention: Final = retention
         self._first_block: Final = genesis.first_block
 
     def batch(self, head: RootBlock, *, is_whole: bool, rows: Batch | None = None) -> Batch:

@@ -157,10 +157,6 @@ class BlockStore:
             last, step = (last, step // 2) if later is None else (later, 2 * step)
         return last
 
-    def knows_root_after(self, epoch: Epoch) -> bool:
-        """Whether a later root block than this one has been applied here."""
-        return self._first_root(epoch + 1) is not None
-
     def epochs_after(self, epoch: Epoch) -> Iterator[Epoch]:
         """The later epochs for which the shard has blocks, in ascending order."""
         start = rows.epoch_key(rows.HEADER, max(epoch, self.born) + 1)

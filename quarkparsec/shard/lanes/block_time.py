@@ -36,9 +36,7 @@ Result = TypeVar("Result")
 class BlockTime:
     """The remaining time of one block, across all jobs that execute its transactions."""
 
-    def __init__(self, *, takes_heavy: bool = True, patience: int = 1) -> None:
-        self.patience: Final = patience
-        """How many times the usual time the block has."""
+    def __init__(self, *, takes_heavy: bool = True) -> None:
         self.demand = Demand.MET
         """Whether transactions have to wait because of the time limits."""
         self._takes_heavy: Final = takes_heavy
@@ -48,13 +46,11 @@ class BlockTime:
         """The kind of the current or last transaction."""
         self._since_ms = 0.0
         """The time on that watch up to which the budgets are charged."""
-        self._left_ms: Final = [float(self.patience * BLOCK_TIME_MS)] * len(Kind)
+        self._left_ms: Final = [float(BLOCK_TIME_MS)] * len(Kind)
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
-        self._left_ms[Kind.PAYMENT] = self._left_ms[Kind.LIGHT] = float(
-            self.patience * LATER_LANE_TIME_MS
-        )
+        self._left_ms[Kind.PAYMENT] = self._left_ms[Kind.LIGHT] = float(LATER_LANE_TIME_MS)
 
     def has_run_out(self, gas_limit: int) -> bool:
         """Whether transactions with this gas limit must wait for another block, as far as is known."""

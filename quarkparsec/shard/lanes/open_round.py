@@ -22,7 +22,6 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Hash32
-from quarkparsec.wire.development import AccountChange
 from quarkparsec.wire.epoch import Open, Round, Tickets
 from quarkparsec.wire.lanes import LaneMessages
 
@@ -65,8 +64,6 @@ class OpenRound(NamedTuple):
     hints: Hints
     early: list[LaneMessages]
     """Messages from other shards about a lane that isn't open here yet."""
-    changes: Sequence[AccountChange] = ()
-    """What the owner of a development chain changes."""
 
     is_given: bool = False
     """Whether a follower executes the producer's block. Then the pool has no part in it."""
@@ -78,7 +75,7 @@ class OpenRound(NamedTuple):
         return (
             len(candidates) + sum(map(len, draft.credits.values())) <= SHORT_JOB_PAYMENTS_MAX
             and all(each.transaction.gas_limit == TRANSACTION_GAS for each in candidates)
-            and not (self.changes or draft.ticket_legs or self.is_given)
+            and not (draft.ticket_legs or self.is_given)
         )
 
     def keep_for_later(self, message: LaneMessages) -> None:
@@ -93,13 +90,12 @@ def begin_round(
     state: ShardState,
     pool: Pool,
     hints: Hints,
-    patience: int,
 ) -> OpenRound:
     """Begin the round of the master's `Open`, with the current state and pool."""
     context = opening.context
     # The block's gas can't pay for more transactions than this.
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
-    is_ordinary = event.changes is None and event.given is None
+    is_ordinary = event.given is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
     return OpenRound(
         event.round,
@@ -108,9 +104,8 @@ def begin_round(
         LaneRouter(state.shard_id, event.shard_count, frozenset(event.present)),
         CandidateOrder(candidates, opening.order_seed),
         event.tickets,
-        BlockTime(takes_heavy=event.takes_heavy, patience=patience),
+        BlockTime(takes_heavy=event.takes_heavy),
         hints,
         [],
-        event.changes or (),
         event.given is not None,
     )

@@ -86,7 +86,7 @@ def _context(
         fork=rules.fork,
         any_key=genesis.contract_calls == "any_key",
         everywhere=genesis.everywhere,
-        cluster_gas_limit=Gas(0 if named is None else shard_count * rules.gas_limit),
+        cluster_gas_limit=Gas(0) if named is None else rules.block_gas_limit(shard_count),
         history_since=rules.history_since,
         permissions=rules.permissions,
     )

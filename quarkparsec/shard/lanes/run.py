@@ -14,15 +14,13 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Any, Final
 
-from quarkparsec.chain.legs import Intervention
 from quarkparsec.effects import Effects, JobDone, Stopwatch
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.in_shard import run_in_shard
-from quarkparsec.shard.lanes.interventions import changed
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.legs import intervene, sweep
+from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.submitter import takes_tickets
 from quarkparsec.shard.lanes.tickets import TicketLane
@@ -42,8 +40,6 @@ def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> Non
     """Run lanes 0 and 1, which need no other shard."""
     draft, order, time = open_round.draft, open_round.order, open_round.time
     sweep(draft, state)
-    for position, change in enumerate(open_round.changes):
-        intervene(draft, Intervention(position, 0, (changed(draft.journal, change),)))
     with time.job(watch):
         run_in_shard(
             draft,
@@ -59,7 +55,7 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
     """Create lane 2 or 3 of a round."""
     draft, lane_router = open_round.draft, open_round.lane_router
     if number == Lane.TICKETS:
-        deadline_ms = now_ms + open_round.time.patience * TICKET_LANE_BUDGET_MS
+        deadline_ms = now_ms + TICKET_LANE_BUDGET_MS
         open_round.time.renew()
         return TicketLane(
             draft,

@@ -292,11 +292,6 @@ class Pool:
         if item is not None:
             self._remove(item)
 
-    def clear(self) -> None:
-        """Drop everything."""
-        while self._by_hash:
-            self._remove(next(reversed(self._by_hash.values())))
-
     def expire(self, now_ms: int) -> None:
         """Drop transactions that have waited too long."""
         deadline_ms = now_ms - POOL_LIFETIME_MS

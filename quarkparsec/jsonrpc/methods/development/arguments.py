@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
+from quarkparsec.jsonrpc.arguments.call import CALL_MEMBERS, CallObject, parse_call
+from quarkparsec.jsonrpc.arguments.members import Members, optional
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_count,
     parse_hash,
@@ -17,21 +20,22 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint256,
 )
 from quarkparsec.jsonrpc.methods.development.typed_data import hash_typed_data
-from quarkparsec.limits import CHOSEN_TIME_S_MAX
+from quarkparsec.limits import CHOSEN_TIME_S_MAX, NONCE_MAX
 from quarkparsec.types import Hash32
+
+_PADDING: Final = re.compile("^0x0+(?=[0-9a-fA-F])")
+_TYPE: Final = Members("type")
 
 
 class Sending(NamedTuple):
     """The transaction object of eth_sendTransaction. What is None is chosen here."""
 
     call: CallObject
-    nonce: int | None
-    gas_limit: int | None
-    has_fees: bool
+    type: int
     has_sender: bool
-    has_gas_price: bool
-    """Whether it has the one price of the types before EIP-1559."""
     tip: int | None
+    fee_cap: int | None
+    """A gas price is both this and the tip."""
 
 
 class Mining(NamedTuple):
@@ -43,7 +47,7 @@ class Mining(NamedTuple):
 
 def parse_number(value: object) -> int:
     """Read a number of blocks, or a time in seconds or milliseconds."""
-    number = parse_count(value)
+    number = parse_count(_unpadded(value))
     if number >= CHOSEN_TIME_S_MAX:
         raise InvalidInput("the number is too large")
     return number
@@ -51,20 +55,30 @@ def parse_number(value: object) -> int:
 
 def parse_sending(value: object) -> Sending:
     """Read the transaction object. Raises InvalidInput."""
-    call = parse_call(value)
-    members = _object(value)
-    nonce, gas_limit = members.get("nonce"), members.get("gas")
-    tip = members.get("maxPriorityFeePerGas")
-    fees = members.get("gasPrice"), members.get("maxFeePerGas")
-    return Sending(
-        call,
-        None if nonce is None else parse_uint64(nonce),
-        None if gas_limit is None else parse_uint64(gas_limit),
-        fees != (None, None),
-        members.get("from") is not None,
-        fees[0] is not None,
-        None if tip is None else parse_uint256(tip),
-    )
+    call, members = parse_call(value), CALL_MEMBERS.of(value)
+    price = optional(members, "gasPrice", parse_uint256)
+    tip = optional(members, "maxPriorityFeePerGas", parse_uint256, price)
+    fee_cap = optional(members, "maxFeePerGas", parse_uint256, price)
+    needs = {
+        "accessList": ACCESS_LIST * bool(call.request.access_list),
+        "maxFeePerGas": DYNAMIC_FEE * (price is None and fee_cap is not None),
+        "maxPriorityFeePerGas": DYNAMIC_FEE * (price is None and tip is not None),
+        "authorizationList": SET_CODE * bool(call.request.authorizations),
+    }
+    is_listed = members.get("accessList") is not None
+    usual = max(DYNAMIC_FEE if price is None else ACCESS_LIST * is_listed, *needs.values())
+    kind = optional(_TYPE.of(value), "type", parse_number, usual)
+    if kind not in (LEGACY, ACCESS_LIST, DYNAMIC_FEE, SET_CODE) or call.max_fee_per_blob_gas:
+        raise InvalidInput(
+            "transaction type not supported: the node signs types 0, 1, 2 and 4, without blobs"
+        )
+    if lost := [name for name, least in needs.items() if least > kind]:
+        raise InvalidInput(f"a transaction of type {kind} has no {lost[0]}")
+    if kind == SET_CODE and not call.request.authorizations:
+        raise InvalidInput("a transaction of type 4 needs an authorizationList")
+    if call.nonce is not None and call.nonce > NONCE_MAX:
+        raise InvalidInput(f"nonce has max value: {call.nonce}")
+    return Sending(call, kind, members.get("from") is not None, tip, fee_cap)
 
 
 def parse_mining(value: object) -> Mining:
@@ -97,14 +111,24 @@ def parse_typed_data(value: object) -> Hash32:
 
 
 def parse_wei(value: object) -> int:
-    """Read an amount of wei."""
-    return parse_uint256(hex(value) if type(value) is int else value)
+    """Read an amount of wei, or another word."""
+    return parse_uint256(_unpadded(hex(value) if type(value) is int else value))
 
 
 def parse_reset(value: object) -> None:
     """Read the argument of hardhat_reset: forks of other chains can't be made."""
     if _object(value).get("forking") is not None:
         raise InvalidInput("this chain can't fork another one")
+
+
+def parse_nonce(value: object) -> int:
+    """Read a nonce."""
+    return parse_uint64(hex(parse_wei(value)))
+
+
+def _unpadded(value: object) -> object:
+    """ethers writes numbers as whole bytes."""
+    return _PADDING.sub("0x", value) if type(value) is str else value
 
 
 def _object(value: object) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -16,9 +16,12 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
     parse_reset,
     parse_snapshot,
 )
+from quarkparsec.jsonrpc.methods.txpool import read_waiting
 from quarkparsec.jsonrpc.node import DevApi
+from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.types import Hash32
 from quarkparsec.wire.development import (
+    Drain,
     Mine,
     Restart,
     Rewind,
@@ -47,6 +50,14 @@ async def mine_many(dev_api: DevApi, count: int, interval_s: int) -> bool:
 async def set_automine(dev_api: DevApi, at_once: bool) -> bool:
     """Choose whether a block is made whenever a transaction waits."""
     await dev_api.order(SetMining(at_once=at_once))
+    return True
+
+
+async def set_automine_and_drain(dev_api: DevApi, at_once: bool) -> bool:
+    """The same. If it is turned on, what waits is mined now."""
+    await set_automine(dev_api, at_once)
+    if at_once:
+        await dev_api.order(Drain())
     return True
 
 
@@ -98,6 +109,20 @@ async def drop_transaction(dev_api: DevApi, transaction_hash: Hash32) -> bool:
     return await dev_api.drop(transaction_hash)
 
 
+async def drop_all(dev_api: DevApi) -> bool:
+    """Empty the pools."""
+    for each in await read_waiting(dev_api, None):
+        await dev_api.drop(each.transaction.hash)
+    return True
+
+
+async def pending_transactions(dev_api: DevApi) -> list[dict[str, Any]]:
+    """All transactions that wait."""
+    return [
+        pending_transaction_view(each.transaction) for each in await read_waiting(dev_api, None)
+    ]
+
+
 _COUNT: Final = Argument("count", parse_number, 1)
 _INTERVAL: Final = Argument("interval", parse_number, 1)
 _SECONDS: Final = Argument("seconds", parse_number)
@@ -107,7 +132,9 @@ METHODS: Final = (
     Method("hardhat_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("anvil_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("evm_setAutomine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
-    Method("anvil_setAutomine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
+    Method(
+        "anvil_setAutomine", set_automine_and_drain, (Argument("on", parse_bool),), Cost.LOOKUP
+    ),
     Method("hardhat_getAutomine", get_automine, (), Cost.LOOKUP),
     Method("anvil_getAutomine", get_automine, (), Cost.LOOKUP),
     Method(
@@ -139,4 +166,6 @@ METHODS: Final = (
     Method("anvil_reset", reset, (Argument("forking", parse_reset, None),), Cost.BLOCK),
     Method("hardhat_dropTransaction", drop_transaction, (HASH,), Cost.LOOKUP),
     Method("anvil_dropTransaction", drop_transaction, (HASH,), Cost.LOOKUP),
+    Method("anvil_dropAllTransactions", drop_all, (), Cost.SEARCH),
+    Method("eth_pendingTransactions", pending_transactions, (), Cost.SEARCH),
 )

@@ -1,41 +1,34 @@
-"""Signs a transaction of the type that its members ask for, as geth chooses it (EIP-2718)."""
+"""Encodes a transaction of any of Ethereum's types (EIP-2718), with a signature or what stands in for one."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Callable, Sequence
 
-from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee
-from quarkparsec.chain.transaction import ACCESS_LIST, SET_CODE, Authorization
+from quarkparsec.chain.signer import Unsigned
+from quarkparsec.chain.transaction import ACCESS_LIST, LEGACY, SET_CODE, Authorization, legacy_v
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.crypto.signatures import sign
+from quarkparsec.types import Hash32
 
-_FIRST_V: Final = 35
-"""A legacy signature's v is this, twice the chain id, and the parity (EIP-155)."""
+Sign = Callable[[Hash32], tuple[int, int, int]]
+"""Returns parity, r and s."""
 
 
-def sign_as_asked(
-    unsigned: Unsigned, authorizations: Sequence[Authorization], key: bytes, *, has_gas_price: bool
+def seal(
+    kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization], sign: Sign
 ) -> bytes:
-    """Type 4 with authorizations. With one gas price, type 1 if there is an access list, or else 0. Otherwise 2."""
-    if not (authorizations or has_gas_price):
-        return sign_dynamic_fee(unsigned, key)
+    """The raw transaction. Types 0 and 1 have the fee cap as their gas price."""
     chain_id, nonce, tip, fee_cap, gas_limit, to, value, data, access_list = unsigned
     rest = _items(fee_cap, gas_limit, to or b"", value, data)
-    accessed: rlp.Item = [[recipient, list(slots)] for recipient, slots in access_list]
-    if authorizations:
-        signed: rlp.Item = [_items(*each) for each in authorizations]
-        return _typed(SET_CODE, [*_items(chain_id, nonce, tip), *rest, accessed, signed], key)
-    if access_list:
-        return _typed(ACCESS_LIST, [*_items(chain_id, nonce), *rest, accessed], key)
-    fields = [*_items(nonce), *rest]
-    parity, r, s = sign(keccak(rlp.encode([*fields, *_items(chain_id, 0, 0)])), key)
-    return rlp.encode([*fields, *_items(_FIRST_V + 2 * chain_id + parity, r, s)])
-
-
-def _typed(kind: int, fields: list[rlp.Item], key: bytes) -> bytes:
-    signature = sign(keccak(bytes((kind,)) + rlp.encode(fields)), key)
+    if kind == LEGACY:
+        fields = [*_items(nonce), *rest]
+        parity, r, s = sign(keccak(rlp.encode([*fields, *_items(chain_id, 0, 0)])))
+        return rlp.encode([*fields, *_items(legacy_v(chain_id, parity), r, s)])
+    fields = _items(chain_id, nonce) if kind == ACCESS_LIST else _items(chain_id, nonce, tip)
+    fields += [*rest, [[recipient, list(slots)] for recipient, slots in access_list]]
+    if kind == SET_CODE:
+        fields.append([_items(*each) for each in authorizations])
+    signature = sign(keccak(bytes((kind,)) + rlp.encode(fields)))
     return bytes((kind,)) + rlp.encode([*fields, *_items(*signature)])
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import DevApi
@@ -32,8 +31,9 @@ async def metadata(dev_api: DevApi) -> dict[str, Any]:
 async def node_info(dev_api: DevApi) -> dict[str, Any]:
     """The latest block, and what the next one will be like."""
     head = dev_api.head()
-    header, base_fee = head.header, quantity(base_fee_after(head))
-    rules = head.next_rules or dev_api.first_rules
+    plan = await dev_api.next_plan()
+    header, base_fee = head.header, quantity(plan.base_fee)
+    rules = plan.rules or dev_api.first_rules
     return {
         "currentBlockNumber": quantity(head.number),
         "currentBlockTimestamp": header.timestamp,
@@ -42,7 +42,7 @@ async def node_info(dev_api: DevApi) -> dict[str, Any]:
         "environment": {
             "baseFee": base_fee,
             "chainId": dev_api.chain_id,
-            "gasLimit": quantity(rules.gas_limit * head.shard_count),
+            "gasLimit": quantity(rules.block_gas_limit(head.shard_count)),
             "gasPrice": base_fee,
         },
         "forkConfig": {"forkUrl": None, "forkBlockNumber": None, "forkRetryBackoff": None},

@@ -1,4 +1,4 @@
-"""Changes of accounts, wherever they live. Each is a block without transactions, so replays and audits know of it."""
+"""Changes of accounts, wherever they live. They make no block (`development.amendments`)."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from typing import Any, Final
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_slot, parse_uint64
+from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_slot
 from quarkparsec.jsonrpc.method import Cost, Method
-from quarkparsec.jsonrpc.methods.development.arguments import ADDRESS, parse_wei
+from quarkparsec.jsonrpc.methods.development.arguments import ADDRESS, parse_nonce, parse_wei
 from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.queries.accounts import ReadPendingNonce
 from quarkparsec.types import Recipient, Slot
@@ -49,7 +49,7 @@ async def _change(dev_api: DevApi, recipient: Recipient, **values: Any) -> bool:
 
 
 _BALANCE: Final = Argument("balance", parse_wei)
-_NONCE: Final = Argument("nonce", parse_uint64)
+_NONCE: Final = Argument("nonce", parse_nonce)
 _CODE: Final = Argument("code", parse_bytes)
 _WORD: Final = Argument("slot", parse_slot), Argument("word", parse_slot)
 

@@ -7,12 +7,20 @@ from types import MappingProxyType
 from typing import Final
 
 from quarkparsec.jsonrpc.method import Method
-from quarkparsec.jsonrpc.methods.development import blocks, info, signing, state
+from quarkparsec.jsonrpc.methods.development import (
+    blocks,
+    dumps,
+    info,
+    next_block,
+    sending,
+    signing,
+    state,
+)
 
 DEVELOPMENT_METHODS: Final[Mapping[str, Method]] = MappingProxyType(
     {
         method.name: method
-        for namespace in (signing, blocks, state, info)
+        for namespace in (signing, sending, blocks, next_block, state, dumps, info)
         for method in namespace.METHODS
     }
 )

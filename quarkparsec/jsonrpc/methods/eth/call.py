@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_epoch
+from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.overrides import BLOCK_OVERRIDES, STATE_OVERRIDES
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -26,7 +26,7 @@ async def call(
 ) -> str:
     """The return data of a call in the state after a block; with "pending", in the next block."""
     request = check_call(node, client, wanted, *overrides)
-    epoch = await resolve_epoch(node, block)
+    epoch = await resolve_state(node, block)
     return data(await node.call(request, epoch, is_next=block is Tag.PENDING))
 
 
@@ -38,7 +38,7 @@ async def estimate_gas(
     block_gas_limit = request.overrides.block.gas_limit
     if wanted.gas_limit is None and block_gas_limit is not None:
         request = request._replace(gas_limit=min(request.gas_limit, block_gas_limit))
-    return quantity(await node.estimate_gas(request, await resolve_epoch(node, block)))
+    return quantity(await node.estimate_gas(request, await resolve_state(node, block)))
 
 
 async def create_access_list(
@@ -46,7 +46,7 @@ async def create_access_list(
 ) -> dict[str, Any]:
     """The accounts and slots that a transaction would use in the next block, and its gas if it lists them."""
     request = check_call(node, client, wanted, *overrides)
-    found = await node.list_accesses(request, await resolve_epoch(node, block))
+    found = await node.list_accesses(request, await resolve_state(node, block))
     view = {"accessList": access_list_view(found.access_list), "gasUsed": quantity(found.gas_used)}
     return view | {"error": found.error} if found.error else view
 

@@ -38,8 +38,7 @@ async def accounts(_node: Node) -> list[str]:
 
 async def coinbase(node: Node) -> str:
     """The account that receives the priority fees of the next block."""
-    head = node.head()
-    return data((head.next_rules or head.header).coinbase)
+    return data(((await node.next_plan()).rules or node.head().header).coinbase)
 
 
 METHODS: Final = (

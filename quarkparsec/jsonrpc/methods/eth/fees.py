@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, parse_height
@@ -30,7 +29,7 @@ from quarkparsec.types import Epoch, Wei
 
 async def gas_price(node: Node) -> str:
     """The sum of the next block's base fee and a suggested priority fee."""
-    return quantity(base_fee_after(node.head()) + await _tip(node))
+    return quantity((await node.next_plan()).base_fee + await _tip(node))
 
 
 async def max_priority_fee_per_gas(node: Node) -> str:
@@ -40,7 +39,7 @@ async def max_priority_fee_per_gas(node: Node) -> str:
 
 async def base_fee(node: Node) -> str:
     """The next block's base fee."""
-    return quantity(base_fee_after(node.head()))
+    return quantity((await node.next_plan()).base_fee)
 
 
 async def blob_base_fee(_node: Node) -> str:
@@ -63,9 +62,9 @@ async def fee_history(
     first = max(node.first_kept, last + 1 - min(count, count_max))
     epochs = range(first, min(last + 1, head) + 1)
     blocks = list(await node.root_blocks(list(map(Epoch, epochs))))
-    following = blocks.pop() if last < head else None
+    following = blocks.pop().header if last < head else await node.next_plan()
     rewards = await _rewards(node, blocks, percentiles) if percentiles else None
-    return fee_history_view(blocks, rewards, following)
+    return fee_history_view(blocks, rewards, following.base_fee)
 
 
 async def _tip(node: Node) -> Wei:

@@ -25,6 +25,7 @@ from quarkparsec.jsonrpc.pubsub.filters import (
 )
 from quarkparsec.jsonrpc.pubsub.kinds import new_id
 from quarkparsec.jsonrpc.pubsub.reports import incoming_views
+from quarkparsec.root.gaps import end_of_gap
 from quarkparsec.types import Epoch
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.queries import StoredFilter, WriteFilter
@@ -92,14 +93,24 @@ async def _changes(
         return replace(before, place=dict(new.place)), incoming_views(new, full=before.full)
     known = node.filter_positions.find(before.position)
     first, last = known + 1, Epoch(min(node.head().number, known + FILTER_BLOCKS_MAX))
-    position = node.filter_positions.at(last)
+    position = node.filter_positions.at(await _past_gap(node, last))
     if first > last:
         return before, []
     if isinstance(before, BlockFilter):
         blocks = await node.root_blocks([Epoch(each) for each in range(first, last + 1)])
         return replace(before, position=position), [data(block.hash) for block in blocks]
-    last, logs = await _new_logs(node, client, before.query, Epoch(first), last)
-    return replace(before, position=position._replace(epoch=last)), logs
+    reached, logs = await _new_logs(node, client, before.query, Epoch(first), last)
+    return replace(
+        before, position=position if reached == last else position._replace(epoch=reached)
+    ), logs
+
+
+async def _past_gap(node: Node, last: Epoch) -> Epoch:
+    """A filter leaves out the rest of a gap, or it would take thousands of polls to reach the head."""
+    if not node.is_development:
+        return last
+    (block,) = await node.root_blocks([last])
+    return end_of_gap(block.header) or last
 
 
 async def _new_logs(

@@ -33,7 +33,7 @@ async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str
     if first > last:
         return []
     check_kept(node, first)
-    if last - first >= LOG_RANGE_BLOCKS_MAX:
+    if last - first >= LOG_RANGE_BLOCKS_MAX and not node.is_development:
         raise RpcError(
             LIMIT_EXCEEDED,
             f"block range too wide: {last - first + 1} blocks, at most {LOG_RANGE_BLOCKS_MAX}",

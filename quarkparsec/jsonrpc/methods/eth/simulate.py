@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, resolve_epoch
+from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, resolve_state
 from quarkparsec.jsonrpc.arguments.simulation import (
     BlockObject,
     SimulationObject,
@@ -27,7 +27,7 @@ async def simulate(
         wanted.traces_transfers,
         client.network_address,
     )
-    blocks = await node.simulate(simulation, await resolve_epoch(node, block))
+    blocks = await node.simulate(simulation, await resolve_state(node, block))
     items = sum(1 + len(call.logs) for each in blocks for call in each.calls)
     return await node.render_view(
         items, lambda: [simulated_block_view(each, is_full=wanted.is_full) for each in blocks]

@@ -8,7 +8,13 @@ from typing import Any, Final
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_epoch
+from quarkparsec.jsonrpc.arguments.block import (
+    BLOCK,
+    BlockReference,
+    Tag,
+    resolve_epoch,
+    resolve_state,
+)
 from quarkparsec.jsonrpc.arguments.lists import ProofKey, parse_proof_keys, parse_storage_slots
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
 from quarkparsec.jsonrpc.limits import STORAGE_VALUES_MAX
@@ -30,7 +36,7 @@ _ADDRESS: Final = Argument("address", parse_recipient)
 
 async def get_balance(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The balance of an account in wei."""
-    account = await node.request(ReadAccount(recipient, await resolve_epoch(node, block)))
+    account = await node.request(ReadAccount(recipient, await resolve_state(node, block)))
     return quantity(account.balance if account else 0)
 
 
@@ -38,20 +44,20 @@ async def get_transaction_count(node: Node, recipient: Recipient, block: BlockRe
     """The nonce of an account; with "pending", the nonce after its transactions in the pool."""
     if block is Tag.PENDING:
         return quantity(await node.request(ReadPendingNonce(recipient)))
-    account = await node.request(ReadAccount(recipient, await resolve_epoch(node, block)))
+    account = await node.request(ReadAccount(recipient, await resolve_state(node, block)))
     return quantity(account.nonce if account else 0)
 
 
 async def get_code(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The code of a contract, or the delegation of a user account (EIP-7702)."""
-    return data(await node.request(ReadCode(recipient, await resolve_epoch(node, block))))
+    return data(await node.request(ReadCode(recipient, await resolve_state(node, block))))
 
 
 async def get_storage_at(
     node: Node, recipient: Recipient, slot: Slot, block: BlockReference
 ) -> str:
     """The 32-byte word in a storage slot."""
-    epoch = await resolve_epoch(node, block)
+    epoch = await resolve_state(node, block)
     (word,) = await node.request(ReadStorage(recipient, epoch, (slot,)))
     return data(word.to_bytes(32, "big"))
 
@@ -65,7 +71,7 @@ async def get_storage_values(
         raise invalid_params("empty request")
     if count > STORAGE_VALUES_MAX:
         raise RpcError(CLIENT_LIMIT_EXCEEDED, f"too many slots (max {STORAGE_VALUES_MAX})")
-    epoch = await resolve_epoch(node, block)
+    epoch = await resolve_state(node, block)
     queries = [ReadStorage(each, epoch, tuple(slots)) for each, slots in wanted.items()]
     return {
         data(recipient): [data(word.to_bytes(32, "big")) for word in words]

@@ -6,6 +6,7 @@ access). The contract rule decides which code runs.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from msgspec.structs import replace
@@ -24,6 +25,12 @@ WARM_ACCESS_GAS: Final = 100
 CALL_VALUE_GAS: Final = 9000
 CALL_STIPEND_GAS: Final = 2300
 NEW_ACCOUNT_GAS: Final = 25_000
+
+CONSOLE: Final = b"console.log".rjust(20, b"\0")
+"""The account that hardhat's and foundry's libraries call to print."""
+
+PRINTED_BYTES_MAX: Final = 2**14
+"""Of one such call. A contract can pass megabytes for a hundred gas."""
 
 _RECIPIENT_MASK: Final = 2**160 - 1
 
@@ -106,11 +113,23 @@ def load_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | N
     if precompile is not None:
         return b"", precompile
     code = visible_code(world, recipient)
+    if not code and recipient == CONSOLE and world.block.console is not None:
+        return code, _printing(world.block.console)
     delegate = delegate_of(code) if world.rules.delegates else None
     if delegate is None:
         return code, None
     charge_access(frame, delegate)
     return visible_code(world, delegate), None
+
+
+def _printing(console: Callable[[bytes], None]) -> Precompile:
+    """It costs and returns nothing, like any call of an account without code."""
+
+    def run(data: CallData) -> bytes:
+        console(bytes(data[:PRINTED_BYTES_MAX]))
+        return b""
+
+    return Precompile(gas=lambda _: 0, run=run)
 
 
 def value_gas(frame: Frame, recipient: Recipient, *, may_create: bool) -> int:

@@ -60,6 +60,22 @@ def test_logs_are_told_to_those_whose_filter_matches() -> None:
     run(scene)
 
 
+def test_logs_are_only_told_within_the_range_of_a_filter() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            second = hex(cluster.head().number + 2)
+            bounds = {"fromBlock": second, "toBlock": second}
+            some = await caller.request("eth_subscribe", "logs", bounds)
+            every = await caller.request("eth_subscribe", "logs")
+            for amount in (1, 2, 3, 4):
+                seal_log(cluster, amount)
+            heard = await caller.hear_notifications(5)
+            found = {(told, int(log["data"], 16)) for told, log in heard}
+            assert found == {(some, 2), (every, 1), (every, 2), (every, 3), (every, 4)}
+
+    run(scene)
+
+
 def test_logs_of_a_shard_that_is_away_are_told_when_it_is_back(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -1,0 +1,101 @@
+"""Where a development chain keeps its databases: in the folders of a cluster, or in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from cluster.disk.checkpoint import copy_database
+from cluster.disk.durable import rename
+from cluster.disk.free_space import check_room
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.locating import candidates
+from cluster.disk.shard_folders import ShardFolders, shard_folder
+from cluster.disk.splitting import DRAFT_SUFFIX, open_database
+from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
+from quarkparsec.errors import Corrupt
+from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Topology
+from quarkparsec.store import MemoryStore
+from quarkparsec.types import ShardId
+
+
+class MemoryDisks:
+    """`Disks` that end with the process."""
+
+    def __init__(self) -> None:
+        self.root: Final = MemoryStore()
+        self._shards: list[MemoryStore] = []
+
+    def shards(self, topology: Topology) -> Sequence[MemoryStore]:
+        if not self._shards:
+            self._shards = [MemoryStore() for _ in range(topology.shard_count)]
+        elif len(self._shards) < topology.shard_count:
+            self._shards += [each.snapshot() for each in self._shards]
+        return list(self._shards)
+
+    def check_room(self) -> None:
+        """There is no disk that could be full."""
+
+    def close(self) -> None:
+        """Nothing is open."""
+
+
+class FolderDisks:
+    """`Disks` in a data directory."""
+
+    def __init__(self, data_dir: Path, master: str) -> None:
+        """Raises Unavailable, Corrupt."""
+        self._data_dir: Final = data_dir
+        self.root: Final = LevelDBStore(data_dir / master)
+        self._open: Final[dict[ShardId, LevelDBStore]] = {}
+
+    def shards(self, topology: Topology) -> Sequence[LevelDBStore]:
+        """A shard that has moved is renamed into its new slave's folder. Raises Unavailable, Corrupt."""
+        for path in {self._data_dir / each.name for each in topology.slaves}:
+            ShardFolders(path)
+        for shard_id in map(ShardId, range(topology.shard_count)):
+            path = self._data_dir / topology.holder(shard_id) / shard_folder(shard_id)
+            if shard_id in self._open and self._open[shard_id].path != path:
+                self._open.pop(shard_id).close()
+            if not path.exists():
+                self._bring(topology, shard_id, path)
+            if shard_id not in self._open:
+                self._open[shard_id] = open_database(path, shard_id, topology.shard_count)
+        for path in self._data_dir.iterdir():
+            if topology.slave(path.name) or (path / TOPOLOGY_FILE).exists():
+                save_topology(path / TOPOLOGY_FILE, topology)
+        self._discard_leftovers(topology)
+        return [store for _, store in sorted(self._open.items())]
+
+    def check_room(self) -> None:
+        """Raises DiskFull."""
+        check_room(self.root.path)
+
+    def close(self) -> None:
+        for store in (*self._open.values(), self.root):
+            store.close()
+
+    def _bring(self, topology: Topology, shard_id: ShardId, path: Path) -> None:
+        """Complete the move or the split that puts a shard's database at `path`. Raises Corrupt."""
+        name, folder = path.name, path.parent
+        for moved in (*folder.glob(f"{name}.whole-*"), *self._data_dir.glob(f"*/{name}")):
+            rename(moved, path)
+            return
+        chain = RootStore(self.root)
+        head = chain.head()
+        if head.number and chain.require(head.number - 1).shard_count <= shard_id:
+            *_, whole = candidates(topology, shard_id, folder.name, self._data_dir)
+            draft = path.with_name(name + DRAFT_SUFFIX)
+            copy_database(self._data_dir / whole, draft)
+            rename(draft, path)
+        elif head.number:
+            raise Corrupt(f"{path} is missing; restore a backup, or begin anew with --clean")
+
+    def _discard_leftovers(self, topology: Topology) -> None:
+        """Slaves of older releases may have been stopped before they deleted a shard that had moved away."""
+        for slave in topology.slaves:
+            folders = ShardFolders(self._data_dir / slave.name)
+            for shard_id in set(folders.shards()) - set(topology.held_by(slave.name)):
+                folders.discard(shard_id)

@@ -1,0 +1,254 @@
+"""Answers what gateways send to the master and the slaves, from one development chain.
+
+Everything happens in the event loop's thread, and is complete when the answer is returned. Followers of the chain
+have heard of its blocks by then.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from typing import Final
+
+from cluster.development.disks import FolderDisks, MemoryDisks
+from cluster.development.placing import Placing
+from cluster.development.status import Status
+from cluster.driver import now_ms
+from cluster.identity import Identity
+from cluster.master.root_reads import read_root
+from quarkparsec.cache import Cache
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.rules import RuleChange
+from quarkparsec.codec import rlp
+from quarkparsec.development.chain import DevChain
+from quarkparsec.development.console import line_of
+from quarkparsec.development.reading import Reading, ShardMessage
+from quarkparsec.development.sequencer import Sealed
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.root.genesis import open_root_chain
+from quarkparsec.shard.txpool.arrivals import Arrivals
+from quarkparsec.types import Epoch, Hash32, Stage
+from quarkparsec.wire import development as wire
+from quarkparsec.wire import queries
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import ReadMeasurements
+from quarkparsec.wire.network import NetworkOrder, NetworkQuery
+from quarkparsec.wire.operations import ChangeRules, Operation, Reshard, Resharded, RulesChanged
+from quarkparsec.wire.root_queries import RootCommitted, TopologyChanged, TroubleChanged, WentBack
+
+FAILURES_KEPT: Final = 4_096
+"""Of so many failed transactions, the reason is known. A sender asks for it at once."""
+
+log = logging.getLogger("master")
+
+Follower = Callable[[Message], None]
+_Change = queries.Admit | wire.Order | wire.Drop | Reshard | ChangeRules | Operation
+
+
+class Host:
+    """One chain, and its `Audience`."""
+
+    def __init__(
+        self, identity: Identity, disks: FolderDisks | MemoryDisks, console: Callable[[str], None]
+    ) -> None:
+        """`console` gets the lines that contracts print. Raises Corrupt, Incompatible."""
+        open_root_chain(disks.root, identity.genesis, identity.config.places())
+        self.failed: Final[asyncio.Future[None]] = asyncio.get_running_loop().create_future()
+        """Gets the error after which the chain must be opened anew."""
+        self.followers: Final[list[Follower]] = []
+        self._disks: Final = disks
+        self._console: Final = console
+        self._chain: Final = DevChain(identity.genesis, disks, self)
+        self._status: Final = Status(identity, self._chain)
+        self._reading: Final = Reading(self._chain, _start_timer, self._print)
+        self._placing: Final = Placing(self._chain.databases)
+        self._arrivals: Final = defaultdict[str, Arrivals](Arrivals)
+        self._filters: Final = FilterStore()
+        self._failures = Cache[bytes, queries.CallResponse](FAILURES_KEPT)
+        self.topology = self._chain.databases.topology
+        """The one that followers know."""
+        self._interval_ms = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self._chain.finish_sweep()
+        self._keep_time()
+
+    def close(self) -> None:
+        """Stop mining, and make everything durable unless the chain has failed."""
+        if self._timer is not None:
+            self._timer.cancel()
+        if not self.failed.done() or self.failed.cancelled():
+            self._chain.databases.sync()
+
+    def follow(self, follower: Follower) -> None:
+        """Tell a gateway how things are, and from now on what changes."""
+        self.followers.append(follower)
+        follower(TopologyChanged(self.topology.encode()))
+        follower(RootCommitted(self._chain.head.encode(), 0))
+        follower(TroubleChanged("", {}))
+        follower(self._status.members())
+
+    def answer(self, name: str, message: Message) -> Message:
+        """What the master or the slave with this name would answer. Raises their errors."""
+        if self.failed.done():
+            raise Unavailable("the chain has stopped")
+        if isinstance(message, ShardMessage):
+            return self._reading.answer(_clock_ms(), message)
+        if isinstance(message, queries.FindTransaction | queries.FindStatus):
+            return self._reading.find(message)
+        if isinstance(message, wire.Inquiry):
+            return self._inquire(message)
+        if isinstance(message, _Change):
+            return self._change(name, message)
+        return self._answer_rare(name, message)
+
+    # --- what the chain calls
+
+    def committed(self, sealed: Sealed) -> None:
+        for transaction_hash, done in sealed.failures.items():
+            failure = queries.CallResponse(done.output, done.gas_used, done.error or "")
+            self._failures.put(transaction_hash, failure)
+        for call in sealed.printed:
+            self._print(call)
+        self._status.count(sealed)
+        self._tell_topology()
+        self._tell(RootCommitted(sealed.root.encode(), 0))
+
+    def went_back(self, head: RootBlock) -> None:
+        self._failures = Cache(FAILURES_KEPT)
+        self._tell(WentBack(head.encode()))
+
+    # --- within
+
+    def _inquire(self, inquiry: wire.Inquiry) -> Message:
+        chain = self._chain
+        match inquiry:
+            case wire.ReadSettings():
+                return chain.settings
+            case wire.ReadFailure():
+                return self._failures.get(inquiry.hash) or queries.Nothing()
+            case wire.DumpState():
+                return queries.Encoded(self._reading.dump())
+        if chain.pools and (block := chain.pending(_clock_ms()).root).header.gas_used:
+            return queries.Encoded(block.encode())
+        return queries.Nothing()
+
+    def _answer_rare(self, name: str, message: Message) -> Message:
+        match message:
+            case queries.ReadArrivals():
+                return self._arrivals[name].after(_clock_ms(), message.after)
+            case queries.ReadFilter():
+                return queries.FilterResponse(self._filters.read(now_ms(), message.name))
+            case queries.WriteFilter():
+                return queries.Written(self._filters.write(now_ms(), message))
+            case ReadMeasurements():
+                return self._status.measure(name)
+        if isinstance(message, NetworkQuery | NetworkOrder):
+            raise Rejected("a development chain can go back, so it can't be followed")
+        databases = self._chain.databases
+        return read_root(databases.root, databases.chain, databases.directory, message)
+
+    def _change(self, name: str, message: _Change) -> Message:
+        """A refusal has changed nothing. After any other error, memory and disk may disagree."""
+        self._disks.check_room()
+        try:
+            return (
+                self._admit(name, message)
+                if isinstance(message, queries.Admit)
+                else self._obey(message)
+            )
+        except Rejected:
+            raise
+        except Exception as error:
+            self.failed.set_exception(error)
+            raise
+
+    def _admit(self, slave: str, message: queries.Admit) -> queries.Admitted:
+        chain = self._chain
+        if message.shard_count != chain.head.shard_count:
+            return queries.Admitted([None] * len(message.submissions), [])
+        verdicts: list[str | None] = []
+        acks = []
+        for each in message.submissions:
+            clock_ms, epoch = _clock_ms(), Epoch(chain.head.number + 1)
+            try:
+                hashes = (chain.admit(clock_ms, each),)
+            except Rejected as refusal:
+                verdicts.append(str(refusal))
+            else:
+                verdicts.append("")
+                acks.append(
+                    queries.TransactionAck(
+                        hashes, epoch, clock_ms // 1_000, each.shard_id, Stage.ADMITTED
+                    )
+                )
+                self._arrivals[slave].note(clock_ms, each.raw, each.sender)
+        return queries.Admitted(verdicts, acks)
+
+    def _obey(self, order: wire.Order | wire.Drop | Reshard | ChangeRules | Operation) -> Message:
+        chain = self._chain
+        if isinstance(order, wire.Order):
+            value = chain.obey(_clock_ms(), order)
+            self._keep_time()
+            return wire.CarriedOut(value)
+        match order:
+            case wire.Drop():
+                chain.drop(Hash32(order.hash))
+                return queries.Nothing()
+            case Reshard():
+                return Resharded(chain.split(order.shard_count), order.shard_count)
+            case ChangeRules():
+                wanted = RuleChange.from_item(rlp.decode(order.change))
+                block, before, after, _ = chain.change_rules(wanted, is_dry_run=order.is_dry_run)
+                return RulesChanged(block, before.encode(), after.encode())
+        moves = self._placing.obey(order)
+        self._tell_topology()
+        return moves
+
+    def _keep_time(self) -> None:
+        """Begin or end interval mining, as the settings say."""
+        if self._interval_ms != self._chain.settings.interval_ms:
+            self._interval_ms = self._chain.settings.interval_ms
+            self._wait_for_next_block()
+
+    def _wait_for_next_block(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._interval_ms:
+            self._timer = asyncio.get_running_loop().call_later(
+                self._interval_ms / 1000, self._mine_in_time
+            )
+
+    def _mine_in_time(self) -> None:
+        self._wait_for_next_block()
+        try:
+            self.answer("", wire.Mine(1, 1))
+        except (Rejected, Unavailable) as refusal:
+            log.warning("no block was mined: %s", refusal)
+
+    def _tell_topology(self) -> None:
+        if self.topology != self._chain.databases.topology:
+            self.topology = self._chain.databases.topology
+            self._tell(TopologyChanged(self.topology.encode()))
+            self._tell(self._status.members())
+
+    def _tell(self, message: Message) -> None:
+        for follower in self.followers:
+            follower(message)
+
+    def _print(self, call: bytes) -> None:
+        if (line := line_of(call)) is not None:
+            self._console(line)
+
+
+def _clock_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+def _start_timer(time_ms: int) -> Callable[[], bool]:
+    """It counts this thread's time alone, because the others may be a test's."""
+    end_s = time.thread_time() + time_ms / 1000
+    return lambda: time.thread_time() > end_s

@@ -1,0 +1,57 @@
+"""The processes of a development chain: the master's does everything."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from contextlib import closing, suppress
+
+from cluster.development.disks import FolderDisks, MemoryDisks
+from cluster.development.host import Host
+from cluster.development.ports import keep_listening
+from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
+from cluster.engine import start_engine
+from cluster.exit_status import Removed
+from cluster.gateway.process import serve
+from cluster.identity import Identity
+from cluster.limits import REPORT_MS
+from cluster.master.process import until_one_ends
+from cluster.progress import print_at_launcher
+from quarkparsec.errors import InvalidInput
+
+log = logging.getLogger("master")
+
+
+async def run_chain(
+    identity: Identity, name: str, stop: asyncio.Event, *, in_memory: bool = False
+) -> None:
+    """Run the chain and its first gateway until `stop`. Raises the error that has stopped the chain."""
+    config = identity.config.gateway_in_master
+    if config is None:
+        raise InvalidInput("a development chain has one master, and a gateway in its process")
+    identity.config.master(name)
+    if obstacle := start_engine().obstacle:
+        log.warning("contracts run in the plain interpreter, which is much slower: %s", obstacle)
+    disks = MemoryDisks() if in_memory else FolderDisks(identity.folder, name)
+    with closing(disks), closing(Host(identity, disks, print_at_launcher)) as host:
+        gateway = serve(identity, config, stop, has_public=not config.own_process, local=host)
+        await until_one_ends([gateway, keep_listening(identity, host), _failure(host)])
+
+
+async def _failure(host: Host) -> None:
+    await host.failed
+
+
+async def stand_by(identity: Identity, name: str, stop: asyncio.Event) -> None:
+    """What a slave does if somebody starts one: nothing, until `stop`. Raises Removed if the topology loses it."""
+    identity.config.slave(name)
+    log.info("%s has no work, because a development chain runs in its master's process", name)
+    was_member = False
+    while not stop.is_set():
+        topology = load_topology(identity.folder / name / TOPOLOGY_FILE)
+        is_member = topology is not None and topology.slave(name) is not None
+        if was_member and not is_member:
+            raise Removed(f"{name} was removed from the cluster")
+        was_member = is_member
+        with suppress(TimeoutError):
+            await asyncio.wait_for(stop.wait(), REPORT_MS / 1000)

@@ -1,0 +1,71 @@
+"""A gateway's way to a master and to slaves in its own process: function calls instead of connections."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final, NamedTuple, Protocol
+
+from cluster.gateway.root_follower import RootFollower
+from quarkparsec.root.topology import Topology
+from quarkparsec.wire.envelope import Message
+
+
+class LocalCluster(Protocol):
+    """Answers for the master and all slaves."""
+
+    def follow(self, follower: Callable[[Message], None]) -> None:
+        """Pass on the master's notices."""
+
+    def answer(self, name: str, message: Message) -> Message:
+        """What the process with this name answers. Raises its errors."""
+
+
+class LocalRoot(RootFollower):
+    """Follows a master that is never away."""
+
+    def attach(self, cluster: LocalCluster, master: str) -> None:
+        """Begin to follow. The head is known at once."""
+        self._cluster, self.master = cluster, master
+        cluster.follow(self.hear)
+
+    @property
+    def is_connected(self) -> bool:
+        return True
+
+    async def run(self) -> None:
+        await asyncio.Event().wait()
+
+    async def request(self, query: Message) -> Message:
+        return self._cluster.answer(self.master, query)
+
+    async def order(self, order: Message) -> Message:
+        return self._cluster.answer(self.master, order)
+
+
+class _Link(NamedTuple):
+    cluster: LocalCluster
+    name: str
+
+    async def request(self, message: Message) -> Message:
+        return self.cluster.answer(self.name, message)
+
+
+class LocalLinks:
+    """`Links` to slaves that are never away."""
+
+    def __init__(self, cluster: LocalCluster) -> None:
+        self._cluster: Final = cluster
+        self._links: dict[str, _Link] = {}
+
+    def follow(self, topology: Topology) -> None:
+        self._links = {each.name: _Link(self._cluster, each.name) for each in topology.slaves}
+
+    def link(self, name: str) -> _Link | None:
+        return self._links.get(name)
+
+    def is_connected(self, name: str) -> bool:
+        return name in self._links
+
+    def close(self) -> None:
+        """Nothing is open."""

@@ -1,0 +1,29 @@
+"""The next block, as far as a gateway can know it. On a development chain, the master knows more."""
+
+from __future__ import annotations
+
+import time
+
+from cluster.gateway.router import Router
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.next_block import plan_after
+from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.wire.development import ReadPending, ReadSettings, Settings
+from quarkparsec.wire.queries import Encoded
+
+
+async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
+    """The values of a block that was made now, after the latest one. Raises Unavailable."""
+    settings = (
+        await router.root.request(ReadSettings()) if router.genesis.development else Settings()
+    )
+    if not isinstance(settings, Settings):
+        raise InvalidInput(f"the master answered with {type(settings).__name__}")
+    return plan_after(parent, router.genesis.rules, int(1_000 * time.time()), settings)
+
+
+async def pending_block(router: Router) -> RootBlock | None:
+    """The next block of a development chain, if it would have transactions. Raises Unavailable."""
+    answer = await router.root.request(ReadPending()) if router.genesis.development else None
+    return RootBlock.decode(answer.value) if isinstance(answer, Encoded) else None

@@ -1,0 +1,125 @@
+"""A development chain and its gateway in a thread of their own, without any file."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Iterator
+from concurrent.futures import Future
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Final, TypeVar
+
+import click
+import uvloop
+
+from cluster.config import ClusterConfig, Endpoint, GatewayConfig, MasterConfig, SlaveConfig
+from cluster.development.disks import MemoryDisks
+from cluster.development.host import Host
+from cluster.engine import start_engine
+from cluster.gateway.process import serve
+from cluster.genesis_file import DEVNET
+from cluster.identity import Identity
+from cluster.limits import THREAD_STACK_BYTES
+from cluster.local.chosen_chain import new_chain
+from quarkparsec.crypto.checksum import with_checksum
+from quarkparsec.jsonrpc.methods.development.signing import keys
+from quarkparsec.progress import untracked
+from quarkparsec.types import Recipient
+from quarkparsec.wire import development as wire
+from quarkparsec.wire.envelope import Message
+
+Answer = TypeVar("Answer")
+
+_HERE: Final = "127.0.0.1"
+_GATEWAY: Final = GatewayConfig(
+    "gateway-0", _HERE, 0, Endpoint(_HERE, 0), page=False, metrics=False
+)
+_CONFIG: Final = ClusterConfig(
+    "",
+    "",
+    "",
+    [MasterConfig("master-0", _HERE, 0)],
+    [SlaveConfig("slave-0", _HERE, 0)],
+    [_GATEWAY],
+)
+
+
+class ChainThread:
+    """Runs from its creation until it is closed."""
+
+    def __init__(self, shards: int | None, genesis: Path | None) -> None:
+        """Raises InvalidInput."""
+        _, parsed = new_chain(genesis or DEVNET, shards, dev=True, track=untracked)
+        self.chain_id: Final = parsed.chain_id
+        self.accounts: Final = [
+            (f"0x{with_checksum(each.hex())}", f"0x{key.hex()}") for each, key in keys().items()
+        ]
+        self._identity: Final = Identity(Path(), _CONFIG, parsed, b"")
+        self._listening: Final = Future[int]()
+        self._thread: Final = threading.Thread(target=self._run, name="quarkparsec", daemon=True)
+        start_engine()
+        usual = threading.stack_size(THREAD_STACK_BYTES)
+        try:
+            self._thread.start()
+        finally:
+            threading.stack_size(usual)
+        self.port: Final = self._listening.result()
+
+    def close(self) -> None:
+        self._loop.call_soon_threadsafe(self._stop.set)
+        self._thread.join()
+
+    @contextmanager
+    def snapshot(self) -> Iterator[None]:
+        """Go back at the end. If the snapshot is gone by then, to block 0."""
+        then, number = (
+            self._ask(wire.ReadSettings(), wire.Settings),
+            self._order(wire.TakeSnapshot()),
+        )
+        try:
+            yield
+        finally:
+            if not self._order(wire.Rewind(number)):
+                self._order(wire.Restart())
+            now = self._ask(wire.ReadSettings(), wire.Settings)
+            for each in now.impersonated ^ then.impersonated:
+                self._order(wire.Impersonate(Recipient(each), each in then.impersonated))
+            self._order(wire.Impersonate(None, then.impersonates_all))
+            self._order(wire.SetMining(then.at_once, then.interval_ms))
+            self._order(wire.SetGasPriceMin(then.gas_price_min))
+
+    def _order(self, order: wire.Order) -> int:
+        return self._ask(order, wire.CarriedOut).value
+
+    def _ask(self, message: Message, kind: type[Answer]) -> Answer:
+        async def ask() -> Message:
+            return self._host.answer("", message)
+
+        answer = asyncio.run_coroutine_threadsafe(ask(), self._loop).result()
+        if not isinstance(answer, kind):
+            raise TypeError(f"the chain answered with {type(answer).__name__}")
+        return answer
+
+    def _run(self) -> None:
+        try:
+            uvloop.run(self._serve())
+        except Exception as error:
+            if self._listening.done():
+                raise
+            self._listening.set_exception(error)
+
+    async def _serve(self) -> None:
+        self._loop, self._stop = asyncio.get_running_loop(), asyncio.Event()
+        self._host = Host(
+            self._identity, MemoryDisks(), lambda line: click.echo(f"console.log: {line}")
+        )
+        with closing(self._host):
+            await serve(
+                self._identity,
+                _GATEWAY,
+                self._stop,
+                has_admin=False,
+                local=self._host,
+                on_listening=self._listening.set_result,
+            )

@@ -1,0 +1,90 @@
+"""The owner's changes of accounts. They make no block, as in hardhat's node.
+
+An *amendment* is stored beside the block that was the latest when it was made. Whoever reads the state after that
+block sees it. The stored state and its root stay as they are: the next block takes the amendment in as an
+intervention (`chain.legs`), so an audit can replay the chain.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
+from quarkparsec.errors import MALFORMED, Corrupt
+from quarkparsec.root.store import AMENDMENT
+from quarkparsec.state.account import UNSEALED_ROOT, Account
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.place import Place
+from quarkparsec.state.tables import account_key, code_key, storage_key
+from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.types import Address, Nonce, ShardKey, Wei
+from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.development import AccountChange
+
+
+class Amendment(msgspec.Struct, frozen=True, array_like=True):
+    """What one shard's entry of an account has become."""
+
+    shard_key: ShardKey
+    """A key of that shard."""
+    copy: EntryCopy
+
+
+def amended(journal: Journal, change: AccountChange) -> EntryCopy:
+    """A shard's entry with the new values. If it only refers to a contract, it takes only the code."""
+    recipient, shard_key = change.recipient, change.shard_key
+    held = journal.lend(Address(recipient, shard_key), (), with_code=False)
+    if held.account:
+        account = Account.decode(held.account)
+    else:
+        account = Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, shard_key)
+    if change.code is not None:
+        account = account._replace(code_hash=keccak(change.code))
+    if held.is_reference and held.account:
+        return EntryCopy(recipient, account.encode(), code=change.code or b"")
+    if change.balance is not None:
+        account = account._replace(balance=Wei(int.from_bytes(change.balance, "big")))
+    if change.nonce is not None:  # with a lower one, a transaction could be in two blocks
+        account = account._replace(nonce=Nonce(max(account.nonce, change.nonce)))
+    if change.words and account.storage_root == EMPTY_TRIE_ROOT:
+        account = account._replace(storage_root=UNSEALED_ROOT)
+    return EntryCopy(recipient, account.encode(), slots=change.words, code=change.code or b"")
+
+
+def flat_rows(amendments: Iterable[Amendment], place: Place) -> Batch:
+    """What a reader of one shard sees in place of the stored rows."""
+    rows: Batch = {}
+    for copy in (each.copy for each in amendments if place.owns(each.shard_key)):
+        rows[account_key(copy.recipient)] = copy.account
+        rows |= {storage_key(copy.recipient, slot): word or None for slot, word in copy.slots}
+        if copy.code:
+            rows[code_key(keccak(copy.code))] = copy.code
+    return rows
+
+
+def read_amendments(root: Reader, epoch: int) -> list[Amendment]:
+    """Those that were made after a block, in order. Raises Corrupt."""
+    rows = root.scan(_key(epoch, 0), _key(epoch + 1, 0))
+    try:
+        return [msgspec.msgpack.decode(row, type=Amendment) for _, row in rows]
+    except MALFORMED as error:
+        raise Corrupt(
+            f"a change of an account after block {epoch} is malformed: {error}"
+        ) from error
+
+
+def amendment_rows(epoch: int, first: int, amendments: Iterable[Amendment]) -> Batch:
+    """The rows that store amendments after a block, which has `first` of them already."""
+    numbered = enumerate(amendments, first)
+    return {_key(epoch, index): msgspec.msgpack.encode(each) for index, each in numbered}
+
+
+def later_keys(root: Reader, epoch: int, kept: int) -> Iterator[bytes]:
+    """The keys of all amendments after the first `kept` of a block."""
+    return (key for key, _ in root.scan(_key(epoch, kept), prefix_stop(AMENDMENT)))
+
+
+def _key(epoch: int, index: int) -> bytes:
+    return AMENDMENT + epoch.to_bytes(8, "big") + index.to_bytes(4, "big")

@@ -1,0 +1,499 @@
+"""A development chain: takes transactions and its owner's orders, and makes blocks at once.
+
+*Time.* The chain has a clock of its own, which differs from the one on the wall. Timestamps rise by at least a
+second. Ethereum's do, and tests rely on it. If the owner chooses the time of a block, the clock goes on from there.
+A split or a change of rules makes blocks without transactions, which take no time.
+
+Every method that takes `clock_ms` gets the clock on the wall. If one raises Rejected, nothing has changed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple, Protocol
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
+from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.development.amendments import (
+    Amendment,
+    amended,
+    amendment_rows,
+    flat_rows,
+    read_amendments,
+)
+from quarkparsec.development.databases import DevDatabases, Disks, is_swept
+from quarkparsec.development.pools import Pools
+from quarkparsec.development.record import Record, Snapshot, changed, read_record
+from quarkparsec.development.sequencer import Sealed, Sequencer
+from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.next_block import next_rules, plan_after
+from quarkparsec.limits import BLOCK_HASH_WINDOW, CHOSEN_TIME_S_MAX, MINED_BLOCKS_MAX, SUPPLY_MAX
+from quarkparsec.root.blocks import check_split, still_upcoming
+from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.root.gaps import Gap
+from quarkparsec.root.rule_changes import Outlook, outlook_of
+from quarkparsec.root.store import gap_batch
+from quarkparsec.root.topology import Topology
+from quarkparsec.runners.validity import check_target
+from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.state.account import Account
+from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.view import StateView
+from quarkparsec.state.visible_accounts import StateSource
+from quarkparsec.store import Batch, Overlay, Store
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.wire import development as wire
+from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.development import AccountChange, NextBlock, Order, Settings
+from quarkparsec.wire.queries import Submission
+
+CHAINED_BLOCKS_MAX: Final = BLOCK_HASH_WINDOW
+"""More empty blocks than this are mined as a gap (`root.gaps`)."""
+
+
+class Audience(Protocol):
+    """Hears what happens to a chain."""
+
+    def committed(self, sealed: Sealed) -> None:
+        """There is a new head."""
+
+    def went_back(self, head: RootBlock) -> None:
+        """Everything after this block is gone."""
+
+
+class DevChain:
+    """One chain."""
+
+    def __init__(self, genesis: Genesis, disks: Disks, audience: Audience) -> None:
+        """Raises Corrupt."""
+        self.genesis: Final = genesis
+        self.databases: Final = DevDatabases(genesis, disks)
+        self._audience: Final = audience
+        self._record = read_record(self.databases.root)
+        self._pending: Sealed | None = None
+        self._begin(())
+
+    def _begin(self, waiting: Iterable[Submission]) -> None:
+        """Go on from the stored head, with new pools."""
+        self._amendments: list[Amendment] = []
+        self.amended_rows: list[Batch] = [{} for _ in self.databases.states]
+        """What the amendments after the head put in place of each shard's rows."""
+        self._minted = 0
+        self._take_amendments(read_amendments(self.databases.root, self.head.number))
+        self.pools = Pools(rules_of(self.genesis, self._rules), self.head.shard_count)
+        for each in waiting:
+            with contextlib.suppress(Rejected):  # a limit may have been lowered since
+                self._add(self._candidate(each))
+
+    @property
+    def head(self) -> RootBlock:
+        return self.databases.head
+
+    @property
+    def settings(self) -> Settings:
+        return self._record.settings
+
+    # --- transactions
+
+    def admit(self, clock_ms: int, submission: Submission) -> Hash32:
+        """Take a transaction. With automine, it gets a block unless it waits for an earlier nonce. Raises
+        Rejected."""
+        candidate = self._candidate(submission)
+        transaction = candidate.transaction
+        if not self.settings.at_once:
+            self._add(candidate)
+            return transaction.hash
+        plan = self._plan(clock_ms)
+        self._check_price(transaction, plan)
+        self._add(candidate)
+        while self._mine(clock_ms, plan, if_empty=False) and self.pools.has(transaction.hash):
+            plan = self._plan(clock_ms)
+        if refusal := self.pools.of_shard[self.pools.shard_of(candidate)].refusals.find(
+            transaction.hash
+        ):
+            raise Rejected(refusal.reason)
+        return transaction.hash
+
+    def drop(self, transaction_hash: Hash32) -> None:
+        self._pending = None
+        self.pools.drop(transaction_hash, "dropped by the chain's owner")
+
+    def pending(self, clock_ms: int, *, is_fresh: bool = True) -> Sealed:
+        """The block that would be mined now. Unless it must be fresh, it may have the time of the last one."""
+        plan = self._plan(clock_ms)
+        if self._pending is None or (
+            is_fresh and self._pending.root.header.timestamp != plan.timestamp
+        ):
+            self._pending = self._filled(self.head, plan)[0].seal()
+        return self._pending
+
+    def _candidate(self, submission: Submission) -> Candidate:
+        transaction = decode_transaction(
+            submission.raw, Recipient(submission.sender), cluster=self.genesis.chain_id
+        )
+        return Candidate(transaction, ShardKey(submission.frame_key), submission.runs_code)
+
+    def _add(self, candidate: Candidate) -> None:
+        transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
+        if transaction.to_key is not None:
+            rules = self.pools.of_shard[shard_id].rules
+            check_admissible(transaction, rules)  # a wrong chain id is the better reason
+            check_target(self._journal(shard_id), transaction, rules.fork)
+        self._pending = None
+        self.pools.add(
+            candidate, self._account(shard_id, transaction.sender), Epoch(self.head.number + 1)
+        )
+
+    def _check_price(self, transaction: Transaction, plan: EpochPlan) -> None:
+        """With automine, no block would come that lowers the base fee."""
+        check_admissible(transaction, self.pools.of_shard[0].rules)
+        cap, least = transaction.max_fee_per_gas, from_amount(self.settings.gas_price_min)
+        if cap < plan.base_fee:
+            raise Rejected(
+                f"max fee per gas less than block base fee: maxFeePerGas: {cap}, baseFee: {plan.base_fee}"
+            )
+        if (price := effective_gas_price(transaction, plan.base_fee)) < least:
+            raise Rejected(
+                f"transaction underpriced: its gas price is {price}, and the minimum is {least}"
+            )
+
+    # --- orders
+
+    def obey(self, clock_ms: int, order: Order) -> int:
+        """Carry out an order, and return its result. Raises Rejected."""
+        self._pending = None
+        match order:
+            case wire.ChangeAccount():
+                self._amend([order.change])
+            case wire.LoadState():
+                self._load(clock_ms, order)
+            case wire.Mine():
+                self._mine_many(clock_ms, order.count, order.interval_s)
+            case wire.Drain():
+                self._drain(clock_ms)
+            case wire.TakeSnapshot():
+                return self._snapshot(clock_ms)
+            case wire.Rewind():
+                then = self._record.find(order.snapshot)
+                return 0 if then is None else self._go_back(clock_ms, then)
+            case wire.Restart():
+                return self._go_back(clock_ms, Snapshot(0, Epoch(0), clock_ms))
+            case wire.ShiftTime():
+                return self._shift_time(clock_ms, order.seconds)
+            case _:
+                self._store(
+                    replace(self._record, settings=changed(self.settings, self.head, order))
+                )
+                self.pools.change_rules(rules_of(self.genesis, self._rules))
+        return 0
+
+    def split(self, shard_count: int) -> Epoch:
+        """Double the shards, and sweep them. Returns the block that has split them. Raises Rejected."""
+        check_split(self.head, shard_count)
+        waiting, self._pending = self._waiting(), None
+        self._commit(self._timeless().seal(splits=True))
+        number = self.head.number
+        self._begin(waiting)
+        self.finish_sweep()
+        return number
+
+    def finish_sweep(self) -> None:
+        """Make blocks until nothing is left of the last split."""
+        while not is_swept(self.head):
+            self._commit(self._timeless().seal())
+
+    def change_rules(self, wanted: RuleChange, *, is_dry_run: bool) -> Outlook:
+        """Record a change of rules in a block. Raises Rejected."""
+        if wanted.producer or wanted.owner:
+            raise Rejected(
+                "a development chain can go back, so it can't be followed, and has no producer"
+            )
+        rules = self._rules
+        outlook = outlook_of(self.head, rules, wanted)
+        if not is_dry_run:
+            upcoming = with_change(
+                rules, still_upcoming(self.head), wanted._replace(block=outlook.block)
+            )
+            self._commit(self._timeless().seal(upcoming=upcoming))
+        return outlook
+
+    def commit_amendments(self) -> None:
+        """Put the changes of accounts into a block."""
+        if self._amendments:
+            self._commit(self._timeless().seal())
+
+    def _snapshot(self, clock_ms: int) -> int:
+        now = Snapshot(
+            self._record.last_number + 1,
+            self.head.number,
+            clock_ms + self.settings.ahead_ms,
+            self.settings.next_time,
+            len(self._amendments),
+            self._waiting(),
+            self.settings.next_block,
+        )
+        self._store(self._record.with_snapshot(now))
+        return now.number
+
+    def _go_back(self, clock_ms: int, then: Snapshot) -> int:
+        record = self._record.back_at(then, clock_ms)
+        self.databases.go_back(then.epoch, then.amendments, record.batch())
+        self._record = record
+        self._begin(then.waiting)
+        self._audience.went_back(self.head)
+        return 1
+
+    def _shift_time(self, clock_ms: int, seconds: int) -> int:
+        """Quick blocks run ahead of the clock. Then the jump begins at the last one, so that none of it is lost."""
+        self._check_leap(clock_ms, seconds)
+        lead_ms = 1_000 * self.head.header.timestamp - clock_ms
+        ahead_ms = max(self.settings.ahead_ms, lead_ms) + 1_000 * seconds
+        self._store(replace(self._record, settings=replace(self.settings, ahead_ms=ahead_ms)))
+        return ahead_ms // 1_000
+
+    def _check_leap(self, clock_ms: int, seconds: int) -> None:
+        now_s = self.settings.next_time_ms(clock_ms, self.head.header.timestamp) // 1_000
+        if seconds and now_s + seconds > CHOSEN_TIME_S_MAX:
+            raise Rejected(f"the chain's time can't be moved beyond {CHOSEN_TIME_S_MAX}")
+
+    def _store(self, record: Record) -> None:
+        self.databases.root.write(record.batch(), sync=False)
+        self._record = record
+
+    def _waiting(self) -> tuple[Submission, ...]:
+        candidates = (item.candidate for item in self.pools)
+        return tuple(
+            [
+                Submission(
+                    0,
+                    each.transaction.raw,
+                    each.transaction.sender,
+                    each.frame_key,
+                    each.runs_code,
+                )
+                for each in candidates
+            ]
+        )
+
+    # --- changes of accounts
+
+    def _load(self, clock_ms: int, order: wire.LoadState) -> None:
+        """The chain goes on to the dump's block and time, unless it is further."""
+        count, locate = order.number - self.head.number, self.databases.directory.locate
+        self._check_count(count)
+        self._amend(
+            [replace(each, shard_key=locate(each.recipient).shard_key) for each in order.changes]
+        )
+        if count > 0:
+            waiting, self.pools = (
+                self._waiting(),
+                Pools(self.pools.of_shard[0].rules, self.head.shard_count),
+            )
+            time_ms = max(1_000 * order.timestamp, 1_000 * (self.head.header.timestamp + 1))
+            self._record = self._record.at(
+                clock_ms + self.settings.ahead_ms, clock_ms, time_ms // 1_000
+            )
+            self._mine_many(clock_ms, count, 0)
+            self._begin(waiting)
+
+    def _amend(self, changes: Sequence[AccountChange]) -> None:
+        self._check_changes(changes)
+        found = []
+        for change in changes:
+            keys = [change.shard_key]
+            if change.code is not None:  # shards that refer to the contract have its code, too
+                is_known = change.recipient in self.genesis.well_known
+                keys += [
+                    home_key(change.recipient),
+                    *map(ShardKey, range(self.head.shard_count * is_known)),
+                ]
+            by_shard = {shard_of(key, self.head.shard_count): key for key in reversed(keys)}
+            found += [
+                Amendment(key, amended(self._journal(shard_id), change))
+                for shard_id, key in by_shard.items()
+            ]
+        self.databases.root.write(
+            amendment_rows(self.head.number, len(self._amendments), found), sync=False
+        )
+        self._take_amendments(found)
+        for each in found:
+            account, pool = (
+                Account.decode(each.copy.account),
+                self.pools.of_shard[self._shard_of(each.shard_key)],
+            )
+            pool.update(each.copy.recipient, account.nonce, account.balance, lambda _: False)
+
+    def _take_amendments(self, amendments: Iterable[Amendment]) -> None:
+        for each in amendments:
+            shard_id = self._shard_of(each.shard_key)
+            self._minted += Account.decode(each.copy.account).balance - self._balance(
+                shard_id, each.copy.recipient
+            )
+            self.amended_rows[shard_id] |= flat_rows([each], self.databases.states[shard_id].place)
+            self._amendments.append(each)
+
+    def _check_changes(self, changes: Sequence[AccountChange]) -> None:
+        given = [each for each in changes if each.balance is not None]
+        replaced = sum(
+            self._balance(self._shard_of(each.shard_key), each.recipient) for each in given
+        )
+        most = SUPPLY_MAX - (self.head.supply + self._minted - replaced)
+        if sum(int.from_bytes(each.balance or b"", "big") for each in given) > most:
+            raise Rejected(
+                "the balance is too high: all balances together must stay below 2^256 wei, so that "
+                f"no payment overflows. Choose at most {most:#x}, or lower a high balance first"
+            )
+        for each in changes:
+            is_derived = each.code is not None or each.nonce is not None or each.words
+            if each.recipient == HISTORY_ADDRESS and self._rules.fork != "cancun" and is_derived:
+                raise Rejected(
+                    "only the balance of the history contract (EIP-2935) can be changed"
+                )
+
+    def _account(self, shard_id: ShardId, recipient: Recipient) -> Account | None:
+        return self._source(shard_id).account(recipient)
+
+    def _balance(self, shard_id: ShardId, recipient: Recipient) -> int:
+        account = self._account(shard_id, recipient)
+        return account.balance if account else 0
+
+    def _source(self, shard_id: ShardId) -> StateSource:
+        rows = self.amended_rows[shard_id]
+        if not rows:
+            return self.databases.states[shard_id]
+        return StateView(Overlay(self.databases.stores[shard_id], rows), None)
+
+    def _journal(self, shard_id: ShardId) -> Journal:
+        """The accounts as the next block finds them."""
+        journal = Journal(self._source(shard_id), self.databases.states[shard_id].place)
+        if since := self._rules.history_since:
+            journal.history = HistoryContract(since, self.head.number + 1, self.block_hash)
+        return journal
+
+    def _shard_of(self, key: ShardKey) -> ShardId:
+        return shard_of(key, self.head.shard_count)
+
+    # --- blocks
+
+    def block_hash(self, number: int) -> Hash32 | None:
+        return self.databases.chain.hash_of(number) if 0 <= number <= self.head.number else None
+
+    @property
+    def _rules(self) -> ChainRules:
+        """Those of the next block."""
+        return next_rules(self.head, self.genesis.rules, self.settings.next_block)
+
+    def _plan(self, clock_ms: int) -> EpochPlan:
+        return plan_after(self.head, self.genesis.rules, clock_ms, self.settings)._replace(
+            rules=self._rules
+        )
+
+    def _sequencer(self, parent: RootBlock, plan: EpochPlan) -> Sequencer:
+        sequencer = Sequencer(self.genesis, self.databases.states, parent, plan, self.block_hash)
+        sequencer.amend(self._amendments)
+        return sequencer
+
+    def _filled(self, parent: RootBlock, plan: EpochPlan) -> tuple[Sequencer, list[Invalid]]:
+        sequencer = self._sequencer(parent, plan)
+        price_min = from_amount(self.settings.gas_price_min)
+        return sequencer, self.pools.offer(sequencer.run, plan.base_fee, price_min)
+
+    def _timeless(self) -> Sequencer:
+        """A block that leaves the chosen time, base fee and seed to the next one."""
+        plan = plan_after(self.head, self.genesis.rules, 0, Settings())
+        return self._sequencer(
+            self.head, plan._replace(timestamp=self.head.header.timestamp, rules=self._rules)
+        )
+
+    def _mine(
+        self, clock_ms: int, plan: EpochPlan, *, if_empty: bool = True, is_chosen: bool = False
+    ) -> bool:
+        """Make a block with what waits. Returns whether it was made. `is_chosen`: whether its time is."""
+        sequencer, invalid = self._filled(self.head, plan)
+        self.pools.refuse(invalid)
+        if not (sequencer.count or if_empty):
+            return False
+        record = self._record
+        if is_chosen or self.settings.next_time is not None:
+            record = record.at(1_000 * plan.timestamp, clock_ms)
+        if self.settings.next_block != NextBlock():
+            record = replace(record, settings=replace(record.settings, next_block=NextBlock()))
+        self._commit(sequencer.seal(), record)
+        return True
+
+    def _drain(self, clock_ms: int) -> None:
+        while self._mine(clock_ms, self._plan(clock_ms), if_empty=False):
+            pass
+
+    def _mine_many(self, clock_ms: int, count: int, interval_s: int) -> None:
+        self._check_count(count)
+        self._check_leap(clock_ms, (count - 1) * interval_s)
+        last = self.head.number + count
+        self._mine(clock_ms, self._plan(clock_ms))
+        while (head := self.head).number < last:
+            changes = [change.block - 1 for change in head.upcoming]
+            end = min((last, *changes))
+            if head.participants or end - head.number <= CHAINED_BLOCKS_MAX:
+                plan = self._plan(clock_ms)._replace(timestamp=head.header.timestamp + interval_s)
+                self._mine(clock_ms, plan, is_chosen=True)
+            else:
+                self._leap(clock_ms, Gap(Epoch(head.number + 1), Epoch(end - 1), interval_s))
+
+    def _leap(self, clock_ms: int, gap: Gap) -> None:
+        """Add a gap, and the empty block after it."""
+        parent = gap.block(self.head, gap.last)
+        plan = plan_after(parent, self.genesis.rules, 0, Settings())
+        plan = plan._replace(timestamp=parent.header.timestamp + gap.interval_s)
+        self._commit(
+            self._sequencer(parent, plan).seal(),
+            self._record.at(1_000 * plan.timestamp, clock_ms),
+            gap_batch(gap),
+        )
+
+    def _check_count(self, count: int) -> None:
+        if self.head.number + count > MINED_BLOCKS_MAX:
+            raise Rejected(f"a development chain has at most {MINED_BLOCKS_MAX} blocks")
+
+    def _commit(
+        self, sealed: Sealed, record: Record | None = None, rows: Batch | None = None
+    ) -> None:
+        record, rules = record or self._record, self.head.next_rules
+        self.databases.commit(
+            sealed, (rows or {}) | ({} if record is self._record else record.batch())
+        )
+        self._record, self._pending = record, None
+        if self._amendments:
+            self._amendments, self._minted = [], 0
+            self.amended_rows = [{} for _ in self.amended_rows]
+        self.pools.follow(sealed.shards)
+        if self.head.next_rules != rules:
+            self.pools.change_rules(rules_of(self.genesis, self._rules))
+        self._audience.committed(sealed)
+
+
+class _Copies(NamedTuple):
+    """`Disks` that are open, and an `Audience` that doesn't listen."""
+
+    root: Store
+    stores: Sequence[Store]
+
+    def shards(self, topology: Topology) -> Sequence[Store]:
+        return self.stores
+
+    def committed(self, sealed: Sealed) -> None: ...
+
+    def went_back(self, head: RootBlock) -> None: ...
+
+
+def commit_amendments(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> None:
+    """Put the latest changes of accounts into a block of a chain's copy, for those who read nothing but blocks."""
+    copies = _Copies(root, [store for _, store in sorted(shards.items())])
+    DevChain(genesis, copies, copies).commit_amendments()

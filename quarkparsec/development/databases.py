@@ -1,0 +1,190 @@
+"""The root chain and the shards of a development chain, which change together.
+
+A block is written to the shards first, and is committed once the root chain has it. On the way back, the root chain
+goes first. So after a crash, shards are at most ahead, and `align` takes them back.
+
+Writes aren't synced, because a test would wait for each. After a power cut, `align` goes back to the last block that
+all databases have. A sweep can't be undone, so the blocks of a split are durable, and are sealed first as on any
+other chain.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final, Protocol
+
+from quarkparsec.audit.catching_up import catch_up
+from quarkparsec.chain.block import SWEPT, RootBlock, ShardSummary
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.development.amendments import later_keys
+from quarkparsec.development.record import read_record
+from quarkparsec.development.sequencer import Sealed
+from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.root import store as root_rows
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Topology
+from quarkparsec.shard.blocks import rows
+from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.pruning import collect
+from quarkparsec.shard.blocks.rewinding import rewind_blocks
+from quarkparsec.shard.blocks.sealed_record import SealedRecord
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.state.shard_state import ShardState, is_created
+from quarkparsec.state.stored import StateHead, read_head, read_place
+from quarkparsec.store import Batch, Store
+from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.epoch import Round
+
+
+class Disks(Protocol):
+    """Where the databases are."""
+
+    @property
+    def root(self) -> Store:
+        """The root chain, which has at least block 0."""
+
+    def shards(self, topology: Topology) -> Sequence[Store]:
+        """Open all shards. A half that a split hasn't made yet is a copy of the whole, and a new shard is empty."""
+
+
+class DevDatabases:
+    """All databases of one chain, at the same block."""
+
+    def __init__(self, genesis: Genesis, disks: Disks) -> None:
+        """Raises Corrupt."""
+        self._genesis, self._disks = genesis, disks
+        self.root: Final = disks.root
+        self.chain: Final = RootStore(self.root)
+        self.directory: Final = Directory(self.root, genesis)
+        self.open()
+
+    def open(self) -> None:
+        """Open the shards where the stored topology says, and complete a split."""
+        self.topology = self.chain.topology()
+        self.stores = self._disks.shards(self.topology)
+        self.states = align(
+            self._genesis,
+            self.root,
+            dict(zip(map(ShardId, range(len(self.stores))), self.stores, strict=True)),
+        )
+        for state in self.states:
+            state.share_memory(len(self.states))
+        self.head = self.chain.head()
+
+    def commit(self, sealed: Sealed, extra: Batch) -> None:
+        """Make a block the head. `extra` is written to the root chain with it."""
+        block = sealed.root
+        batch = root_rows.block_batch(block) | self.directory.take(block) | extra
+        splits = block.shard_count != len(self.states)
+        if splits or not is_swept(self.head):
+            self._commit_durably(
+                sealed,
+                batch | root_rows.topology_batch(self.topology.divided()) if splits else batch,
+            )
+        else:
+            self._apply(sealed)
+            self.root.write(batch, sync=False)
+        self.head = block
+        if splits:
+            self.open()
+
+    def go_back(self, epoch: Epoch, amendments: int, extra: Batch) -> None:
+        """Return to a block, and to so many of the amendments after it. Raises Rejected."""
+        block = self.chain.require(epoch)
+        if block.shard_count != self.head.shard_count or not is_swept(block):
+            raise Rejected(
+                f"the shards have been split since block {epoch}, and can't go back there"
+            )
+        self.root.write(_way_back(self._genesis, self.root, epoch, amendments) | extra, sync=False)
+        self.head = block
+        for store, state, summary in zip(self.stores, self.states, block.summaries, strict=True):
+            _rewind(store, state, summary)
+
+    def rearrange(self, topology: Topology) -> None:
+        """Put the shards where a new topology says."""
+        self.sync()
+        self.root.write(root_rows.topology_batch(topology), sync=True)
+        self.open()
+
+    def sync(self) -> None:
+        """Make everything durable."""
+        for store in (*self.stores, self.root):
+            store.write({}, sync=True)
+
+    def _commit_durably(self, sealed: Sealed, batch: Batch) -> None:
+        for shard_id, built in sealed.shards.items():
+            record = SealedRecord(Round(sealed.root.number, 0, 0), built.block, built.summary, b"")
+            self.stores[shard_id].write(rows.sealed_batch(record), sync=False)
+        self.sync()
+        self.root.write(batch, sync=True)
+        self._apply(sealed)
+
+    def _apply(self, sealed: Sealed) -> None:
+        for shard_id, built in sealed.shards.items():
+            store = self.stores[shard_id]
+            batch = built.state.batch | rows.block_batch(built)
+            if len(self.states) > self._genesis.shard_count:
+                batch = collect(store) | batch | rows.born_batch(store, sealed.root.number)
+            store.write(batch, sync=False)
+            self.states[shard_id].commit(built.state)
+
+
+def is_swept(block: RootBlock) -> bool:
+    return all(summary.sweep == SWEPT for summary in block.summaries)
+
+
+def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> list[ShardState]:
+    """Bring databases to the last block that they all have, and open their states. Raises Corrupt."""
+    chain, directory = RootStore(root), Directory(root, genesis)
+    for block in directory.missing(chain):
+        root.write(directory.take(block), sync=False)
+    for shard_id, store in shards.items():
+        if (
+            not is_created(store) or not read_head(store).epoch
+        ):  # a crash may have left out block 0
+            open_shard(
+                store, genesis, read_place(store).shard_id if is_created(store) else shard_id
+            )
+        catch_up(genesis, chain, shard_id, store, lambda _: None)
+    head = block = chain.head()
+    while lacking := [each for each in block.summaries if not _has(shards[each.shard_id], each)]:
+        number = min(each.shard_header().number for each in lacking) - 1
+        block = chain.require(max(0, number))
+        if number < 0 or block.shard_count != head.shard_count or not is_swept(block):
+            raise Corrupt(f"shard {lacking[0].shard_id} has lost blocks of the root chain")
+    if block is not head:
+        record = read_record(root).up_to(block.number)
+        root.write(_way_back(genesis, root, block.number, 0) | record.batch(), sync=True)
+    states = [open_shard(store, genesis, shard_id) for shard_id, store in sorted(shards.items())]
+    for state, summary in zip(states, block.summaries, strict=True):
+        _rewind(shards[state.shard_id], state, summary)
+    return states
+
+
+def _has(store: Store, summary: ShardSummary) -> bool:
+    header = summary.shard_header()
+    try:
+        return (
+            BlockStore(store).last_header(StateHead(Epoch(header.number), header.state_root))
+            == header
+        )
+    except Corrupt:
+        return False
+
+
+def _way_back(genesis: Genesis, root: Store, epoch: Epoch, amendments: int) -> Batch:
+    chain, directory = RootStore(root), Directory(root, genesis)
+    batch = root_rows.head_batch(epoch) | root_rows.forget_gaps_batch(root, epoch)
+    for number, _ in chain.rows(epoch + 1, chain.head_number() + 1):
+        block = chain.require(number)
+        batch |= root_rows.forget_batch(block) | directory.forget(block, epoch)
+    return batch | dict.fromkeys(later_keys(root, epoch, amendments))
+
+
+def _rewind(store: Store, state: ShardState, summary: ShardSummary) -> None:
+    header = summary.shard_header()
+    if state.head > header.number:
+        then = StateHead(Epoch(header.number), header.state_root)
+        store.write(rewind_blocks(store, then.epoch) | state.rewind(then), sync=False)
+        state.rewound()

@@ -1,0 +1,110 @@
+"""The waiting transactions of all shards, and the order in which a block takes them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from heapq import heapify, heappop, heapreplace
+from typing import Final
+
+from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.runners.outcome import Failed
+from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run
+from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.rules import AdmissionRules
+from quarkparsec.state.account import Account
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, Wei, shard_of
+
+
+class Pools:
+    """One pool for each shard. Nothing expires, so a count of arrivals takes the place of their time."""
+
+    def __init__(self, rules: AdmissionRules, shard_count: int) -> None:
+        self.of_shard: Final = [Pool(rules) for _ in range(shard_count)]
+        self._arrivals = 0
+
+    def __iter__(self) -> Iterator[Pooled]:
+        """All waiting transactions, in the order of their arrival."""
+        return iter(sorted((item for pool in self.of_shard for item in pool), key=_arrival))
+
+    def __bool__(self) -> bool:
+        return any(self.of_shard)
+
+    def shard_of(self, candidate: Candidate) -> ShardId:
+        """The shard of a transaction's sender."""
+        return shard_of(candidate.transaction.origin_key, len(self.of_shard))
+
+    def add(self, candidate: Candidate, sender: Account | None, epoch: Epoch) -> None:
+        """Raises Rejected."""
+        self._arrivals += 1
+        pool = self.of_shard[self.shard_of(candidate)]
+        pool.add(candidate, sender, self._arrivals, epoch)
+        pool.refusals.forget(candidate.transaction.hash)
+
+    def has(self, transaction_hash: Hash32) -> bool:
+        return any(pool.find(transaction_hash) for pool in self.of_shard)
+
+    def drop(self, transaction_hash: Hash32, reason: str) -> None:
+        """Remove a transaction, if it waits."""
+        for pool in self.of_shard:
+            if (item := pool.find(transaction_hash)) is not None:
+                pool.refusals.note(item, reason)
+                pool.drop(transaction_hash)
+
+    def offer(
+        self, run: Callable[[Candidate], Failed | None], base_fee: Wei, price_min: int
+    ) -> list[Invalid]:
+        """Let a block try all executable transactions. Returns those that no block can include.
+
+        The highest tip comes first, then the earliest arrival. A sender's come in the order of their nonces, and only
+        until one is left out.
+        """
+        queues: dict[tuple[int, Recipient], list[Pooled]] = {}
+        for shard_id, pool in enumerate(self.of_shard):
+            for item in pool:
+                if not pool.is_queued(item):
+                    queues.setdefault((shard_id, item.transaction.sender), []).append(item)
+
+        def entry(queue: list[Pooled]) -> tuple[int, int, list[Pooled]]:
+            return (
+                -effective_gas_price(queue[-1].transaction, base_fee),
+                _arrival(queue[-1]),
+                queue,
+            )
+
+        heads = [
+            entry(sorted(each, key=lambda item: -item.transaction.nonce))
+            for each in queues.values()
+        ]
+        heapify(heads)
+        invalid = []
+        while heads and -heads[0][0] >= max(base_fee, price_min):
+            queue = heads[0][2]
+            item = queue.pop()
+            failed = run(item.candidate)
+            if failed is not None and failed.is_final:
+                invalid.append(Invalid(item.transaction.hash, failed.reason))
+            if failed is None and queue:
+                heapreplace(heads, entry(queue))
+            else:
+                heappop(heads)
+        return invalid
+
+    def follow(self, blocks: Mapping[ShardId, BuiltBlock]) -> None:
+        """Forget what committed blocks have made stale."""
+        for shard_id, built in blocks.items():
+            if pool := self.of_shard[shard_id]:
+                pool.follow(built.state.accounts, (), may_have_run=may_have_run(built.block))
+
+    def refuse(self, invalid: Iterable[Invalid]) -> None:
+        for transaction_hash, reason in invalid:
+            self.drop(transaction_hash, reason)
+
+    def change_rules(self, rules: AdmissionRules) -> None:
+        for pool in self.of_shard:
+            pool.change_rules(rules)
+
+
+def _arrival(item: Pooled) -> int:
+    return item.arrived_ms

@@ -1,0 +1,185 @@
+"""Answers what gateways ask the master and the slaves of any cluster, from the databases of a development chain.
+
+The epoch after the head stands for the pending block: its writes lie over the databases. Calls run in the chain's own
+thread. Gas and a timer limit them, and no stranger can reach such a chain.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from quarkparsec.calls.execution import execute, find
+from quarkparsec.calls.messages import parameters_of
+from quarkparsec.calls.scouting import StartTimer
+from quarkparsec.calls.simulation import simulate
+from quarkparsec.calls.tracing import trace_again, trace_call
+from quarkparsec.development.amendments import flat_rows, read_amendments
+from quarkparsec.development.chain import DevChain
+from quarkparsec.development.sequencer import Sealed
+from quarkparsec.development.state_dump import dump_state
+from quarkparsec.errors import Elsewhere, InvalidInput, InvariantBroken
+from quarkparsec.limits import CALL_TIME_MS_MAX
+from quarkparsec.queries.activity import SumBalances
+from quarkparsec.queries.query import KeyQuery, Query, Result
+from quarkparsec.queries.shard import Shard
+from quarkparsec.queries.table import decode_query, encode_response
+from quarkparsec.shard.blocks import rows
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.transaction_status import find_transaction, furthest, settled_status
+from quarkparsec.state.view import AmendedReader
+from quarkparsec.store import Batch, Overlay, Reader
+from quarkparsec.types import Epoch, Hash32, ShardId, shard_of
+from quarkparsec.wire import queries
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.simulation import Simulate
+from quarkparsec.wire.traces import TraceCall, TraceTransactions
+
+_Executed = queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses
+ShardMessage = (
+    queries.QueryRequest | queries.ReadLogs | _Executed | Simulate | TraceCall | TraceTransactions
+)
+
+
+class Reading:
+    """The answers of one chain. Nothing may change it while a method runs."""
+
+    def __init__(
+        self, chain: DevChain, start_timer: StartTimer, console: Callable[[bytes], None]
+    ) -> None:
+        """`console` gets the calls of console.log that read-only calls make."""
+        self._chain: Final = chain
+        self._parameters: Final = parameters_of(chain.genesis)
+        self._start_timer: Final = start_timer
+        self._console: Final = console
+
+    def answer(self, clock_ms: int, message: ShardMessage) -> Message:
+        """Raises the errors of a slave."""
+        shard_id, chain = ShardId(message.shard_id), self._chain
+        if isinstance(message, queries.ReadLogs):
+            return find(self._reader(shard_id, None), message)
+        if message.shard_count != chain.head.shard_count:
+            raise Elsewhere(f"shard {shard_id} was split")
+        if isinstance(message, queries.QueryRequest):
+            return queries.Response(self._query(clock_ms, shard_id, decode_query(message.query)))
+        pending = self._pending(clock_ms, message.environment.epoch)
+
+        def ask(query: Query[Any, Result], /) -> Result:
+            if not isinstance(key := query.place, int):
+                raise InvariantBroken("only a gateway knows where an account lives")
+            return query.read(
+                query.handle(self._shard(shard_of(key, message.shard_count), pending))
+            )
+
+        scene = self._parameters, self._reader(shard_id, pending), ask
+        if isinstance(message, TraceTransactions):
+            return trace_again(*scene, message, self._start_timer(message.options.time_ms))
+        if isinstance(message, TraceCall):
+            return trace_call(*scene, message, self._start_timer(message.options.time_ms))
+        if isinstance(message, Simulate):
+            return simulate(*scene, message, self._start_timer(CALL_TIME_MS_MAX))
+        return execute(*scene, message, self._start_timer(CALL_TIME_MS_MAX), self._console)
+
+    def find(self, request: queries.FindTransaction | queries.FindStatus) -> Message:
+        """Look for a transaction in all shards."""
+        databases, wanted = self._chain.databases, Hash32(request.hash)
+        shards = zip(databases.states, self._chain.pools.of_shard, databases.stores, strict=True)
+        places = (
+            (state.shard_id, pool, BlockStore(store), wanted) for state, pool, store in shards
+        )
+        heads = databases.head.number, databases.head.number, databases.topology.version
+        if isinstance(request, queries.FindStatus):
+            return queries.StatusResponse(
+                furthest(settled_status(*each) for each in places), *heads
+            )
+        found = (find_transaction(*each) for each in places)
+        return queries.TransactionResponse(
+            next((each for each in found if each is not None), None), *heads
+        )
+
+    def dump(self) -> bytes:
+        """The latest state, as anvil dumps it."""
+        chain = self._chain
+        return dump_state(
+            chain.head.header, map(Overlay, chain.databases.stores, chain.amended_rows)
+        )
+
+    def _query(self, clock_ms: int, shard_id: ShardId, query: Query[Any, Any]) -> bytes:
+        pending, chain = self._pending(clock_ms, query.since), self._chain
+        if isinstance(query, SumBalances):  # the sum is compared with a block's supply
+            store = _ShardReader(
+                chain, shard_id, chain.databases.stores[shard_id], is_amended=False
+            )
+            return encode_response(
+                query, Shard(chain.genesis, shard_id, None, store, chain.head.shard_count)
+            )
+        if pending is not None and isinstance(
+            query, KeyQuery
+        ):  # no directory knows its contracts yet
+            created = (address for each in pending.root.summaries for address in each.created)
+            keys = (key for recipient, key in created if recipient == query.recipient)
+            shard_id = next((shard_of(key, chain.head.shard_count) for key in keys), shard_id)
+        return encode_response(query, self._shard(shard_id, pending))
+
+    def _pending(self, clock_ms: int, epoch: int) -> Sealed | None:
+        return (
+            self._chain.pending(clock_ms, is_fresh=False)
+            if epoch > self._chain.head.number
+            else None
+        )
+
+    def _shard(self, shard_id: ShardId, pending: Sealed | None) -> Shard:
+        chain = self._chain
+        return Shard(
+            chain.genesis,
+            shard_id,
+            chain.pools.of_shard[shard_id],
+            self._reader(shard_id, pending),
+            chain.head.shard_count,
+        )
+
+    def _reader(self, shard_id: ShardId, pending: Sealed | None) -> _ShardReader:
+        if shard_id >= self._chain.head.shard_count:
+            raise InvalidInput(f"there is no shard {shard_id}")
+        reader: Reader = self._chain.databases.stores[shard_id]
+        if pending is not None and (built := pending.shards.get(shard_id)) is not None:
+            reader = Overlay(reader, built.state.batch | rows.block_batch(built))
+        return _ShardReader(self._chain, shard_id, reader)
+
+
+class _ShardReader(AmendedReader):
+    """A shard's database for one query. The hashes of root blocks come from the root chain."""
+
+    def __init__(
+        self, chain: DevChain, shard_id: ShardId, reader: Reader, *, is_amended: bool = True
+    ) -> None:
+        self._chain, self._shard_id, self._reader, self._is_amended = (
+            chain,
+            shard_id,
+            reader,
+            is_amended,
+        )
+
+    def get(self, key: bytes) -> bytes | None:
+        if key.startswith(rows.ROOT):
+            return self._chain.block_hash(int.from_bytes(key[len(rows.ROOT) :], "big"))
+        return self._reader.get(key)
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        return self._reader.scan(start, stop)
+
+    def snapshot(self) -> Reader:
+        return self
+
+    def size_bytes(self) -> int:
+        return self._chain.databases.stores[self._shard_id].size_bytes()
+
+    def amended_rows(self, epoch: Epoch | None) -> Batch:
+        chain, databases = self._chain, self._chain.databases
+        if not self._is_amended:
+            return {}
+        if epoch is None or epoch == chain.head.number:
+            return chain.amended_rows[self._shard_id]
+        return flat_rows(
+            read_amendments(databases.root, epoch), databases.states[self._shard_id].place
+        )

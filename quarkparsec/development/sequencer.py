@@ -1,0 +1,274 @@
+"""Runs the transactions of one block one after the other, over all shards.
+
+Each is a call of lane 2, so its position alone is its place in the block. It runs in the shard of its target, and
+borrows from the other shards' drafts directly. Nothing else runs meanwhile, so it needs no locks and no second run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.commitments import list_roots
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.legs import Call, Intervention, WriteSet
+from quarkparsec.chain.rules import RuleChange
+from quarkparsec.development.amendments import Amendment
+from quarkparsec.root.blocks import build_root_block
+from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.root.orders import open_order
+from quarkparsec.runners.outcome import Done, Failed, NeedKeys
+from quarkparsec.runners.trial import FIRST_TRIAL
+from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_list_parts
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.legs import apply_write_set, include_call, intervene, run_call, sweep
+from quarkparsec.shard.lanes.opening import BlockHash, open_block
+from quarkparsec.state.account import Account
+from quarkparsec.state.shard_state import ShardState
+from quarkparsec.types import (
+    Address,
+    Hash32,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Slot,
+    Wei,
+    home_key,
+    shard_of,
+)
+from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.epoch import Tickets
+
+RUNS_MAX: Final = 4
+"""A transaction runs again only if an account isn't under the shard key that it names."""
+
+_NO_TICKETS: Final = {ShardId(0): Tickets(0, 1, 0)}
+
+
+class Sealed(NamedTuple):
+    """A block that hasn't been committed."""
+
+    root: RootBlock
+    shards: Mapping[ShardId, BuiltBlock]
+    failures: Mapping[Hash32, Done]
+    """The results of the transactions that have failed."""
+    printed: Sequence[bytes]
+    """The calls of console.log."""
+
+
+class Sequencer:
+    """One block in the making. It changes nothing."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        states: Sequence[ShardState],
+        parent: RootBlock,
+        plan: EpochPlan,
+        block_hash: BlockHash,
+    ) -> None:
+        self._states, self._parent, self._plan = states, parent, plan
+        self._printed: Final[list[bytes]] = []
+        order = open_order(parent, plan._replace(tickets=_NO_TICKETS), ShardId(0))
+        opening = open_block(genesis, parent.hash, order, block_hash)
+        self._opening: Final = opening._replace(
+            context=opening.context._replace(console=self._printed.append)
+        )
+        self._drafts: Final[dict[ShardId, BlockDraft]] = {}
+        self._participants: Final = {each.shard_id for each in states if each.sweep}
+        self._failures: Final[dict[Hash32, Done]] = {}
+        self._position = 0
+        self._gas_left: int = opening.context.header_gas_limit
+        self.count = 0
+        """The transactions so far."""
+
+    def amend(self, amendments: Iterable[Amendment]) -> None:
+        """Take in the owner's changes. They come before all transactions."""
+        for each in amendments:
+            self._position += 1
+            intervene(
+                self._draft_at(each.shard_key), Intervention(self._position, 0, (each.copy,))
+            )
+            self._participants.add(self._shard_of(each.shard_key))
+
+    def run(self, candidate: Candidate) -> Failed | None:
+        """Add a transaction. Returns why that isn't possible, if it isn't."""
+        transaction, key = candidate.transaction, self._frame_key(candidate)
+        if transaction.gas_limit > self._gas_left:
+            return Failed("gas limit reached", False)
+        shard_id, draft, places = self._shard_of(key), self._draft_at(key), dict(transaction.named)
+        printed = len(self._printed)
+        for _ in range(RUNS_MAX):
+            del self._printed[printed:]
+            lender = draft.journal.lender = _Lender(self._draft_at, draft.journal.owns, places)
+            # The sender's account stands in for whatever this shard has of the same recipient.
+            sender = lender.account(transaction.sender, transaction.origin_key)
+            call = Call(0, 0, () if sender is None else (sender,))
+            outcome = run_call(draft, call, transaction, key, FIRST_TRIAL)
+            draft.journal.lender = None
+            if not isinstance(outcome, NeedKeys):
+                break
+            places |= {need.recipient: need.shard_key for need in outcome.needs}
+        if not isinstance(outcome, Done):
+            return (
+                outcome
+                if isinstance(outcome, Failed)
+                else Failed("its accounts aren't under the keys that it names", True)
+            )
+        self._position += 1
+        include_call(
+            draft, Call(self._position, self._position, lender.borrowed()), transaction, outcome
+        )
+        self._give_back(lender, outcome.returned)
+        self._participants.add(shard_id)
+        self._gas_left, self.count = self._gas_left - outcome.gas_used, self.count + 1
+        if not outcome.status:
+            self._failures[transaction.hash] = outcome
+        return None
+
+    def seal(
+        self, *, upcoming: tuple[RuleChange, ...] | None = None, splits: bool = False
+    ) -> Sealed:
+        """Pay the coinbase, and build the blocks."""
+        parent = self._parent
+        fees = Wei(parent.fees_pending + sum(each.tips for each in self._drafts.values()))
+        paid = self._coinbase_shard() if fees else None
+        participants = tuple(sorted(self._participants))
+        built = {}
+        for shard_id in participants:
+            draft = self._draft_at(ShardKey(shard_id))
+            opening = self._opening._replace(parent_hash=parent.summaries[shard_id].block_hash)
+            built[shard_id] = build_block(
+                self._states[shard_id], draft, fees if shard_id == paid else Wei(0), opening
+            )
+        outlines = {
+            shard_id: each.summary.outline for shard_id, each in built.items() if each.receipts
+        }
+        roots = list_roots(
+            self.count, [with_list_parts(built[each], outlines).list_parts for each in outlines]
+        )
+        summaries = {shard_id: each.summary for shard_id, each in built.items()}
+        plan = self._plan._replace(participants=participants)
+        root = build_root_block(
+            parent, plan, summaries, fees, splits=splits, roots=roots, upcoming=upcoming
+        )
+        return Sealed(root, built, self._failures, self._printed)
+
+    def _frame_key(self, candidate: Candidate) -> ShardKey:
+        """The target may have been created since the transaction was sent. Then its home knows where it lives."""
+        key = candidate.frame_key
+        better = self._draft_at(key).true_key(candidate.transaction, key)
+        if (
+            better == key
+            and candidate.transaction.to is not None
+            and not candidate.transaction.named
+        ):
+            return self._draft_at(home_key(candidate.transaction.to)).true_key(
+                candidate.transaction, key
+            )
+        return better
+
+    def _give_back(self, lender: _Lender, returned: Iterable[EntryCopy]) -> None:
+        by_shard: dict[ShardId, list[EntryCopy]] = {
+            self._shard_of(key): [] for key in lender.keys.values()
+        }
+        for copy in returned:
+            by_shard[self._shard_of(lender.keys[copy.recipient])].append(copy)
+        for shard_id, copies in by_shard.items():
+            if copies:
+                apply_write_set(
+                    self._drafts[shard_id], WriteSet(self._position, self._position, tuple(copies))
+                )
+        self._participants.update(by_shard)
+
+    def _coinbase_shard(self) -> ShardId:
+        """Its home takes part, too, because only that can tell an audit where the coinbase lives."""
+        coinbase = self._opening.context.coinbase
+        contract = self._draft_at(home_key(coinbase)).journal.contract(coinbase)
+        shard_id = self._shard_of(home_key(coinbase) if contract is None else contract.shard_key)
+        self._participants.update((shard_id, self._shard_of(home_key(coinbase))))
+        return shard_id
+
+    def _draft_at(self, key: ShardKey) -> BlockDraft:
+        shard_id = self._shard_of(key)
+        draft = self._drafts.get(shard_id)
+        if draft is None:
+            state = self._states[shard_id]
+            draft = self._drafts[shard_id] = BlockDraft(state.journal(), self._opening.context)
+            sweep(draft, state)
+        return draft
+
+    def _shard_of(self, key: ShardKey) -> ShardId:
+        return shard_of(key, len(self._states))
+
+
+class _Lender:
+    """Gives one run of a transaction whatever it touches in other shards."""
+
+    def __init__(
+        self,
+        draft_at: Callable[[ShardKey], BlockDraft],
+        is_own: Callable[[ShardKey], bool],
+        places: Mapping[Recipient, ShardKey],
+    ) -> None:
+        """`places`: the keys of accounts that aren't to be looked for at home."""
+        self._draft_at, self._is_own, self._places = draft_at, is_own, places
+        self.keys: Final[dict[Recipient, ShardKey]] = {}
+        """Where each account was borrowed."""
+        self._copies: Final[dict[Recipient, EntryCopy]] = {}
+        self._words: Final[dict[Recipient, dict[Slot, bytes]]] = {}
+
+    def account(self, recipient: Recipient, shard_key: ShardKey | None) -> EntryCopy | None:
+        key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
+        if recipient in self._copies or self._is_own(key):
+            return None
+        copy = self._lend(recipient, key)
+        if (
+            copy.is_reference
+            and copy.account
+            and not self._is_own(lives := Account.decode(copy.account).shard_key)
+        ):
+            key, copy = lives, self._lend(recipient, lives)
+        self.keys[recipient], self._copies[recipient], self._words[recipient] = key, copy, {}
+        return copy
+
+    def has_word(self, recipient: Recipient, slot: Slot) -> bool:
+        """So a row credit is added at once, and the next transaction sees it."""
+        return True
+
+    def word(self, recipient: Recipient, slot: Slot) -> int | None:
+        ((_, word),) = self._lend(recipient, self.keys[recipient], (slot,)).slots
+        self._words[recipient][slot] = word
+        return int.from_bytes(word, "big")
+
+    def code(self, recipient: Recipient) -> bytes:
+        if recipient not in self._copies:
+            return b""
+        code = self._lend(recipient, self.keys[recipient], with_code=True).code
+        self._copies[recipient] = replace(self._copies[recipient], code=code)
+        return code
+
+    def borrowed(self) -> tuple[EntryCopy, ...]:
+        """What the transaction has taken, as it was before."""
+        return tuple(
+            [
+                replace(copy, slots=tuple(sorted(self._words[recipient].items())))
+                for recipient, copy in sorted(self._copies.items())
+            ]
+        )
+
+    def _lend(
+        self,
+        recipient: Recipient,
+        key: ShardKey,
+        slots: Sequence[Slot] = (),
+        *,
+        with_code: bool = False,
+    ) -> EntryCopy:
+        return self._draft_at(key).journal.lend(
+            Address(recipient, key), slots, with_code=with_code
+        )

@@ -1,0 +1,100 @@
+"""The whole state in anvil's format: JSON, in gzip or not."""
+
+from __future__ import annotations
+
+import zlib
+from contextlib import suppress
+from typing import Final
+
+from quarkparsec.chain.genesis.values import (
+    Fields,
+    load_object,
+    number_of,
+    read_address,
+    read_data,
+    read_number,
+    read_word,
+)
+from quarkparsec.codec.quantities import data
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.scalars import parse_bytes
+from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.node import DevApi
+from quarkparsec.limits import CHOSEN_TIME_S_MAX, STATE_DUMP_BYTES_MAX
+from quarkparsec.types import Slot, home_key
+from quarkparsec.wire.development import AccountChange, LoadState
+
+_GZIP: Final = b"\x1f\x8b"
+
+
+async def dump_state(dev_api: DevApi) -> str:
+    """All accounts, and the number and time of the latest block."""
+    return data(await dev_api.dump_state())
+
+
+async def load_state(dev_api: DevApi, order: LoadState) -> bool:
+    """Put the accounts of a dump over the present ones, and go on to its block unless the chain is further."""
+    await dev_api.order(order)
+    return True
+
+
+def parse_dump(value: object) -> LoadState:
+    """Read what anvil_dumpState has returned, here or in anvil. Raises InvalidInput."""
+    text = _inflated(parse_bytes(value))
+    try:
+        dump = Fields(load_object(text))
+        if "accounts" not in dump.members:
+            raise dump.error("accounts", "this field is missing")
+        accounts, head = (
+            dump.inner("accounts"),
+            dump.inner("head" if "head" in dump.members else "block"),
+        )
+        return LoadState(
+            [_change(accounts, name) for name in accounts.members],
+            head.get("number", number_of(63), 0),
+            head.get("timestamp", number_of(CHOSEN_TIME_S_MAX.bit_length() - 1), 0),
+        )
+    except InvalidInput as error:
+        raise InvalidInput(str(error).replace("genesis", "state", 1)) from error
+
+
+def _inflated(packed: bytes) -> bytes:
+    if not packed.startswith(_GZIP):
+        return packed
+    inflater, text = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16), b""
+    with suppress(zlib.error):
+        text = inflater.decompress(packed, STATE_DUMP_BYTES_MAX)
+    if not inflater.eof:
+        raise InvalidInput(
+            f"the state is damaged, or has more than {STATE_DUMP_BYTES_MAX // 2**20} MB"
+        )
+    return text
+
+
+def _change(accounts: Fields, name: str) -> AccountChange:
+    recipient, account = accounts.key(name, read_address), accounts.inner(name)
+    storage = account.inner("storage")
+    words = {
+        storage.key(slot, read_word): storage.get(slot, read_word) for slot in storage.members
+    }
+    return AccountChange(
+        recipient,
+        home_key(recipient),
+        scalar_bytes(account.get("balance", read_number, 0)),
+        account.get("nonce", number_of(63), 0),
+        account.get("code", read_data, b"") or None,
+        tuple(
+            [
+                (Slot(slot.to_bytes(32, "big")), scalar_bytes(word))
+                for slot, word in sorted(words.items())
+            ]
+        ),
+    )
+
+
+METHODS: Final = (
+    Method("anvil_dumpState", dump_state, (), Cost.SEARCH),
+    Method("anvil_loadState", load_state, (Argument("state", parse_dump),), Cost.SEARCH),
+)

@@ -1,0 +1,45 @@
+"""Gaps: long runs of empty blocks on a development chain, which are neither computed nor stored.
+
+A block's hash needs its parent's, so a million blocks would take minutes. A block in a gap is derived from the empty
+block before the gap instead, when somebody asks for it. As in hardhat's node, it names no parent. Its extra data is
+the number of the gap's last block.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.header import ZERO_HASH, Header
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.types import Epoch
+
+
+class Gap(NamedTuple):
+    """The blocks from `first` to `last`."""
+
+    first: Epoch
+    last: Epoch
+    interval_s: int
+
+    def block(self, before: RootBlock, number: int) -> RootBlock:
+        """One of its blocks. `before` is the block before the gap."""
+        header = replace(
+            before.header,
+            parent_hash=before.hash if number == self.first else ZERO_HASH,
+            number=Epoch(number),
+            timestamp=before.header.timestamp + (number - before.number) * self.interval_s,
+            prevrandao=keccak(before.hash + number.to_bytes(8, "big")),
+            extra_data=self.last.to_bytes(8, "big"),
+        )
+        return replace(before, header=header)
+
+
+def end_of_gap(header: Header) -> Epoch | None:
+    """The last block of the gap that a block is in; None if it is in none."""
+    return (
+        Epoch(int.from_bytes(header.extra_data, "big"))
+        if header.number and header.extra_data
+        else None
+    )
