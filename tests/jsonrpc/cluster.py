@@ -31,6 +31,7 @@ from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
+from quarkparsec.jsonrpc.next_block import plan_after
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
@@ -56,6 +57,7 @@ from quarkparsec.queries.table import (
     read_response,
 )
 from quarkparsec.root.blocks import still_upcoming
+from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.health import NOBODY
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.txpool.arrivals import Arrivals
@@ -75,6 +77,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
+from quarkparsec.wire.development import Settings
 from quarkparsec.wire.queries import StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
@@ -259,12 +262,16 @@ class MemoryCluster:
         return self.roots[-1]
 
     read_cache = upstream = None
+    is_development = False
 
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
 
-    async def next_timestamp(self) -> int:
-        return self.head().header.timestamp + 1
+    async def next_plan(self) -> EpochPlan:
+        return plan_after(self.head(), self.first_rules, 0, Settings())
+
+    async def pending_block(self) -> None:
+        return None
 
     def cluster_view(self) -> ClusterView:
         shards = [

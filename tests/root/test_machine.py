@@ -26,7 +26,6 @@ STATES = {
     states.AwaitingLane,
     states.AwaitingSeals,
     states.WritingRootBlock,
-    states.Jumping,
 }
 
 

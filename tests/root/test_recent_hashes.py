@@ -9,26 +9,35 @@ import pytest
 
 from cluster.master.root_reads import read_root
 from cluster.slave.shard_copy import ShardCopy
-from quarkparsec.root.development.jumps import ahead
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.jsonrpc.next_block import empty_block, plan_after
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.recent_hashes import RecentHashes
-from quarkparsec.root.store import RootStore
+from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import root_batch
 from quarkparsec.store import MemoryStore
 from quarkparsec.sync.block_follower import BlockFollower
 from quarkparsec.types import Epoch
+from quarkparsec.wire.development import Settings
 from quarkparsec.wire.envelope import Message
 from tests.root.two_shards import GENESIS, HOME, Driven
 
 HEAD = 8_300
 
 
+def child_of(parent: RootBlock) -> RootBlock:
+    return empty_block(parent, plan_after(parent, GENESIS.rules, 0, Settings()))
+
+
 @pytest.fixture(scope="module")
 def store() -> MemoryStore:
     driven = Driven()
-    _, batch = ahead(driven.machine.head, 1, HEAD, 1)
-    return MemoryStore(dict(driven.store.scan(b"", b"\xff")) | batch)
+    rows, head = dict(driven.store.scan(b"", b"\xff")), driven.machine.head
+    while head.number < HEAD:
+        head = child_of(head)
+        rows |= block_batch(head)
+    return MemoryStore(rows)
 
 
 def test_a_shard_gets_256_hashes_unless_it_asks_for_more(store: MemoryStore) -> None:
@@ -36,7 +45,7 @@ def test_a_shard_gets_256_hashes_unless_it_asks_for_more(store: MemoryStore) -> 
     recent, everything = RecentHashes(chain), chain.hashes(0, HEAD)
     for wanted, count in ((None, 256), (8_000, 301), (0, 8_192), (8_299, 256), (None, 256)):
         assert recent.since(wanted) == everything[-count:]
-    following, _ = ahead(chain.head(), 1, 1, 1)
+    following = child_of(chain.head())
     recent.follow(following)
     assert recent.since(Epoch(0)) == [*everything[-8_191:], following.hash]
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import (
     CAUTION_MS,
@@ -17,7 +15,6 @@ from quarkparsec.root.schedule import (
 from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import JoinAttempt, Work
-from tests.root.two_shards import GENESIS
 from tests.simulation.scenery import genesis_of
 
 START_MS = 10_000
@@ -94,12 +91,6 @@ def test_no_epoch_opens_while_a_shard_lags() -> None:
 
 def test_transactions_that_need_an_absent_shard_are_retried_occasionally() -> None:
     assert pace(50).due_ms([member(0, Work.STUCK)], HEAD) == START_MS + SLOW_EPOCH_MS
-
-
-def test_a_development_chain_takes_heavy_transactions_in_every_epoch() -> None:
-    busy = Pace(replace(GENESIS, development=True))
-    busy.committed(LONG_EPOCH_MS, 1)
-    assert takes_heavy(busy, LONG_EPOCH_MS)
 
 
 def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:

@@ -24,7 +24,6 @@ STATES = {
     states.Absent,
     states.Joining,
     states.Replaying,
-    states.Rewinding,
     states.Idle,
     states.Executing,
     states.AtBarrier,
@@ -45,7 +44,7 @@ ACTS_IN: dict[type, str] = {
     wire.OpenLane: "AtBarrier Crossing",
     LaneMessages: "AtBarrier Crossing",
     wire.Seal: "AtBarrier Crossing Building Storing InDoubt",
-    wire.Commit: "Replaying Rewinding Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
+    wire.Commit: "Replaying Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
     wire.Abort: "Idle Executing AtBarrier Crossing Building Storing InDoubt",
 }
 

@@ -1,43 +1,17 @@
 """Tools recognise a development chain."""
 
-from __future__ import annotations
-
-from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
-from quarkparsec.wire.development import Settings
-from tests.jsonrpc.cluster import CHAIN_ID, Door, sign
-from tests.jsonrpc.owned_cluster import OwnedCluster
+from tests.jsonrpc.methods.development.asking import block
 
 
-def test_tools_recognise_the_chain_and_learn_its_latest_block() -> None:
-    cluster = OwnedCluster()
-    door = Door(cluster, methods=DEVELOPMENT_METHODS)
-    cluster.seal({0: []})
-    head = cluster.head()
-    assert door.request("web3_clientVersion").startswith("anvil/QuarkParsec/")
-    metadata = door.request("hardhat_metadata")
-    assert metadata["chainId"] == CHAIN_ID
+def test_tools_recognise_the_chain_and_learn_its_latest_block(chain):
+    chain.request("evm_mine")
+    assert chain.request("web3_clientVersion").startswith("anvil/QuarkParsec/")
+    metadata = chain.request("hardhat_metadata")
+    assert metadata["chainId"] == chain.chain_id
     assert metadata["latestBlockNumber"] == 1
-    assert metadata["latestBlockHash"] == "0x" + head.hash.hex()
-    assert metadata["instanceId"] == "0x" + cluster.roots[0].hash.hex()
-    assert door.request("anvil_nodeInfo")["currentBlockNumber"] == "0x1"
-
-
-def test_tools_can_ask_whether_blocks_are_made_at_once() -> None:
-    cluster = OwnedCluster()
-    door = Door(cluster, methods=DEVELOPMENT_METHODS)
-    for name in ("hardhat_getAutomine", "anvil_getAutomine"):
-        cluster.present = Settings()
-        assert door.request(name) is True
-        cluster.present = Settings(at_once=False)
-        assert door.request(name) is False
-
-
-def test_a_waiting_transaction_can_be_dropped_once() -> None:
-    cluster = OwnedCluster()
-    door = Door(cluster, methods=DEVELOPMENT_METHODS)
-    for nonce, name in enumerate(("hardhat_dropTransaction", "anvil_dropTransaction")):
-        raw = sign(nonce=nonce)
-        super(OwnedCluster, cluster)._admit(raw)
-        (transaction_hash,) = cluster.waiting
-        assert door.request(name, "0x" + transaction_hash.hex()) is True
-        assert door.request(name, "0x" + transaction_hash.hex()) is False
+    assert metadata["latestBlockHash"] == block(chain)["hash"]
+    assert metadata["instanceId"] == block(chain, "0x0")["hash"]
+    info, following = chain.request("anvil_nodeInfo"), block(chain, "pending")
+    assert info["currentBlockNumber"] == "0x1"
+    assert info["environment"]["baseFee"] == following["baseFeePerGas"]
+    assert info["environment"]["gasLimit"] == following["gasLimit"]

@@ -1,0 +1,130 @@
+"""The node completes and signs transactions, and answers when they have their blocks."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from eth_account import Account as Wallet
+
+from tests.jsonrpc.methods.development.asking import (
+    FIRST,
+    GWEI,
+    SECOND,
+    STRANGERS,
+    block,
+    refusal,
+    send,
+)
+
+
+def test_a_transaction_gets_what_its_sender_left_out(chain):
+    sent = chain.request("eth_sendTransaction", {"to": SECOND, "value": "0x5"})
+    found = chain.request("eth_getTransactionByHash", sent)
+    shown = [found[name] for name in ("from", "chainId", "nonce", "value", "type", "blockNumber")]
+    assert shown == [FIRST, hex(chain.chain_id), "0x0", "0x5", "0x2", "0x1"]
+
+
+def test_a_transaction_that_waits_gets_the_gas_that_it_needs(chain):
+    chain.request("evm_setAutomine", False)
+    sent = chain.request("eth_sendTransaction", {"to": SECOND})
+    assert chain.request("eth_getTransactionByHash", sent)["gas"] == hex(21_000)
+
+
+def test_a_sender_can_choose_everything(chain):
+    chosen = {"from": SECOND, "nonce": "0x7", "gas": "0x19999", "gasPrice": hex(2 * GWEI)}
+    chain.request("evm_setAutomine", False)
+    sent = chain.request("eth_sendTransaction", chosen | {"data": "0x60"})
+    found = chain.request("eth_getTransactionByHash", sent)
+    assert found == found | chosen | {"to": None, "input": "0x60"}
+
+
+@pytest.mark.parametrize(
+    ("code", "error"),
+    [("0x60075f5360015ffd", (3, "0x07")), ("0xfe", (-32000, "0x")), ("0x5b5f56", (-32000, "0x"))],
+)
+def test_the_answer_to_a_failed_transaction_is_the_reason(chain, code, error):
+    chain.request("hardhat_setCode", STRANGERS[0], code)
+    failure = refusal(chain, "eth_sendTransaction", {"to": STRANGERS[0], "gas": "0x9999"})
+    assert (failure.code, failure.data) == error
+    (mined,) = block(chain)["transactions"]
+    assert chain.request("eth_getTransactionReceipt", mined)["status"] == "0x0"
+
+
+def test_a_signed_transaction_has_its_block_at_once_too(chain):
+    fields = {"to": chain.accounts[1].address, "gas": 21_000, "gasPrice": 2 * GWEI, "nonce": 0}
+    signed = Wallet.sign_transaction(fields | {"chainId": chain.chain_id}, chain.accounts[0].key)
+    sent = chain.request("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex())
+    assert block(chain)["transactions"] == [sent]
+
+
+def test_an_estimate_sees_the_transactions_that_wait(chain):
+    chain.request("hardhat_setCode", STRANGERS[0], "0x60015f5500")  # stores 1 in slot 0
+    chain.request("evm_setAutomine", False)
+    call = {"to": STRANGERS[0]}
+    first = chain.request("eth_estimateGas", call)
+    chain.request("eth_sendTransaction", call)
+    assert chain.request("eth_estimateGas", call, "latest") == first
+    assert int(chain.request("eth_estimateGas", call), 16) < int(first, 16) - 15_000
+
+
+def test_a_development_account_with_code_still_sends(chain):
+    chain.request("hardhat_setCode", SECOND, "0x00")
+    assert send(chain, **{"from": SECOND, "to": STRANGERS[0]})["from"] == SECOND
+
+
+def test_transactions_that_are_sent_at_once_get_their_own_nonces(chain):
+    with ThreadPoolExecutor(8) as threads:
+        receipts = threads.map(lambda _: send(chain, to=STRANGERS[0]), range(8))
+    assert len({each["transactionHash"] for each in receipts}) == 8
+
+
+LISTED = [{"address": Wallet.from_key(b"\1" * 32).address, "storageKeys": ["0x" + "07" * 32]}]
+AUTHORIZED = [
+    {
+        "chainId": "0x0",
+        "address": LISTED[0]["address"],
+        "nonce": "0x1",
+        "yParity": "0x1",
+        "r": "0x2",
+        "s": "0x3",
+    }
+]
+FEES = {"maxFeePerGas": hex(9 * GWEI), "maxPriorityFeePerGas": "0x2"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "members"),
+    [
+        (0, {"gasPrice": hex(9 * GWEI)}),
+        (1, {"gasPrice": hex(9 * GWEI), "accessList": LISTED}),
+        (2, FEES),
+        (4, FEES | {"authorizationList": AUTHORIZED}),
+    ],
+)
+def test_a_transaction_is_signed_with_the_type_that_its_members_ask_for(chain, kind, members):
+    wanted = {
+        "to": LISTED[0]["address"],
+        "gas": "0x30000",
+        "nonce": "0x0",
+        "value": "0x1",
+    } | members
+    signed = chain.request("eth_signTransaction", {"from": SECOND, **wanted})
+    expected = Wallet.sign_transaction(wanted | {"chainId": chain.chain_id}, chain.accounts[1].key)
+    assert (signed["raw"], signed["tx"]["type"]) == (
+        expected.raw_transaction.to_0x_hex(),
+        hex(kind),
+    )
+    assert chain.request("eth_getTransactionByHash", signed["tx"]["hash"]) is None
+    assert chain.request("eth_sendTransaction", {"from": SECOND, **wanted}) == signed["tx"]["hash"]
+
+
+def test_an_impersonated_account_keeps_its_authorizations(chain):
+    chain.request("hardhat_setBalance", STRANGERS[0], hex(10**18))
+    chain.request("hardhat_impersonateAccount", STRANGERS[0])
+    receipt = send(chain, **{"from": STRANGERS[0], "to": FIRST, "authorizationList": AUTHORIZED})
+    found = chain.request("eth_getTransactionByHash", receipt["transactionHash"])
+    assert (found["from"], len(found["authorizationList"])) == (STRANGERS[0], 1)
+
+
+def test_a_tip_without_a_fee_cap_is_kept(chain):
+    signed = chain.request("eth_signTransaction", {"to": FIRST, "maxPriorityFeePerGas": "0x7"})
+    assert signed["tx"]["maxPriorityFeePerGas"] == "0x7"
