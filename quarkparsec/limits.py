@@ -178,6 +178,9 @@ FILTER_IDLE_MS: Final = 300_000
 ARRIVALS_BYTES_MAX: Final = 16 * 2**20
 """Accepted transactions that a slave remembers for gateways: 50,000 transfers, seconds of full load."""
 
+ARRIVALS_AFTER_START_MS: Final = 30_000
+"""A slave remembers new transactions for this long after its start: gateways that listen have yet to reconnect."""
+
 ARRIVALS_MS: Final = 300_000
 """A slave remembers new transactions for this long after a gateway has asked. Filters are polled that often, as in
 geth."""

@@ -266,8 +266,9 @@ class ClusterNode:
         if self.upstream is not None:
             return await self.upstream.arrivals(after)
         slaves = self._router.slaves.names
+        # Whoever listens already gets all that a slave has which has joined since.
         answers = await asyncio.gather(
-            *(self._arrivals_at(each, after.get(each)) for each in slaves)
+            *(self._arrivals_at(each, after.get(each, 0 if after else None)) for each in slaves)
         )
         place = {each: answer.last for each, answer in zip(slaves, answers, strict=True) if answer}
         entries = [

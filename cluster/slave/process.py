@@ -96,7 +96,7 @@ class Slave:
 
         self._scrubber: Final = Scrubber(self.registry.replicated)
         self._pruner: Final = asyncio.create_task(keep_pruning(self.registry.open_shards))
-        self._arrivals: Final = Arrivals()
+        self._arrivals: Final = Arrivals(_wall_clock_ms())
         self._filters: Final = FilterStore()
         self._shortage = ""
         """What the last report said about the disk."""

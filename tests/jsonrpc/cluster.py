@@ -162,7 +162,7 @@ class MemoryCluster:
         self.trouble = ""
         self.shard_troubles: dict[int, str] = {}
         self.filters = FilterStore()
-        self.accepted = Arrivals()
+        self.accepted = Arrivals(0)
         self.now_ms = 0
         self.written = 0
         """The number of notes written, each of which needs another name."""

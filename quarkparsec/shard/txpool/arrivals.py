@@ -1,7 +1,7 @@
 """The latest transactions that a slave's pools have accepted, for gateways whose clients want to hear of them.
 
 A transaction may be in a block milliseconds after it arrived, so the pools themselves don't show it. A slave only
-remembers arrivals while somebody asks for them.
+remembers arrivals just after its start, and while somebody asks for them.
 
 Arrivals have increasing numbers, which begin with the time in microseconds. So they still increase after a restart of
 the slave, and whoever asked before it goes on from there.
@@ -13,7 +13,7 @@ from collections import deque
 from itertools import takewhile
 from typing import Final
 
-from quarkparsec.limits import ARRIVALS_BYTES_MAX, ARRIVALS_MS
+from quarkparsec.limits import ARRIVALS_AFTER_START_MS, ARRIVALS_BYTES_MAX, ARRIVALS_MS
 from quarkparsec.wire.queries import ArrivalsResponse, IncomingTransaction
 
 _OVERHEAD_BYTES: Final = 200
@@ -23,11 +23,11 @@ _OVERHEAD_BYTES: Final = 200
 class Arrivals:
     """The latest arrivals of one slave."""
 
-    def __init__(self) -> None:
+    def __init__(self, now_ms: int) -> None:
         self._arrivals: Final[deque[IncomingTransaction]] = deque()
         self._size_bytes = 0
         self._last = 0
-        self._wanted_until_ms = 0
+        self._wanted_until_ms = now_ms + ARRIVALS_AFTER_START_MS
 
     def note(self, now_ms: int, raw: bytes, sender: bytes) -> None:
         """A pool has accepted a transaction."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.limits import ARRIVALS_MS
+from quarkparsec.limits import ARRIVALS_AFTER_START_MS, ARRIVALS_MS
 from quarkparsec.shard.txpool import arrivals as arrivals_module
 from quarkparsec.shard.txpool.arrivals import Arrivals
 
@@ -16,7 +16,7 @@ def raws(arrivals: Arrivals, now_ms: int, after: int) -> list[bytes]:
 
 
 def test_each_arrival_is_told_once_even_within_the_same_millisecond() -> None:
-    arrivals = Arrivals()
+    arrivals = Arrivals(0)
     first = arrivals.after(5, None)
     assert first.arrivals == []
     for raw in (b"1", b"2"):
@@ -29,7 +29,7 @@ def test_each_arrival_is_told_once_even_within_the_same_millisecond() -> None:
 
 
 def test_nothing_is_remembered_unless_somebody_has_asked_lately() -> None:
-    arrivals = Arrivals()
+    arrivals = Arrivals(-ARRIVALS_AFTER_START_MS)
     arrivals.note(1, b"1", SENDER)
     assert raws(arrivals, 1, 0) == []
     arrivals.note(1 + ARRIVALS_MS, b"2", SENDER)
@@ -37,17 +37,16 @@ def test_nothing_is_remembered_unless_somebody_has_asked_lately() -> None:
     assert raws(arrivals, 2 + ARRIVALS_MS, 0) == []
 
 
-def test_after_a_restart_the_numbers_go_on() -> None:
-    before, after = Arrivals(), Arrivals()
+def test_after_a_restart_nothing_is_missed_before_the_first_request() -> None:
+    before, after = Arrivals(0), Arrivals(6)
     last = before.after(5, None).last
-    after.after(6, None)
     after.note(6, b"1", SENDER)
     assert raws(after, 6, last) == [b"1"]
 
 
 def test_the_oldest_arrivals_make_room(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(arrivals_module, "ARRIVALS_BYTES_MAX", 2_000)
-    arrivals = Arrivals()
+    arrivals = Arrivals(0)
     arrivals.after(1, None)
     for raw in (b"1" * 700, b"2" * 700, b"3" * 700):
         arrivals.note(1, raw, SENDER)
