@@ -23,7 +23,7 @@ def test_the_tier_touches_every_promise_of_the_readme():
     promised = re.findall(
         r"^\d\. \*\*(.+?)[.,:]\*\*", (ROOT / "README.md").read_text(), re.MULTILINE
     )
-    assert len(promised) == 6
+    assert len(promised) == 7
     assert {each.lower() for each in promised} <= {each.lower() for each in PROMISES}
 
 

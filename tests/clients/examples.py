@@ -172,6 +172,12 @@ def _cluster(scene: Scene) -> list[Example]:
         *_all("qp_getTicket", (transaction_hash,)),
         *_all("qp_getTransactionStatus", (transaction_hash,)),
         *_all("qp_sendRawTransaction", (scene.signed(ahead=2, **FEES),)),
+        *_all("qp_getSignedBlocks", ("0x1", "0x2")),
+        *_all("qp_getSignedRoot", ("0x1",)),
+        *_all("qp_getProducers", (), ("0x1",)),
+        *_all("qp_getLandmarks", ("0x0", "0x0")),
+        *_all("qp_getState", (scene.last["blockNumber"], scene.shard_id)),
+        *_all("qp_getArrivals", ({},)),
     ]
 
 

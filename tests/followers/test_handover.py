@@ -87,7 +87,9 @@ def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to
         head = catch_up(follower, producer)
         producer.stop()
         restored = cluster_in(tmp_path, "restored")
-        succeeds(restored, "restore", str(backup), "--slaves", "1")
+        succeeds(
+            restored, "restore", str(backup), "--slaves", "1", "--rpc-port", str(restored.port)
+        )
         assert not (restored.data_dir / "producer.key").exists()
         (restored.data_dir / "producer.key").write_bytes(
             (producer.data_dir / "producer.key").read_bytes()

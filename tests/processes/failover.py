@@ -39,9 +39,11 @@ def until_replaced(cluster: RunningCluster, old: str) -> tuple[str, float]:
 def replace_leader(cluster: RunningCluster) -> None:
     """Kill the leading master. It is only restarted when another one leads, because it might win again."""
     old = leader(cluster)
+    pid = cluster.pid(old)
     with cluster.launcher_paused():
-        os.kill(cluster.pid(old), signal.SIGKILL)
+        os.kill(pid, signal.SIGKILL)
         until_replaced(cluster, old)
+    wait_for(lambda: cluster.pid(old) not in (0, pid), f"{old} was not started again")
 
 
 @contextmanager

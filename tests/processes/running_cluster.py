@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-import secrets
 import signal
-import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -16,7 +14,7 @@ from typing import Any, Final, Self
 
 from web3 import HTTPProvider, Web3
 
-from cluster.local.shape import BUS_PORT_OFFSET
+from tests.cluster.free_port import free_cluster_port
 from tests.patience import PATIENCE_S, wait_for
 
 ROOT: Final = Path(__file__).parent.parent.parent
@@ -34,7 +32,7 @@ class RunningCluster:
         )
         self._folder: Final = data_dir.parent if installed else ROOT
         self.data_dir: Final = data_dir
-        self.port: Final = port or _free_port()
+        self.port: Final = port or free_cluster_port()
         self.admin_port: Final = self.port + 1
         self.url: Final = f"http://127.0.0.1:{self.port}"
         self._flags: Final = flags
@@ -166,27 +164,3 @@ def _descendants(pid: int) -> list[int]:
         for path in Path(f"/proc/{pid}/task").glob("*/children"):
             children += map(int, path.read_text().split())
     return [each for child in children for each in (child, *_descendants(child))]
-
-
-def _free_port() -> int:
-    """A free RPC port. The next port, for the admin API, and the bus ports are free, too.
-
-    All of them are below the range from which outgoing connections get their ports, and below the ports that
-    the stored chains in tests/releases have. Each of pytest's workers has its own part of the range, so that two
-    can't choose the same port before either listens. `random` won't do: the shuffling gives all workers the same
-    seed.
-    """
-    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    ports = range(10_000, 19_300, 2)
-    share = len(ports) // workers
-    while True:
-        port = ports[worker % workers * share + secrets.randbelow(share)]
-        bus_port = port + BUS_PORT_OFFSET
-        if all(map(_is_free, (port, port + 1, bus_port, bus_port + 1, bus_port + 2))):
-            return port
-
-
-def _is_free(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) != 0

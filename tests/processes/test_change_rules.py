@@ -90,7 +90,9 @@ def test_each_block_keeps_its_rules_through_a_restart_a_restore_and_an_audit(tmp
         said = operator.run_script("export_genesis", "--output", str(tmp_path / "again.json"))[1]
         assert f"lacks the change of gas_limit that is scheduled for block {first + 9}" in said
     restored = RunningCluster(tmp_path / "restored")
-    status, said = Operator(restored).run_script("restore", str(tmp_path / "backup"))
+    status, said = Operator(restored).run_script(
+        "restore", str(tmp_path / "backup"), "--rpc-port", str(restored.port)
+    )
     assert status == 0, said
     with restored:
         w3 = restored.web3()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 from collections.abc import Iterator
 from contextlib import closing
@@ -111,14 +110,18 @@ def refuses(rpc: JsonRpc, method: str) -> bool:
 
 
 def test_a_master_with_an_emptied_disk_is_complete_before_it_leads(
-    cluster: RunningCluster,
+    cluster: RunningCluster, tmp_path: Path
 ) -> None:
     before = JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False)
-    emptied = next(name for name in ("master-0", "master-1") if name != leader(cluster))
-    shutil.rmtree(cluster.data_dir / emptied)
-    cluster.kill(emptied)
-    while leader(cluster) != emptied:
+    emptied, other = sorted({"master-0", "master-1", "master-2"} - {leader(cluster)})
+    with cluster.launcher_paused():
+        pid = cluster.pid(emptied)
+        os.kill(pid, signal.SIGKILL)
+        (cluster.data_dir / emptied).rename(tmp_path / "lost")
+    wait_for(lambda: cluster.pid(emptied) not in (0, pid), f"{emptied} was not started again")
+    with paused(cluster, other):
         replace_leader(cluster)
+        assert leader(cluster) == emptied
     pay(JsonRpc(cluster.url), ALICE, BOB.address, 1)
     assert JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False) == before
 

@@ -37,7 +37,9 @@ REGISTER: Final = assemble("42 0 SSTORE") + assemble("0x5f545f5260205ff3 0 MSTOR
 NOT_ABOUT_OLD_BLOCKS: Final = {
     "changes something": "eth_sendRawTransaction eth_sendRawTransactionSync qp_sendRawTransaction",
     "is about news": """eth_newFilter eth_newBlockFilter eth_newPendingTransactionFilter eth_getFilterChanges
-        eth_uninstallFilter eth_subscribe eth_unsubscribe qp_subscribe qp_unsubscribe""",
+        eth_uninstallFilter eth_subscribe eth_unsubscribe qp_subscribe qp_unsubscribe qp_getArrivals""",
+    "is for followers, which check it against the blocks": """qp_getSignedBlocks qp_getSignedRoot qp_getProducers
+        qp_getLandmarks qp_getState""",
     "is eth_getLogs with a filter that only one cluster has": "eth_getFilterLogs",
     "is about the pool": "txpool_status txpool_content txpool_contentFrom txpool_inspect",
     "is about the latest block": """eth_blockNumber eth_capabilities eth_gasPrice eth_maxPriorityFeePerGas

@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 import aiohttp
 import orjson
 import pytest
+import requests
 
 from quarkparsec.jsonrpc.limits import (
     RPC_BODY_BYTES_MAX,
@@ -65,6 +66,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     made += " -keyout rpc.key -out rpc.pem -subj /CN=rpc -addext subjectAltName=IP:127.0.0.1"
     subprocess.run(made.split(), cwd=folder, check=True, capture_output=True)
     with RunningCluster(folder / "data", "--shards", "1", *command.split()[2:]) as cluster:
+        wait_for(lambda: requests.get(f"{cluster.url}/health", timeout=60).ok, "it isn't healthy")
         text = text.replace("/etc/nginx", str(folder)).replace(":8545", f":{cluster.port}")
         text = text.replace("listen 443", f"listen 127.0.0.1:{port}")
         (folder / "nginx.conf").write_text(AROUND.format(site=text))

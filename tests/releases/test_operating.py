@@ -46,10 +46,11 @@ def test_it_is_split_repaired_restored_and_replicated(tmp_path):
         assert all(tuple(each) in MUST_DIFFER["505ee70-killed"] for each in wrong)
         count_everywhere(cluster)
     restored = tmp_path / "restored"
-    script("restore", backup, "--data-dir", restored, "--replicas", 3)
+    cluster = RunningCluster(restored)
+    script("restore", backup, "--data-dir", restored, "--replicas", 3, "--rpc-port", cluster.port)
     shutil.rmtree(restored / "master-2")
     shutil.rmtree(restored / "slave-2" / "shard-0000")
-    with RunningCluster(restored) as cluster:
+    with cluster:
         count_everywhere(cluster)
         pay(cluster, then["payment"])
         assert differing(cluster, then["calls"]) == list(map(list, MUST_DIFFER["505ee70-killed"]))

@@ -130,9 +130,11 @@ def is_about_the_past(call):
 def test_a_chain_of_a_release_goes_on(name, tmp_path):
     data_dir = unpack(name, tmp_path)
     then = recorded(data_dir)
+    cluster = RunningCluster(data_dir, *then["options"])
     if not data_dir.exists():
-        script("restore", tmp_path / "chain.qpbackup", "--data-dir", data_dir)
-    with RunningCluster(data_dir, *then["options"]) as cluster:
+        backup = tmp_path / "chain.qpbackup"
+        script("restore", backup, "--data-dir", data_dir, "--rpc-port", cluster.port)
+    with cluster:
         found = differing(cluster, then["calls"])
         assert holds(list(map(list, MUST_DIFFER.get(name, []))), found), found
         pay(cluster, then["payment"])

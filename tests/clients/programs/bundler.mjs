@@ -30,11 +30,13 @@ const compile = (path, name) => {
 };
 
 const until = async (look) => {
-  for (;;) {
+  for (let tries = 0; tries < 1_000; tries++) {
     const found = await look().catch(() => null);
     if (found) return found;
+    assert.equal(alto.exitCode, null, "the bundler has ended");
     await sleep(200);
   }
+  assert.fail(`no answer to ${look}`);
 };
 
 test("a smart account pays through a bundler", async () => {

@@ -29,7 +29,7 @@ from cluster.master.etcd import (
     was_created,
 )
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from tests.cluster.free_port import free_port
+from tests.cluster.free_port import free_cluster_port, free_port
 from tests.cluster.running_etcd import RunningEtcd
 from tests.patience import PATIENCE_S
 
@@ -212,7 +212,7 @@ def test_a_cancelled_watch_is_no_change(client: Etcd, etcd: RunningEtcd) -> None
 
 def test_a_client_with_a_certificate_can_use_tls(tmp_path: Path, etcd: RunningEtcd) -> None:
     with PortReservations() as ports:
-        port, peer_port = ports.next_row("127.0.0.1", free_port() % 10_000 + 10_000, 2, ())
+        port, peer_port = ports.next_row("127.0.0.1", free_cluster_port(), 2, ())
     files = f"-keyout {tmp_path}/key.pem -out {tmp_path}/cert.pem -days 2 -subj /CN=etcd"
     kind = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
     names = "-addext subjectAltName=IP:127.0.0.1"
