@@ -66,7 +66,7 @@ class Host:
         self._status: Final = Status(identity, self._chain)
         self._reading: Final = Reading(self._chain, _start_timer, self._print)
         self._placing: Final = Placing(self._chain.databases)
-        self._arrivals: Final = defaultdict[str, Arrivals](Arrivals)
+        self._arrivals: Final = defaultdict[str, Arrivals](lambda: Arrivals(0))
         self._filters: Final = FilterStore()
         self._failures = Cache[bytes, queries.CallResponse](FAILURES_KEPT)
         self.topology = self._chain.databases.topology

@@ -116,7 +116,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     "--admin-port",
     type=click.IntRange(0, 65_535),
     help="Port of the admin JSON-RPC server, which asks for a token. 0: any free one.",
-    show_default=f"{ADMIN_PORT}, or 0 with --port 0",
+    show_default=f"{ADMIN_PORT}, or 0 with --port 0 or --in-memory",
 )
 @click.option(
     "--min-epoch-ms",
@@ -167,7 +167,7 @@ def main(
     console = open_console(logs)
     rules = rules_of(options)
     if options["admin_port"] is None:
-        options["admin_port"] = ADMIN_PORT if options["rpc_port"] else 0
+        options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
     joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
     count = options.pop("clusters")
     if in_memory:

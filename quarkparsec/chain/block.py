@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -187,6 +187,12 @@ def hash_body(body: bytes, rules: ChainRules) -> Hash32:
     return keccak(body + rules.encode())
 
 
+@lru_cache(maxsize=64)
+def _decode_header(encoded: bytes) -> Header:
+    """Cached, because the latest headers are needed several times for each block."""
+    return Header.decode(encoded)
+
+
 class ShardSummary(NamedTuple):
     """One shard in a root block."""
 
@@ -215,7 +221,7 @@ class ShardSummary(NamedTuple):
 
     def shard_header(self) -> Header:
         """The decoded header. Raises InvalidInput."""
-        return Header.decode(self.header)
+        return _decode_header(self.header)
 
     def carried_over(self) -> ShardSummary:
         """The summary for the next epoch if the shard doesn't take part in it."""

@@ -14,6 +14,7 @@ COMMANDS: Final = {
     "against-anvil": "anvil:against_anvil",
     "cluster": "throughput:cluster",
     "cross-shard": "cross_shard:cross_shard",
+    "development": "development.command:development",
     "disk": "disk:disk",
     "engine": "engine.command:engine",
     "gas": "gas.command:gas",

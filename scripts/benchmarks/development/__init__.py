@@ -1,0 +1,1 @@
+"""Compares a development chain with hardhat's node and anvil."""

@@ -1,0 +1,136 @@
+"""What the steps of a test suite cost a development chain: one client, one request at a time, with automine."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
+from http.client import HTTPConnection
+from statistics import median
+from typing import Any, Final
+
+import click
+import orjson
+
+from benchmarks.anvil import find_anvil, install_anvil
+from benchmarks.cpu_time import cpu_meter
+from benchmarks.development.hardhat import hardhat_command
+from benchmarks.local_cluster import HOST, LAUNCHER, Node, free_port, running, scratch_folder
+from benchmarks.options import count_option, shards_option
+from benchmarks.results import Results, benchmark, console
+from cluster.commands.loadtest.token import CREATION_CODE, mint_call, transfer_call
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
+from quarkparsec.types import Recipient
+
+PAYEE: Final = Recipient(bytes.fromhex("b1" * 20))
+
+
+class Suite:
+    """A client that does what tests do. Every step raises Rejected unless it has succeeded."""
+
+    def __init__(self, connection: HTTPConnection) -> None:
+        self._connection: Final = connection
+        self._sender: Final = self._call("eth_accounts")[0]
+        self._token: Final = self.deploy()["contractAddress"]
+        holder = Recipient(bytes.fromhex(self._sender[2:]))
+        self._send(to=self._token, data=data(mint_call([holder], 10**18)))
+
+    def pay(self) -> Any:
+        return self._send(to=data(PAYEE), value="0x1")
+
+    def transfer(self) -> Any:
+        return self._send(to=self._token, data=data(transfer_call(PAYEE, 1)))
+
+    def deploy(self) -> Any:
+        return self._send(data=data(CREATION_CODE))
+
+    def try_out(self) -> None:
+        snapshot = self._call("evm_snapshot")
+        self.pay()
+        if not self._call("evm_revert", snapshot):
+            raise Rejected("a snapshot is gone")
+
+    def _send(self, **fields: str) -> Any:
+        # On a busy machine, anvil may lose a transaction that comes just after a revert.
+        receipt = self._try_to_send(fields) or self._try_to_send(fields)
+        if not receipt or receipt["status"] != "0x1":
+            raise Rejected(f"{self._call('web3_clientVersion')} gave the receipt {receipt}")
+        return receipt
+
+    def _try_to_send(self, fields: dict[str, str]) -> Any:
+        sent = self._call("eth_sendTransaction", {"from": self._sender, **fields})
+        for doublings in range(10):
+            # anvil answers before it has mined, and polling would count as its cost.
+            time.sleep(0.002 * 2**doublings)
+            if receipt := self._call("eth_getTransactionReceipt", sent):
+                return receipt
+        return None
+
+    def _call(self, method: str, *params: Any) -> Any:
+        body = orjson.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
+        self._connection.request("POST", "/", body, {"Content-Type": "application/json"})
+        answer = orjson.loads(self._connection.getresponse().read())
+        if "error" in answer:
+            raise Rejected(f"{method}: {answer['error']}")
+        return answer["result"]
+
+
+STEPS: Final[dict[str, Callable[[Suite], object]]] = {
+    "payment and receipt": Suite.pay,
+    "ERC-20 transfer and receipt": Suite.transfer,
+    "deployment and receipt": Suite.deploy,
+    "snapshot, payment, revert": Suite.try_out,
+}
+
+
+@benchmark("development")
+@count_option("--rounds", 5, "times that each node takes its turn. The medians count")
+@count_option("--steps", 200, "steps in a turn")
+@shards_option()
+@click.option("--alone", is_flag=True, help="Leave hardhat and anvil out.")
+def development(results: Results, rounds: int, steps: int, shards: int, alone: bool) -> None:
+    """Compare a development chain with hardhat's node and anvil.
+
+    All run on this machine with their defaults, and get the same requests in turn. The figures are the CPU time of
+    all of a node's processes. npm installs hardhat and anvil if they are missing.
+    """
+    with ExitStack() as stack:
+        ours = [sys.executable, LAUNCHER, "--dev", "--shards", shards, "--admin-port", 0]
+        commands = {
+            "--dev": [*ours, "--data-dir", stack.enter_context(scratch_folder()), "--rpc-port"],
+            "--in-memory": [*ours, "--in-memory", "--rpc-port"],
+        }
+        if not alone:
+            commands["hardhat"] = [*hardhat_command(), "--port"]
+            commands["anvil"] = [find_anvil() or install_anvil(), "--port"]
+        nodes = {name: stack.enter_context(_node(name, each)) for name, each in commands.items()}
+        costs = results.saved["development"] = {}
+        for name, step in STEPS.items():
+            with console.status(name):
+                turns = [[_cpu_ms(node, step, steps) for node in nodes.values()] for _ in range(rounds)]
+            costs[name] = dict(zip(nodes, map(median, zip(*turns, strict=True)), strict=True))
+    rows = [[name, *(f"{ms:.1f}" for ms in each.values())] for name, each in costs.items()]
+    results.show(f"a development chain with {shards} shards", ("CPU, ms", *nodes), rows)
+
+
+@contextmanager
+def _node(name: str, command: list[object]) -> Iterator[Node]:
+    """`command` ends with the option for the port."""
+    port = free_port()
+    with running(name, [*command, port]) as (pid, wait_until):
+        node = Node(f"http://{HOST}:{port}", pid, ())
+        wait_until(partial(node.call, "eth_chainId"))
+        yield node
+
+
+def _cpu_ms(node: Node, step: Callable[[Suite], object], steps: int) -> float:
+    with closing(HTTPConnection(node.url.removeprefix("http://"))) as connection:
+        suite = Suite(connection)
+        spent_s = cpu_meter(node.processes)
+        for _ in range(steps):
+            step(suite)
+        time.sleep(0.3)  # what a node does after its answers counts, too
+        return 1_000 * sum(spent_s().values()) / steps
