@@ -59,7 +59,8 @@ class Restoration:
     def run(self, track: Track) -> Epoch:
         """Bring the store to the root chain's head, and return its epoch. Raises Corrupt if that is impossible."""
         follower, head = self._begin(track), self._chain.head()
-        for number in track("running blocks", range(follower.root.epoch + 1, head.number + 1)):
+        numbers = self._chain.outside_gaps(range(follower.root.epoch + 1, head.number + 1))
+        for number in track("running blocks", numbers):
             root = self._chain.require(number)
             here = self._whole_id(self._chain.require(number - 1))
             if here in root.participants:
@@ -124,10 +125,8 @@ class Restoration:
         if named != (follower.root.root_hash, follower.header.hash):
             raise Corrupt("the copy's last block isn't one that the root chain names")
         blocks = BlockStore(self._store)
-        for number in track(
-            "checking blocks",
-            range(max(blocks.born + 1, self._chain.first_kept()), root.number + 1),
-        ):
+        numbers = range(max(blocks.born + 1, self._chain.first_kept()), root.number + 1)
+        for number in track("checking blocks", self._chain.outside_gaps(numbers)):
             self._check_block(blocks, place.shard_id, number)
         audit = TableAudit(
             self._store, place, read_head(self._store).epoch, read_sweep(self._store), _refuse

@@ -209,9 +209,14 @@ class RootStore:
 
     def hashes(self, first: int, last: int) -> list[Hash32]:
         """The hashes of the root blocks from `first` to `last`. Raises Corrupt if one is missing."""
+        derived = {}
+        for gap in takewhile(lambda each: each.first <= last, self.gaps(first)):
+            before = self.require(gap.first - 1)
+            for epoch in range(max(first, gap.first), min(last, gap.last) + 1):
+                derived[epoch] = gap.block(before, epoch).hash
         hashes = []
         for epoch in range(first, last + 1):
-            found = self.hash_of(epoch)
+            found = derived.get(epoch) or self.hash_of(epoch)
             if found is None:
                 raise Corrupt(f"root block {epoch} is missing")
             hashes.append(found)

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Corrupt
+from quarkparsec.root.gaps import Gap
 from quarkparsec.root.genesis import genesis_root_block, open_root_chain
-from quarkparsec.root.store import RootStore, block_batch, term_batch
+from quarkparsec.root.store import RootStore, block_batch, gap_batch, term_batch
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32
 from tests.root.two_shards import GENESIS, SLAVES
@@ -48,3 +49,13 @@ def test_terms_are_remembered() -> None:
     assert RootStore(store).term() == 0
     store.write(term_batch(5), sync=True)
     assert RootStore(store).term() == 5
+
+
+def test_hashes_in_and_around_a_gap_are_those_of_the_blocks() -> None:
+    store, gap = MemoryStore(), Gap(Epoch(1), Epoch(5), 12)
+    chain = open_root_chain(store, GENESIS, SLAVES)
+    store.write(gap_batch(gap) | block_batch(gap.block(chain.head(), 6)), sync=True)
+    wanted = [chain.require(number).hash for number in range(7)]
+    assert len(set(wanted)) == 7
+    for first, last in ((0, 0), (0, 6), (2, 4), (5, 6), (6, 6)):
+        assert chain.hashes(first, last) == wanted[first : last + 1]

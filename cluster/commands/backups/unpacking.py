@@ -14,6 +14,7 @@ from cluster.disk.workspace import new_databases, put
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
+from quarkparsec.development.amendments import read_amendments
 from quarkparsec.development.record import read_record
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.progress import Track
@@ -54,7 +55,8 @@ def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -
         chain = RootStore(root)
         if describe(genesis, chain.head(), said.cluster) != said:
             raise Corrupt("the backup doesn't hold the chain that its description names")
-        read_record(root)  # a master wouldn't start with a malformed one
+        read_record(root)  # a master wouldn't start with malformed ones
+        read_amendments(root, said.block)
         for shard_id in track("unpacking shards", list(shards)):
             _fill(backup, shards[ShardId(shard_id)], chain)
         backup.check_is_over()
