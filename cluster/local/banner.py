@@ -22,6 +22,8 @@ def banner(
     directory: DataDirectory,
     cluster: Mapping[str, Any],
     balances: Mapping[bytes, int | None],
+    *,
+    in_memory: bool,
 ) -> Iterator[str]:
     """The lines to print. Keys are never shortened or wrapped, so that they can be copied.
 
@@ -46,7 +48,8 @@ def banner(
     yield f"shards     {shard_count}: {_holdings(cluster)}"
     if config.retention is not None:
         yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
-    yield f"data       {directory.path}"
+    where = f"in memory; until the end, the log is in {directory.logs}"
+    yield f"data       {where if in_memory else directory.path}"
     accounts = list(_accounts(balances, shard_count))
     if accounts:
         yield f"\n{'account':42}  {'private key':66}  shard   ether"

@@ -51,11 +51,18 @@ class BlockLines:
 async def follow_blocks(
     console: Console, head: int, read_blocks: Callable[[int], Awaitable[Sequence[Block]]]
 ) -> None:
-    """Print the blocks after `head`, until the task is cancelled."""
+    """Print the blocks after `head`, until the task is cancelled. `read_blocks` gives the last ones after a number.
+
+    It asks for `head` too, because a development chain may have gone back.
+    """
     lines = BlockLines(time.monotonic())
     while True:
         await asyncio.sleep(BLOCK_POLL_MS / 1000)
-        blocks = await read_blocks(head)
+        latest = await read_blocks(max(0, head - 1))
+        blocks = [block for block in latest if int(block["number"], 16) > head]
+        if not latest and head > 1:
+            latest = await read_blocks(0)
+            head = min([head, *(int(block["number"], 16) for block in latest[-1:])])
         head = max([head, *(int(block["number"], 16) for block in blocks)])
         for line in lines.take(blocks, time.monotonic()):
             console.print(line, highlight=False, soft_wrap=True)

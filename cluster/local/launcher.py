@@ -189,7 +189,6 @@ def main(
         config = _prepare(console, directory, lock, wanted, ports, logs)
         others = prepare_followers(directory, config, wanted, count - 1, ports, locks)
         lock.share()
-        children = processes(config, dev=wanted.dev, in_memory=in_memory)
         asyncio.run(
             run(
                 console,
@@ -197,7 +196,8 @@ def main(
                 config,
                 logs,
                 start_timeout_s,
-                children,
+                dev=wanted.dev,
+                in_memory=in_memory,
                 quiet=quiet,
                 others=others,
             )
@@ -283,8 +283,9 @@ async def run(
     config: ClusterConfig,
     logs: LogOptions,
     start_timeout_s: float,
-    children: list[Child],
     *,
+    dev: bool = False,
+    in_memory: bool = False,
     quiet: bool = False,
     others: Sequence[tuple[DataDirectory, ClusterConfig]] = (),
 ) -> None:
@@ -294,6 +295,7 @@ async def run(
     this one.
     """
     stop = stop_signal()
+    children = processes(config, dev=dev, in_memory=in_memory)
     reports: list[asyncio.Task[None]] = []
     async with (
         Watchdog(console, directory, children, logs) as watchdog,
@@ -301,7 +303,7 @@ async def run(
     ):
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(
-            _announce(console, directory, config, start_timeout_s, watchdog.progress)
+            _announce(console, directory, config, start_timeout_s, watchdog.progress, in_memory)
         )
         ends: list[asyncio.Future[Any]] = [stopped, announced, watchdog.refusal]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
@@ -336,6 +338,7 @@ async def _announce(
     config: ClusterConfig,
     timeout_s: float,
     progress: StartProgress,
+    in_memory: bool,
 ) -> int:
     """Print where everything is once the cluster answers, or has made no progress for `timeout_s`.
 
@@ -353,7 +356,7 @@ async def _announce(
             )
         await _add_slaves(admin, config, readiness.cluster)
         balances = {key: await readiness.balance(recipient_of(key)) for key in known_keys()}
-        for line in banner(config, directory, readiness.cluster, balances):
+        for line in banner(config, directory, readiness.cluster, balances, in_memory=in_memory):
             console.print(line, soft_wrap=True, highlight=False, markup=False)
         if missing:
             warning = f"Warning: {missing}. See the logs in {directory.logs}"

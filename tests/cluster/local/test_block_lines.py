@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import Iterable
 
-from cluster.local.block_lines import BLOCK_LINES_MAX, Block, BlockLines
+import pytest
+from rich.console import Console
+
+from cluster.local import block_lines
+from cluster.local.block_lines import BLOCK_LINES_MAX, Block, BlockLines, follow_blocks
 
 
 def blocks(numbers: Iterable[int], transactions: int = 2) -> list[Block]:
@@ -38,3 +43,17 @@ def test_under_load_one_line_a_second_has_the_sum_of_all_blocks() -> None:
     ]
     last = int(re.findall(r"(\d+): ", shown[-1])[0])
     assert sum(counted) == 2 * (last + 1), "no transaction is missing, and none is counted twice"
+
+
+def test_lines_go_on_after_a_development_chain_has_gone_back(monkeypatch) -> None:
+    monkeypatch.setattr(block_lines, "BLOCK_POLL_MS", 0)
+    console, heads = Console(record=True), iter([9, 9, 3, 3, 4])
+
+    async def read_blocks(after: int) -> list[Block]:
+        if (head := next(heads, None)) is None:
+            raise EOFError
+        return blocks(range(after + 1, head + 1))
+
+    with pytest.raises(EOFError):
+        asyncio.run(follow_blocks(console, 8, read_blocks))
+    assert re.findall(r"block (\d+)", console.export_text()) == ["9", "4"]
