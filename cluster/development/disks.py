@@ -91,7 +91,9 @@ class FolderDisks:
             copy_database(self._data_dir / whole, draft)
             rename(draft, path)
         elif head.number:
-            raise Corrupt(f"{path} is missing; restore a backup, or begin anew with --clean")
+            raise Corrupt(
+                f"{path} is missing; repair it from a backup, or begin anew with --clean"
+            )
 
     def _discard_leftovers(self, topology: Topology) -> None:
         """Slaves of older releases may have been stopped before they deleted a shard that had moved away."""

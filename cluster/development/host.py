@@ -30,6 +30,7 @@ from quarkparsec.development.sequencer import Sealed
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.root.genesis import open_root_chain
+from quarkparsec.root.store import RootStore
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.types import Epoch, Hash32, Stage
 from quarkparsec.wire import development as wire
@@ -62,7 +63,12 @@ class Host:
         self.followers: Final[list[Follower]] = []
         self._disks: Final = disks
         self._console: Final = console
+        stored = RootStore(disks.root).head_number()
         self._chain: Final = DevChain(identity.genesis, disks, self)
+        if (kept := self._chain.head.number) < stored:
+            log.warning(
+                "a shard has lost writes, so the chain goes back from block %d to %d", stored, kept
+            )
         self._status: Final = Status(identity, self._chain)
         self._reading: Final = Reading(self._chain, _start_timer, self._print)
         self._placing: Final = Placing(self._chain.databases)

@@ -45,13 +45,19 @@ async def _failure(host: Host) -> None:
 async def stand_by(identity: Identity, name: str, stop: asyncio.Event) -> None:
     """What a slave does if somebody starts one: nothing, until `stop`. Raises Removed if the topology loses it."""
     identity.config.slave(name)
+    path = identity.folder / name / TOPOLOGY_FILE
+
+    def has_left() -> bool:
+        """A slave gets this file when it joins, and keeps it."""
+        topology = load_topology(path)
+        return topology is not None and topology.slave(name) is None
+
+    joins_again = has_left()
     log.info("%s has no work, because a development chain runs in its master's process", name)
-    was_member = False
     while not stop.is_set():
-        topology = load_topology(identity.folder / name / TOPOLOGY_FILE)
-        is_member = topology is not None and topology.slave(name) is not None
-        if was_member and not is_member:
+        if not has_left():
+            joins_again = False
+        elif not joins_again:
             raise Removed(f"{name} was removed from the cluster")
-        was_member = is_member
         with suppress(TimeoutError):
             await asyncio.wait_for(stop.wait(), REPORT_MS / 1000)
