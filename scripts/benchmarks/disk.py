@@ -13,16 +13,14 @@ import click
 
 from benchmarks.charts import BLUE, GRID, ORANGE, new_chart, save_chart
 from benchmarks.cpu_time import own_memory_kib
-from benchmarks.local_cluster import LocalCluster, running_cluster, scratch_folder
+from benchmarks.local_cluster import running_cluster, scratch_folder
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark, console
 from cluster import ROOT
 from cluster.commands.loadtest.payments import Transfers
 from cluster.disk.binding import plyvel
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import ROOT_HASHES_KEPT
 
-BLOCKS_PER_CALL: Final = 5_000
 MB: Final = 10**6
 
 WINDOWS: Final = 10
@@ -38,14 +36,11 @@ def _sizes(results: Results, given: dict[str, Any]) -> None:
     for shards in given["shards"]:
         with scratch_folder() as folder:
             sizes = []
-            for count in (
-                ROOT_HASHES_KEPT + 1,
-                blocks,
-            ):  # after the first, shards keep no more hashes
+            for count in (blocks // 10, blocks):
                 with running_cluster(
                     shards, None, "--dev", "-q", data_dir=folder / "idle", at_rest=False
                 ) as local:
-                    _mine(local, count)
+                    local.mine(count)
                 sizes.append(_compacted_bytes(folder / "idle"))
             for count in (payments // 10, payments):
                 with running_cluster(
@@ -92,7 +87,8 @@ def _pruning(results: Results, given: dict[str, Any]) -> None:
 
 
 def _backups(results: Results, given: dict[str, Any]) -> None:
-    """Each backup is of a running cluster. Empty blocks are compared with a new chain."""
+    """Each backup is of a running cluster. Empty blocks are compared with a new chain: both are development
+    chains."""
     chains = [(f"{each:,} accounts", each, 0) for each in given["accounts"]]
     chains = [
         ("a new chain", 0, 0),
@@ -101,11 +97,12 @@ def _backups(results: Results, given: dict[str, Any]) -> None:
     ]
     rows = []
     for name, accounts, blocks in chains:
+        flags = () if accounts else ("--dev",)
         with (
             scratch_folder() as folder,
-            running_cluster(4, None, "--dev", "-q", accounts=accounts) as local,
+            running_cluster(4, None, "-q", *flags, accounts=accounts) as local,
         ):
-            _mine(local, max(1, blocks))
+            local.mine(0 if accounts else max(1, blocks))
             made = _cost("backup.py", folder / "backup", "--data-dir", local.data_dir)
             restored = _cost("restore.py", folder / "backup", "--data-dir", folder / "restored")
         rows.append((name, *made, *restored))
@@ -114,12 +111,6 @@ def _backups(results: Results, given: dict[str, Any]) -> None:
         ("chain", "backup, CPU s", "memory, MB", "restore, CPU s", "its memory, MB"),
         rows,
     )
-
-
-def _mine(local: LocalCluster, count: int) -> None:
-    for mined in range(0, count, BLOCKS_PER_CALL):
-        local.call("hardhat_mine", hex(min(BLOCKS_PER_CALL, count - mined)))
-    local.call("evm_mine")  # it waits for every shard
 
 
 def _cost(script: str, *arguments: object) -> tuple[str, float]:

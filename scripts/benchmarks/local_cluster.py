@@ -32,6 +32,7 @@ from cluster.local.ports import PortReservations
 from cluster.local.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.local.watchdog import STOP_TIMEOUT_MS
 from quarkparsec.codec.quantities import data
+from quarkparsec.development.chain import CHAINED_BLOCKS_MAX
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.types import RECIPIENT_BYTES, ShardId, is_shard_count
@@ -76,6 +77,11 @@ class Node:
     def head(self) -> int:
         """The number of the latest block."""
         return int(self.call("eth_blockNumber"), 16)
+
+    def mine(self, count: int) -> None:
+        """Make empty blocks on a development chain: so few at a time that each is stored, as on other chains."""
+        for mined in range(0, count, CHAINED_BLOCKS_MAX):
+            self.call("hardhat_mine", hex(min(CHAINED_BLOCKS_MAX, count - mined)))
 
     def try_load(self, workload: Workload, transactions: int, **plan: Any) -> LoadReport:
         """Run a load test, by default in batches and without probes. `plan` has further fields of LoadPlan."""

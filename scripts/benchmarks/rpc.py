@@ -1,7 +1,8 @@
 """Measures the public port: how fast it answers, and how soon many subscribers hear of a block.
 
-It uses a development chain, because that can make 10,000 blocks in seconds, and a block at a known moment. Each
-balance and each call is about another account, so no answer comes from a cache.
+Each balance and each call is about another account, so no answer comes from a cache. Logs and subscribers are
+measured on a development chain, because that can make 10,000 blocks in seconds, and a block at a known moment. Its
+shards are in the gateway's process, so an ordinary cluster answers the rest.
 """
 
 from __future__ import annotations
@@ -54,8 +55,10 @@ SUBSCRIBE: Final = {"jsonrpc": "2.0", "id": 1, "method": "eth_subscribe", "param
 def rpc(results: Results, questions: int, blocks: int, subscribers: int, heads: int) -> None:
     """Measure how fast JSON-RPC answers, and how soon subscribers hear of a block."""
     allow_open_files()
-    with running_cluster(None, None, "--dev") as local, console.status("measuring"):
-        served = uvloop.run(_ask(local, questions, blocks))
+    with running_cluster(None) as local, console.status("measuring reads"):
+        served = uvloop.run(_ask(local, questions))
+    with running_cluster(None, None, "--dev") as local, console.status("measuring blocks"):
+        served["eth_getLogs"] = uvloop.run(_search(local, questions // QUERIES_PER_SEARCH, blocks))
         heard = uvloop.run(_listen(local.url, subscribers, heads))
     results.saved.update(answers=served, subscribers=heard)
     rows = [
@@ -68,16 +71,19 @@ def rpc(results: Results, questions: int, blocks: int, subscribers: int, heads: 
     )
 
 
-async def _ask(local: LocalCluster, queries: int, blocks: int) -> dict[str, Served]:
+async def _ask(local: LocalCluster, queries: int) -> dict[str, Served]:
     holders = await create_holders(local)
-    search = await _make_logs(local.url, holders, blocks)
     source = random.Random(0)  # noqa: S311 - any accounts will do
-    loads: list[tuple[Callable[[], Call], int]] = [
-        (lambda: ("eth_blockNumber", []), queries),
-        *((partial(holders.request, each, source, is_new=True), queries) for each in Inquiry),
-        (lambda: search, queries // QUERIES_PER_SEARCH),
+    draws: list[Callable[[], Call]] = [
+        lambda: ("eth_blockNumber", []),
+        *(partial(holders.request, each, source, is_new=True) for each in Inquiry),
     ]
-    return {str(draw()[0]): await ask_many(local, draw, count, 1) for draw, count in loads}
+    return {str(draw()[0]): await ask_many(local, draw, queries, 1) for draw in draws}
+
+
+async def _search(local: LocalCluster, queries: int, blocks: int) -> Served:
+    search = await _make_logs(local.url, await create_holders(local), blocks)
+    return await ask_many(local, lambda: search, queries, 1)
 
 
 async def _make_logs(url: str, holders: Holders, blocks: int) -> Call:

@@ -20,8 +20,6 @@ from quarkparsec.errors import invariant
 from quarkparsec.limits import SHARDS_MAX
 
 SLAVES: Final = 2
-BLOCKS_PER_CALL: Final = 10_000
-"""Even a slow machine mines so many before the request times out."""
 
 Rows = Mapping[int, Mapping[str, float]]
 
@@ -57,8 +55,7 @@ def _start(folder: Path, given: Mapping[str, Any]) -> tuple[str, str, Rows]:
             elapsed = time.perf_counter() - began
             rows[height] = {**cpu_times_s({"CPU": local.pid}), "elapsed": elapsed}
             invariant(local.head() == height, "a start keeps all blocks")
-            for mined in range(height, blocks, BLOCKS_PER_CALL):
-                local.call("hardhat_mine", hex(min(BLOCKS_PER_CALL, blocks - mined)))
+            local.mine(blocks - height)
     return "seconds of a start", "blocks", rows
 
 
