@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from cluster.commands.loadtest.token import balance_call
+from cluster.testing import Chain, start_chain
 from tests.clients.scene import SOMEBODY, Scene
 from tests.clients.toolbox import KEYS, NODE, TOKEN, Toolbox, node_needed
 from tests.cluster.free_port import free_port
@@ -27,7 +28,7 @@ from tests.processes.wallet import unspelled
 pytestmark = [pytest.mark.processes, node_needed]
 
 
-def hardhat(toolbox: Toolbox, cluster: RunningCluster, script: str, network: str) -> None:
+def hardhat(toolbox: Toolbox, cluster: RunningCluster | Chain, script: str, network: str) -> None:
     program = (
         NODE,
         "node_modules/hardhat/dist/src/cli.js",
@@ -42,10 +43,8 @@ def test_hardhat_deploys_and_uses_a_contract(cluster: RunningCluster, toolbox: T
     hardhat(toolbox, cluster, "count", "cluster")
 
 
-def test_hardhat_loads_fixtures_moves_time_and_impersonates(
-    tmp_path: Path, toolbox: Toolbox
-) -> None:
-    with RunningCluster(tmp_path / "data", "--dev") as development:
+def test_hardhat_loads_fixtures_moves_time_and_impersonates(toolbox: Toolbox) -> None:
+    with start_chain() as development:
         hardhat(toolbox, development, "fixtures", "development")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from web3 import HTTPProvider, Web3
 from web3._utils import module_testing as suites
 from web3._utils.contract_sources.contract_data.emitter_contract import EMITTER_CONTRACT_DATA
 from web3._utils.contract_sources.contract_data.math_contract import MATH_CONTRACT_DATA
@@ -14,10 +15,8 @@ from web3._utils.contract_sources.contract_data.revert_contract import REVERT_CO
 from web3._utils.contract_sources.contract_data.storage_contract import STORAGE_CONTRACT_DATA
 from web3._utils.module_testing.utils import RequestMocker
 
-from tests.processes.running_cluster import RunningCluster
+from cluster.testing import start_chain
 from tests.processes.wallet import rich
-
-pytestmark = pytest.mark.processes
 
 DIFFERENT = {
     "test_eth_chain_id": "it wants the chain id of web3.py's own geth, which is too long for a cluster",
@@ -39,33 +38,33 @@ one with too little gas, which eth_sendTransaction would report if it waited for
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with RunningCluster(tmp_path_factory.mktemp("web3") / "data", "--dev") as running:
-        running.rpc("anvil_mine", 16)  # the tests of batches read early blocks by number
+def chain():
+    with start_chain() as running:
+        running.request("anvil_mine", 16)  # the tests of batches read early blocks by number
         yield running
 
 
 @pytest.fixture(autouse=True)
-def _prepare(request, cluster, mined_txn_hash):
+def _prepare(request, chain, mined_txn_hash):
     """Each test leaves the chain as it found it. Those that look into the pool get no blocks."""
     name = request.node.originalname
     if name in DIFFERENT:
         request.applymarker(pytest.mark.xfail(reason=DIFFERENT[name], strict=True))
-    snapshot = cluster.rpc("evm_snapshot")
+    snapshot = chain.request("evm_snapshot")
     if name == "test_eth_new_filter":
-        cluster.rpc("evm_mine")  # it wants a latest block without logs
-    cluster.rpc(
+        chain.request("evm_mine")  # it wants a latest block without logs
+    chain.request(
         "evm_setAutomine",
         "already_mined" in name or not any(part in name for part in NEED_THE_POOL),
     )
     yield
-    cluster.rpc("evm_revert", snapshot)
-    cluster.rpc("evm_setAutomine", True)
+    chain.request("evm_revert", snapshot)
+    chain.request("evm_setAutomine", True)
 
 
 @pytest.fixture(scope="module")
-def w3(cluster):
-    return cluster.web3()
+def w3(chain):
+    return Web3(HTTPProvider(chain.url))
 
 
 @pytest.fixture(scope="module")
@@ -134,8 +133,8 @@ def emitter_contract_address(emitter_contract):
 
 
 @pytest.fixture(scope="module")
-def empty_block(cluster, w3):
-    cluster.rpc("evm_mine")
+def empty_block(chain, w3):
+    chain.request("evm_mine")
     return w3.eth.get_block("latest")
 
 

@@ -135,17 +135,5 @@ def test_a_contract_gets_its_tips_from_the_block_of_its_creation_on_wherever_it_
         assert status == 0, said
 
 
-def test_on_a_development_chain_a_change_mines_nothing_and_takes_no_time(tmp_path):
-    with RunningCluster(tmp_path / "data", "--dev", "--shards", "2") as cluster:
-        cluster.rpc("evm_setAutomine", False)
-        waiting = cluster.rpc("eth_sendTransaction", {"from": ALICE.address, "to": BOB.address})
-        cluster.rpc("evm_setNextBlockTimestamp", hex(2**32))
-        Operator(cluster).request("admin_changeRules", {"gasLimit": 20_000_000})
-        cluster.rpc("evm_mine")
-        block = cluster.rpc("eth_getBlockByNumber", "0x2", False)
-        shown = block["transactions"], block["timestamp"], block["gasLimit"]
-        assert shown == ([waiting], hex(2**32), hex(40_000_000))
-
-
 def _master_log(cluster):
     return "".join(path.read_text() for path in cluster.data_dir.rglob("master-0.log"))

@@ -1,235 +1,234 @@
-"""A development chain does what hardhat's and foundry's tests expect, over all shards, and survives `kill -9`."""
+"""A development chain under the launcher: it survives `kill -9`, and the operator's commands work on it.
+
+Its methods are tested in tests/jsonrpc/methods/development.
+"""
 
 from __future__ import annotations
 
+import os
 import re
+import subprocess
+import sys
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
 import pytest
+import requests
 
-from quarkparsec.limits import CHOSEN_TIME_S_MAX
-from tests.patience import wait_for
-from tests.processes.listener import listening
-from tests.processes.running_cluster import RunningCluster
+from cluster.commands.auditing import opening
+from cluster.commands.auditing.command import main as audit
+from cluster.commands.backups.backup import main as backup
+from cluster.commands.backups.restore import main as restore
+from cluster.commands.export_genesis import main as export_genesis
+from cluster.commands.operating.repair import main as repair
+from cluster.testing import start_chain
+from quarkparsec.crypto.keccak import keccak
+from tests.cluster.commands.backups.test_backup import run
+from tests.cluster.commands.backups.test_backup_file import read
+from tests.cluster.metrics.queries import Scrape
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.json_rpc import JsonRpc, Refused
+from tests.processes.operator import Operator
+from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.processes.running_gateway import running_gateway
+from tests.processes.running_slave import running_slave
 from tests.processes.test_restart import launch
-from tests.processes.test_wallets import counter_code, word
+from tests.runners.assembler import assemble
 
 pytestmark = pytest.mark.processes
 
-STRANGERS: Final = [f"0x{shard:040x}" for shard in range(0x20, 0x24)]
-"""One in each shard."""
+STRANGERS: Final = [f"0x{shard:040x}" for shard in range(0x20, 0x22)]
+"""One in each of two shards."""
+
+GAP: Final = 10**9
+"""Whatever reads these blocks one by one doesn't end."""
+
+CONSOLE: Final = int.from_bytes(b"console.log", "big")
+PRINTS_42: Final = assemble(
+    f"{int.from_bytes(keccak(b'log(uint256)')[:4], 'big')} 0 MSTORE 42 32 MSTORE "
+    f"0 0 36 28 {CONSOLE} GAS STATICCALL"
+)
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster]:
-    with RunningCluster(tmp_path_factory.mktemp("development") / "data", "--dev") as running:
+    """One test splits its only shard."""
+    folder = tmp_path_factory.mktemp("development") / "data"
+    with RunningCluster(folder, "--dev", "--shards", "1") as running:
         yield running
 
 
 def send(cluster: RunningCluster, **fields: Any) -> Any:
     """The receipt of a transaction. It is there as soon as the transaction is sent."""
-    sent = cluster.rpc("eth_sendTransaction", {"gas": "0x493e0", **fields})
-    receipt = cluster.rpc("eth_getTransactionReceipt", sent)
+    receipt = cluster.rpc("eth_getTransactionReceipt", cluster.rpc("eth_sendTransaction", fields))
     assert receipt["status"] == "0x1"
     return receipt
 
 
+def fill(cluster: RunningCluster, wei: int) -> list[Any]:
+    """Make payments, and a gap. Balances are set before it and after it. Returns the receipts."""
+    receipts = [send(cluster, to=each, value="0x7") for each in STRANGERS]
+    cluster.rpc("hardhat_setBalance", STRANGERS[0], hex(wei))
+    cluster.rpc("hardhat_mine", hex(GAP))
+    cluster.rpc("hardhat_setBalance", STRANGERS[1], hex(wei + 1))
+    return receipts
+
+
 def state(cluster: RunningCluster) -> Any:
-    """The latest block, and the money of some accounts."""
-    balances = [cluster.rpc("eth_getBalance", each, "latest") for each in STRANGERS]
-    return cluster.rpc("eth_getBlockByNumber", "latest", False), balances
+    """The latest block, one in the gap before it, and the balances."""
+    head = int(cluster.rpc("eth_blockNumber"), 16)
+    blocks = [cluster.rpc("eth_getBlockByNumber", hex(n), False) for n in (head, head - GAP // 2)]
+    return blocks, [int(cluster.rpc("eth_getBalance", each, "latest"), 16) for each in STRANGERS]
 
 
-def test_a_snapshot_outlives_every_process_and_brings_everything_back(
-    cluster: RunningCluster,
-) -> None:
-    contract = send(cluster, data="0x" + counter_code().hex())["contractAddress"]
-    before, snapshot = state(cluster), cluster.rpc("evm_snapshot")
-    late = [send(cluster, to=each, value="0x7")["transactionHash"] for each in STRANGERS]
-    send(cluster, to=contract, data="0x" + word(42).hex())
-    cluster.rpc("hardhat_setBalance", STRANGERS[0], "0x1")
-    cluster.rpc("hardhat_mine", "0x64", "0x3c")
-    cluster.kill_everything()
-    cluster.start()
-    assert state(cluster) != before
+def receipts_again(cluster: RunningCluster, receipts: list[Any]) -> list[Any]:
+    return [cluster.rpc("eth_getTransactionReceipt", each["transactionHash"]) for each in receipts]
+
+
+def test_receipts_changed_accounts_gaps_and_snapshots_survive_a_kill(cluster) -> None:
+    fill(cluster, 10)
+    first, snapshot = state(cluster), cluster.rpc("evm_snapshot")
+    receipts, second = fill(cluster, 20), state(cluster)
+    cluster.kill("master-0")
+    cluster.wait_until_ready()
+    assert (first[1], second[1]) == ([10, 11], [20, 21])
+    assert (state(cluster), receipts_again(cluster, receipts)) == (second, receipts)
     assert cluster.rpc("evm_revert", snapshot) is True
-    assert state(cluster) == before
-    assert cluster.rpc("evm_revert", snapshot) is False
-    assert int(cluster.rpc("eth_call", {"to": contract}, "latest"), 16) == 0
-    assert cluster.rpc("eth_getTransactionReceipt", late[0]) is None
-    send(cluster, to=contract, data="0x" + word(44).hex())
-    assert int(cluster.rpc("eth_call", {"to": contract}, "latest"), 16) == 44
+    assert (state(cluster), receipts_again(cluster, receipts)) == (first, [None, None])
 
 
-def test_blocks_that_replace_reverted_ones_are_news(cluster: RunningCluster) -> None:
-    filter_id, made = cluster.rpc("eth_newBlockFilter"), []
-    with listening(cluster.url) as listener:
-        (heads,) = listener.subscribe(("eth_subscribe", ["newHeads"]))
-        for value in ("0x1", "0x2"):
-            snapshot = cluster.rpc("evm_snapshot")
-            made.append(send(cluster, to=STRANGERS[0], value=value)["blockHash"])
-            assert cluster.rpc("eth_getFilterChanges", filter_id) == made[-1:]
-            wait_for(lambda: [each["hash"] for each in heads] == made, "a block wasn't told")
-            cluster.rpc("evm_revert", snapshot)
+def test_shards_split_and_move_while_slaves_come_and_go(cluster) -> None:
+    operator, receipts = Operator(cluster), fill(cluster, 30)
+    operator.reshard(2)
+    with running_slave(cluster, "slave-1") as slave:
+        logs = cluster.data_dir.parent / "slave-1.log", cluster.data_dir / "logs" / "slave-1.log"
+        wait_for(lambda: "has joined" in logs[0].read_text(), "the slave didn't join")
+        wait_for(lambda: "has no work" in logs[1].read_text(), "the slave didn't start")
+        assert operator.move(1, "slave-1")["stage"] == "done"
+        assert operator.holders() == ["slave-0", "slave-1"]
+        assert (cluster.data_dir / "slave-1" / "shard-0001" / "CURRENT").exists()
+        assert state(cluster)[1] == [30, 31]
+        send(cluster, to=STRANGERS[1])
+        found = Scrape(requests.get(f"{cluster.url}/metrics", timeout=PATIENCE_S).text)
+        assert found.by("shard", "shard_up") == {"0": 1, "1": 1}
+        assert found.by("process", "transactions_total")["slave-1"] == 1
+        operator.request("admin_removeSlave", "slave-1")
+        assert slave.wait(PATIENCE_S) == 0
+    assert operator.holders() == ["slave-0", "slave-0"]
+    assert (state(cluster)[1], receipts_again(cluster, receipts)) == ([30, 31], receipts)
 
 
-def test_a_call_sees_nothing_of_a_reverted_block_on_any_shard(cluster: RunningCluster) -> None:
-    for value in (5, 6):
-        snapshot = cluster.rpc("evm_snapshot")
-        for who in STRANGERS:
-            cluster.rpc("hardhat_setBalance", who, hex(value))
-        for who in STRANGERS:
-            code = f"0x73{who[2:]}3160005260206000f3"  # returns the balance
-            assert int(cluster.rpc("eth_call", {"data": code}, "latest"), 16) == value
-        cluster.rpc("evm_revert", snapshot)
+@pytest.mark.parametrize(
+    "order",
+    [
+        ("admin_reshard", 8),
+        ("admin_moveShard", 9, "slave-0"),
+        ("admin_moveShard", 0, "nobody"),
+        ("admin_addSlave", "slave-0", "127.0.0.1", 1),
+        ("admin_removeSlave", "slave-0"),
+        ("admin_removeSlave", "nobody"),
+        ("admin_changeRules", {"fork": "cancun"}),
+    ],
+    ids=str,
+)
+def test_an_impossible_order_is_refused_and_stops_nothing(cluster, order) -> None:
+    pid = cluster.pid("master-0")
+    with pytest.raises(Refused):
+        Operator(cluster).request(*order)
+    send(cluster, to=STRANGERS[0])
+    assert cluster.pid("master-0") == pid
 
 
-def test_accounts_change_in_every_shard(cluster: RunningCluster) -> None:
-    code = "0x60005460005260206000f3"  # returns slot 0
-    for who in STRANGERS:
-        cluster.rpc("hardhat_setBalance", who, hex(10**18))
-        cluster.rpc("anvil_setNonce", who, "0x9")
-        cluster.rpc("hardhat_setStorageAt", who, "0x0", "0x" + word(77).hex())
-        cluster.rpc("hardhat_setCode", who, code)
-        assert int(cluster.rpc("eth_getBalance", who, "latest"), 16) == 10**18
-        assert cluster.rpc("eth_getTransactionCount", who, "latest") == "0x9"
-        assert cluster.rpc("eth_getCode", who, "latest") == code
-        assert int(cluster.rpc("eth_call", {"to": who}, "latest"), 16) == 77
+def test_a_change_of_rules_mines_nothing_and_takes_no_time(cluster) -> None:
+    fill(cluster, 40)
+    snapshot, operator = cluster.rpc("evm_snapshot"), Operator(cluster)
+    cluster.rpc("evm_setAutomine", False)
+    waiting = cluster.rpc("eth_sendTransaction", {"to": STRANGERS[0]})
+    cluster.rpc("evm_setAutomine", True)
+    cluster.rpc("evm_setNextBlockTimestamp", hex(2**40))
+    operator.request("admin_changeRules", {"gasLimit": 20_000_000})
+    cluster.rpc("evm_mine")
+    (block, _), balances = state(cluster)
+    cluster.rpc("evm_revert", snapshot)
+    shown = block["transactions"], block["timestamp"], block["gasLimit"], balances
+    assert shown == ([waiting], hex(2**40), hex(20_000_000 * operator.shard_count()), [40, 41])
 
 
-def test_the_code_of_a_contract_away_from_its_home_can_be_replaced(
-    cluster: RunningCluster,
+def test_a_copy_has_changed_accounts_gaps_and_snapshots(cluster, tmp_path: Path) -> None:
+    fill(cluster, 50)
+    first, snapshot = state(cluster), cluster.rpc("evm_snapshot")
+    receipts, second = fill(cluster, 60), state(cluster)
+    copy = RunningCluster(tmp_path / "data", "--dev")
+    run(backup, tmp_path / "backup", "--data-dir", cluster.data_dir)
+    run(restore, tmp_path / "backup", "--data-dir", copy.data_dir, "--rpc-port", copy.port)
+    run(repair, "--data-dir", copy.data_dir, "--shard", 0)
+    run(audit, "--data-dir", copy.data_dir, "--all")
+    with copy:
+        assert (state(copy), receipts_again(copy, receipts)) == (second, receipts)
+        assert copy.rpc("evm_revert", snapshot) is True
+        assert state(copy) == first
+    run(export_genesis, "--data-dir", cluster.data_dir, "--output", tmp_path / "genesis.json")
+    with start_chain(genesis=tmp_path / "genesis.json") as chain:
+        balances = [chain.request("eth_getBalance", each, "latest") for each in STRANGERS]
+    assert balances == [hex(60), hex(61)]
+
+
+def test_a_backup_ends_where_the_chain_goes_back_to_meanwhile(
+    cluster, tmp_path, monkeypatch
 ) -> None:
-    accounts = cluster.rpc("eth_accounts")
-    for creator in accounts[:4]:
-        fields = {"from": creator, "data": "0x" + counter_code().hex()}
-        contract = send(cluster, **fields)["contractAddress"]
-        cluster.rpc("anvil_setCode", contract, "0x602a60005260206000f3")  # returns 42
-        assert int(cluster.rpc("eth_call", {"to": contract}, "latest"), 16) == 42
+    kept, snapshots = send(cluster, to=STRANGERS[0]), [cluster.rpc("evm_snapshot")]
+    send(cluster, to=STRANGERS[0], value="0x1")
+    copy = opening.copy_to_inspect
+
+    def copy_and_go_back(*paths: Path, is_locked: bool) -> None:
+        copy(*paths, is_locked=is_locked)
+        if snapshots:
+            assert cluster.rpc("evm_revert", snapshots.pop())
+            send(cluster, to=STRANGERS[0], value="0x2")
+
+    monkeypatch.setattr(opening, "copy_to_inspect", copy_and_go_back)
+    run(backup, tmp_path / "backup", "--data-dir", cluster.data_dir)
+    assert read(tmp_path / "backup")[0].block_hash == kept["blockHash"]
 
 
-def test_an_impersonated_account_sends_without_a_key(cluster: RunningCluster) -> None:
-    who, to = "0x" + "ab" * 20, cluster.rpc("eth_accounts")[1]
-    cluster.rpc("hardhat_setBalance", who, hex(10**18))
-    cluster.rpc("hardhat_impersonateAccount", who)
-    receipt = send(cluster, **{"from": who, "to": to, "value": "0x1"})
-    assert receipt["from"] == who
+def test_a_further_gateway_sees_and_changes_the_same_chain(cluster) -> None:
+    with running_gateway(cluster) as url:
+        further = JsonRpc(url)
+        for wei in (70, 80):  # the second answer must not come from a cache
+            cluster.rpc("hardhat_setBalance", STRANGERS[1], hex(wei))
+            assert further.request("eth_getBalance", STRANGERS[1], "latest") == hex(wei)
+        snapshot = further.request("evm_snapshot")
+        sent = further.request("eth_sendTransaction", {"to": STRANGERS[1], "value": "0x1"})
+        receipt = further.request("eth_getTransactionReceipt", sent)
+        assert (receipt["status"], receipts_again(cluster, [receipt])) == ("0x1", [receipt])
+        assert further.request("evm_revert", snapshot) is True
+        assert further.request("eth_blockNumber") == cluster.rpc("eth_blockNumber")
+        assert further.request("eth_getBalance", STRANGERS[1], "latest") == hex(80)
 
 
-def test_time_and_blocks_are_the_owners(cluster: RunningCluster) -> None:
-    def latest() -> tuple[int, int]:
-        block = cluster.rpc("eth_getBlockByNumber", "latest", False)
-        return int(block["number"], 16), int(block["timestamp"], 16)
-
-    number, time_s = latest()
-    cluster.rpc("evm_setNextBlockTimestamp", time_s + 500)
-    cluster.rpc("evm_mine")
-    assert latest() == (number + 1, time_s + 500)
-    cluster.rpc("hardhat_mine", "0xa", "0x3c")
-    assert latest()[0] == number + 11
-    assert latest()[1] >= time_s + 500 + 9 * 60
-    cluster.rpc("evm_setAutomine", False)
-    fields = {"to": STRANGERS[1], "value": "0x1"}
-    waiting = cluster.rpc("eth_sendTransaction", fields)
-    assert latest()[0] == number + 11
-    cluster.rpc("evm_mine")
-    assert cluster.rpc("eth_getTransactionReceipt", waiting)["blockNumber"] == hex(number + 12)
-    cluster.rpc("evm_setAutomine", True)
-
-
-def test_the_greatest_balance_and_the_latest_time_stop_nothing(cluster: RunningCluster) -> None:
-    snapshot, rich = cluster.rpc("evm_snapshot"), cluster.rpc("eth_accounts")[1]
-    with pytest.raises(RuntimeError, match="balance is too high") as refusal:
-        cluster.rpc("hardhat_setBalance", rich, hex(2**256 - 1))
-    (most,) = re.findall("at most (0x[0-9a-f]+)", str(refusal.value))
-    cluster.rpc("hardhat_setBalance", rich, most)
-    cluster.rpc("evm_mine", CHOSEN_TIME_S_MAX - 1)
-    send(cluster, to=rich, value="0x1")
-    assert int(cluster.rpc("eth_getBalance", rich, "latest"), 16) == int(most, 16) + 1
-    send(
-        cluster,
-        **{"from": rich, "to": STRANGERS[0], "value": hex(2**255), "gasPrice": hex(2**230)},
-    )
-    assert cluster.rpc("evm_revert", snapshot) is True
-
-
-def test_a_nonce_does_not_go_down_so_no_transaction_runs_twice(cluster: RunningCluster) -> None:
-    sender = send(cluster, to=STRANGERS[0])["from"]
-    with pytest.raises(RuntimeError, match="must not be smaller"):
-        cluster.rpc("hardhat_setNonce", sender, "0x0")
-
-
-def test_contracts_and_the_zero_address_can_be_impersonated(cluster: RunningCluster) -> None:
-    accounts, creation = cluster.rpc("eth_accounts"), "0x" + counter_code().hex()
-    made = [send(cluster, **{"from": each, "data": creation}) for each in accounts[:2]]
-    for who in ("0x" + "00" * 20, *(each["contractAddress"] for each in made)):
-        cluster.rpc("hardhat_setBalance", who, hex(10**18))
-        cluster.rpc("hardhat_impersonateAccount", who)
-        wanted = [{"to": to, "value": "0x1"} for to in (*STRANGERS, *accounts[:2])]
-        receipts = [
-            send(cluster, **{"from": who}, **each) for each in (*wanted, {"data": creation})
-        ]
-        fees = sum(int(one["gasUsed"], 16) * int(one["effectiveGasPrice"], 16) for one in receipts)
-        assert {each["from"] for each in receipts} == {who}
-        assert int(cluster.rpc("eth_getBalance", who, "latest"), 16) == 10**18 - fees - len(wanted)
-
-
-def test_a_development_account_with_code_still_sends(cluster: RunningCluster) -> None:
-    who = cluster.rpc("eth_accounts")[-1]
-    cluster.rpc("hardhat_setCode", who, "0x00")
-    assert send(cluster, **{"from": who, "to": STRANGERS[0]})["from"] == who
-
-
-def test_transactions_that_are_sent_at_once_get_their_own_nonces(cluster: RunningCluster) -> None:
-    with ThreadPoolExecutor(8) as threads:
-        receipts = threads.map(lambda _: send(cluster, to=STRANGERS[0]), range(8))
-    assert len({each["transactionHash"] for each in receipts}) == 8
-
-
-def test_estimates_and_pending_calls_have_the_next_time(cluster: RunningCluster) -> None:
-    lock = {"to": "0x" + "cd" * 20}
-    end = int(state(cluster)[0]["timestamp"], 16) + 10_000
-    cluster.rpc("hardhat_setCode", lock["to"], f"0x63{end:08x}4210600b57005b5f5ffd")
-    for order in (("evm_setNextBlockTimestamp", end), ("evm_increaseTime", 10_000)):
-        snapshot = cluster.rpc("evm_snapshot")
-        cluster.rpc(*order)
-        cluster.rpc("evm_revert", cluster.rpc("evm_snapshot"))  # which keeps the chosen time
-        with pytest.raises(RuntimeError, match="reverted"):
-            cluster.rpc("eth_call", lock, "latest")
-        assert cluster.rpc("eth_call", lock, "pending") == "0x"
-        assert int(cluster.rpc("eth_estimateGas", lock), 16) > 21_000
-        send(cluster, **lock, gas=None)
-        cluster.rpc("evm_revert", snapshot)
-
-
-def test_one_block_has_all_that_waits(cluster: RunningCluster) -> None:
-    slow = "0x6103e85b600190038060035700"  # counts down from 1,000
-    for who in STRANGERS:
-        cluster.rpc("hardhat_setCode", who, slow)
-    accounts = cluster.rpc("eth_accounts")[:4]
-    cluster.rpc("evm_setAutomine", False)
-    sent = {
-        cluster.rpc("eth_sendTransaction", {"from": who, "to": to, "gas": hex(gas)})
-        for who, gas in zip(accounts, (10**5, 10**6) * 2, strict=True)
-        for to in (accounts[1], *STRANGERS)
-    }
-    cluster.rpc("evm_mine")
-    mined = state(cluster)[0]["transactions"]
-    cluster.rpc("evm_setAutomine", True)
-    assert set(mined) == sent
-
-
-def test_a_dropped_transaction_stays_away_and_keeps_its_reason(cluster: RunningCluster) -> None:
-    cluster.rpc("evm_setAutomine", False)
-    sent = cluster.rpc("eth_sendTransaction", {"to": STRANGERS[0], "gas": "0x493e0"})
-    assert cluster.rpc("hardhat_dropTransaction", sent) is True
-    cluster.rpc("hardhat_mine", "0xa")
-    cluster.rpc("evm_mine")
-    cluster.rpc("evm_setAutomine", True)
-    assert "dropped" in cluster.rpc("qp_getTransactionStatus", sent)["reason"]
+def test_a_chain_in_memory_prints_on_the_console_and_leaves_nothing_behind(tmp_path: Path) -> None:
+    command = [sys.executable, ROOT / "scripts" / "run_cluster.py", "--in-memory", "--port", "0"]
+    folder, log = tmp_path / "folder", tmp_path / "launcher.log"
+    folder.mkdir()
+    with log.open("wb") as console:
+        launcher = subprocess.Popen(
+            command,
+            cwd=folder,
+            env={**os.environ, "TMPDIR": str(folder)},
+            stdout=console,
+            stderr=console,
+        )
+    try:
+        wait_for(lambda: "data       in memory" in log.read_text(), "there is no banner")
+        (url,) = re.findall(r"JSON-RPC +(\S+)", log.read_text())
+        JsonRpc(url).request("eth_sendTransaction", {"data": "0x" + PRINTS_42.hex()})
+        wait_for(lambda: "console.log: 42\n" in log.read_text(), "nothing was printed")
+        assert list(folder.rglob("CURRENT")) == [], "there is no database"
+    finally:
+        launcher.terminate()
+        status = launcher.wait(PATIENCE_S)
+    assert (status, log.read_text().count("console.log"), list(folder.iterdir())) == (0, 1, [])
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:

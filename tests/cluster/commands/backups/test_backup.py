@@ -61,8 +61,8 @@ def run(command: click.Command, *arguments: object, status: int = 0) -> str:
     return result.output
 
 
-def restored(path: Path, data_dir: Path, *options: str, dev: bool = False) -> RunningCluster:
-    cluster = RunningCluster(data_dir, *(["--dev"] if dev else []))
+def restored(path: Path, data_dir: Path, *options: str) -> RunningCluster:
+    cluster = RunningCluster(data_dir)
     run(restore, path, "--data-dir", data_dir, "--rpc-port", cluster.port, *options)
     run(audit, "--data-dir", data_dir)
     return cluster
@@ -141,32 +141,6 @@ def test_replicas_go_on_from_a_backup_and_give_one_while_a_third_is_dead(
                 os.kill(cluster.pid(name), signal.SIGKILL)
             run(backup, tmp_path / "again", "--data-dir", cluster.data_dir, "--retries", 100)
     assert read(tmp_path / "again")[0].block > taken.block
-
-
-def test_a_development_chain_keeps_its_snapshots_although_it_goes_back_meanwhile(
-    tmp_path: Path,
-) -> None:
-    somebody = "0x" + "77" * 20
-    with RunningCluster(tmp_path / "old", "--dev", "--slaves", "1") as old:
-        for number in range(1, 30):  # shard 0 has more rows than fit into one message
-            old.rpc("anvil_setCode", f"0x{number << 32:040x}", "0x" + f"{number:02x}" * 24_000)
-        snapshots = []
-        for balance in ("0x1", "0x2", "0x3"):
-            snapshots.append(old.rpc("evm_snapshot"))
-            old.rpc("anvil_setBalance", somebody, balance)
-            old.rpc("anvil_mine", "0x3")
-
-        def go_back(stage: str, steps: Sequence[int]) -> Iterator[int]:
-            yield from steps
-            if len(snapshots) == 3:
-                assert old.rpc("evm_revert", snapshots.pop())
-
-        path, _ = back_up(old.data_dir, tmp_path, 30, go_back)
-    with restored(path, tmp_path / "new", "--slaves", "1", dev=True) as new:
-        leader(new)
-        assert new.rpc("eth_getBalance", somebody, "latest") == "0x2"
-        assert new.rpc("evm_revert", snapshots.pop())
-        assert new.rpc("eth_getBalance", somebody, "latest") == "0x1"
 
 
 def test_the_backup_of_a_killed_cluster_has_every_receipt_and_repairs_a_lost_shard(
