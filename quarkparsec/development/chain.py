@@ -79,6 +79,7 @@ class DevChain:
         self._audience: Final = audience
         self._record = read_record(self.databases.root)
         self._pending: Sealed | None = None
+        self._must_succeed: Hash32 | None = None
         self._begin(())
 
     def _begin(self, waiting: Iterable[Submission]) -> None:
@@ -104,8 +105,9 @@ class DevChain:
     # --- transactions
 
     def admit(self, clock_ms: int, submission: Submission) -> Hash32:
-        """Take a transaction. With automine, it gets a block unless it waits for an earlier nonce. Raises
+        """Take a transaction. With automine, blocks are made until nothing waits that could run. Raises
         Rejected."""
+        required, self._must_succeed = self._must_succeed, None
         candidate = self._candidate(submission)
         transaction = candidate.transaction
         if not self.settings.at_once:
@@ -114,7 +116,11 @@ class DevChain:
         plan = self._plan(clock_ms)
         self._check_price(transaction, plan)
         self._add(candidate)
-        while self._mine(clock_ms, plan, if_empty=False) and self.pools.has(transaction.hash):
+        required = required if required == transaction.hash else None
+        while (
+            self._mine(clock_ms, plan, if_empty=self._is_too_dear(plan), must_succeed=required)
+            and self.pools
+        ):
             plan = self._plan(clock_ms)
         if refusal := self.pools.of_shard[self.pools.shard_of(candidate)].refusals.find(
             transaction.hash
@@ -152,6 +158,12 @@ class DevChain:
             candidate, self._account(shard_id, transaction.sender), Epoch(self.head.number + 1)
         )
 
+    def _is_too_dear(self, plan: EpochPlan) -> bool:
+        """Whether a transaction only waits for the base fee to fall."""
+        return self.pools.wait_for_less_than(
+            plan.base_fee, from_amount(self.settings.gas_price_min)
+        )
+
     def _check_price(self, transaction: Transaction, plan: EpochPlan) -> None:
         """With automine, no block would come that lowers the base fee."""
         check_admissible(transaction, self.pools.of_shard[0].rules)
@@ -177,6 +189,8 @@ class DevChain:
                 self._load(clock_ms, order)
             case wire.Mine():
                 self._mine_many(clock_ms, order.count, order.interval_s)
+            case wire.RequireSuccess():
+                self._must_succeed = Hash32(order.hash)
             case wire.Drain():
                 self._drain(clock_ms)
             case wire.TakeSnapshot():
@@ -287,11 +301,9 @@ class DevChain:
 
     def _load(self, clock_ms: int, order: wire.LoadState) -> None:
         """The chain goes on to the dump's block and time, unless it is further."""
-        count, locate = order.number - self.head.number, self.databases.directory.locate
+        count = order.number - self.head.number
         self._check_count(count)
-        self._amend(
-            [replace(each, shard_key=locate(each.recipient).shard_key) for each in order.changes]
-        )
+        self._amend([self._placed(each) for each in order.changes])
         if count > 0:
             waiting, self.pools = (
                 self._waiting(),
@@ -303,6 +315,16 @@ class DevChain:
             )
             self._mine_many(clock_ms, count, 0)
             self._begin(waiting)
+
+    def _placed(self, change: AccountChange) -> AccountChange:
+        """An account of a dump, where it lives here. The history contract's words are this chain's own hashes."""
+        recipient = change.recipient
+        key = self.databases.directory.locate(recipient).shard_key
+        if recipient == HISTORY_ADDRESS and self._rules.fork != "cancun":
+            return AccountChange(recipient, key, change.balance)
+        held = self._account(self._shard_of(key), recipient)
+        has_code = change.code or (held is not None and held.has_code)
+        return replace(change, shard_key=key, code=change.code if has_code else None)
 
     def _amend(self, changes: Sequence[AccountChange]) -> None:
         self._check_changes(changes)
@@ -325,11 +347,11 @@ class DevChain:
         )
         self._take_amendments(found)
         for each in found:
-            account, pool = (
+            self.pools.update(
+                self._shard_of(each.shard_key),
+                each.copy.recipient,
                 Account.decode(each.copy.account),
-                self.pools.of_shard[self._shard_of(each.shard_key)],
             )
-            pool.update(each.copy.recipient, account.nonce, account.balance, lambda _: False)
 
     def _take_amendments(self, amendments: Iterable[Amendment]) -> None:
         for each in amendments:
@@ -414,19 +436,28 @@ class DevChain:
         )
 
     def _mine(
-        self, clock_ms: int, plan: EpochPlan, *, if_empty: bool = True, is_chosen: bool = False
+        self,
+        clock_ms: int,
+        plan: EpochPlan,
+        *,
+        if_empty: bool = True,
+        is_chosen: bool = False,
+        must_succeed: Hash32 | None = None,
     ) -> bool:
         """Make a block with what waits. Returns whether it was made. `is_chosen`: whether its time is."""
         sequencer, invalid = self._filled(self.head, plan)
         self.pools.refuse(invalid)
         if not (sequencer.count or if_empty):
             return False
-        record = self._record
+        record, sealed = self._record, sequencer.seal()
+        if must_succeed is not None and must_succeed in sealed.failures:
+            self.pools.drop(must_succeed, wire.WOULD_FAIL)
+            return False
         if is_chosen or self.settings.next_time is not None:
             record = record.at(1_000 * plan.timestamp, clock_ms)
         if self.settings.next_block != NextBlock():
             record = replace(record, settings=replace(record.settings, next_block=NextBlock()))
-        self._commit(sequencer.seal(), record)
+        self._commit(sealed, record)
         return True
 
     def _drain(self, clock_ms: int) -> None:
@@ -441,11 +472,17 @@ class DevChain:
         while (head := self.head).number < last:
             changes = [change.block - 1 for change in head.upcoming]
             end = min((last, *changes))
-            if head.participants or end - head.number <= CHAINED_BLOCKS_MAX:
-                plan = self._plan(clock_ms)._replace(timestamp=head.header.timestamp + interval_s)
+            plan = self._plan(clock_ms)._replace(timestamp=head.header.timestamp + interval_s)
+            if head.participants or end - head.number <= CHAINED_BLOCKS_MAX or self._may_run(plan):
                 self._mine(clock_ms, plan, is_chosen=True)
             else:
                 self._leap(clock_ms, Gap(Epoch(head.number + 1), Epoch(end - 1), interval_s))
+
+    def _may_run(self, plan: EpochPlan) -> bool:
+        """Whether a waiting transaction gets into this block or, with a lower base fee, into a later one."""
+        return self._is_too_dear(plan) or bool(
+            self.pools and self._filled(self.head, plan)[0].count
+        )
 
     def _leap(self, clock_ms: int, gap: Gap) -> None:
         """Add a gap, and the empty block after it."""

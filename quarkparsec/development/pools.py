@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import heapify, heappop, heapreplace
 from typing import Final
 
-from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.chain.fees import BASE_FEE_MIN, effective_gas_price
 from quarkparsec.runners.outcome import Failed
 from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run
 from quarkparsec.shard.candidate import Candidate, Invalid
@@ -42,8 +42,14 @@ class Pools:
         pool.add(candidate, sender, self._arrivals, epoch)
         pool.refusals.forget(candidate.transaction.hash)
 
-    def has(self, transaction_hash: Hash32) -> bool:
-        return any(pool.find(transaction_hash) for pool in self.of_shard)
+    def wait_for_less_than(self, base_fee: Wei, price_min: int) -> bool:
+        """Whether empty blocks would lower the base fee to what an executable transaction offers."""
+        least = max(BASE_FEE_MIN, price_min)
+        return any(
+            least <= item.transaction.max_fee_per_gas < base_fee and not pool.is_queued(item)
+            for pool in self.of_shard
+            for item in pool
+        )
 
     def drop(self, transaction_hash: Hash32, reason: str) -> None:
         """Remove a transaction, if it waits."""
@@ -96,6 +102,13 @@ class Pools:
         for shard_id, built in blocks.items():
             if pool := self.of_shard[shard_id]:
                 pool.follow(built.state.accounts, (), may_have_run=may_have_run(built.block))
+                _drop_unpayable(pool, built.state.accounts)
+
+    def update(self, shard_id: ShardId, recipient: Recipient, account: Account) -> None:
+        """Forget what the owner's change of an account has made stale."""
+        if pool := self.of_shard[shard_id]:
+            pool.update(recipient, account.nonce, account.balance, lambda _: False)
+            _drop_unpayable(pool, {recipient: account})
 
     def refuse(self, invalid: Iterable[Invalid]) -> None:
         for transaction_hash, reason in invalid:
@@ -104,6 +117,17 @@ class Pools:
     def change_rules(self, rules: AdmissionRules) -> None:
         for pool in self.of_shard:
             pool.change_rules(rules)
+
+
+def _drop_unpayable(pool: Pool, accounts: Mapping[Recipient, Account | None]) -> None:
+    """Other chains keep one that waits for an earlier nonce, in case money comes. Hardhat's node doesn't."""
+    for item in list(pool):
+        account = accounts.get(item.transaction.sender)
+        if account is not None and item.cost > account.balance:
+            pool.refusals.note(
+                item, "insufficient funds for gas * price + value: the balance has fallen"
+            )
+            pool.drop(item.transaction.hash)
 
 
 def _arrival(item: Pooled) -> int:

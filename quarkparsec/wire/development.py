@@ -5,7 +5,7 @@ An order is answered when it is done. One that is answered with Rejected has cha
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta
@@ -16,6 +16,9 @@ from quarkparsec.wire.queries import AtShard, BusMessage
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 MomentField = Annotated[int, Meta(ge=0)]
 """Seconds since 1970."""
+
+WOULD_FAIL: Final = "the transaction would fail"
+"""The refusal after `RequireSuccess`."""
 
 
 class AccountChange(msgspec.Struct, frozen=True, array_like=True):
@@ -67,6 +70,12 @@ class ReadPending(BusMessage, frozen=True):
 
 class ReadFailure(BusMessage, frozen=True):
     """Read why a transaction of a recent block has failed: CallResponse, or Nothing if it hasn't."""
+
+    hash: HashField
+
+
+class RequireSuccess(BusMessage, frozen=True):
+    """If this transaction comes next, and would fail in the block that automine makes, refuse it: CarriedOut."""
 
     hash: HashField
 
@@ -185,6 +194,7 @@ class Drop(AtShard, frozen=True):
 Order = (
     ChangeAccount
     | LoadState
+    | RequireSuccess
     | Drain
     | Mine
     | TakeSnapshot

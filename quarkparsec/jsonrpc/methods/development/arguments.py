@@ -24,6 +24,7 @@ from quarkparsec.limits import CHOSEN_TIME_S_MAX, NONCE_MAX
 from quarkparsec.types import Hash32
 
 _PADDING: Final = re.compile("^0x0+(?=[0-9a-fA-F])")
+_DECIMAL: Final = re.compile("[0-9]{1,20}")
 _TYPE: Final = Members("type")
 
 
@@ -47,10 +48,21 @@ class Mining(NamedTuple):
 
 def parse_number(value: object) -> int:
     """Read a number of blocks, or a time in seconds or milliseconds."""
-    number = parse_count(_unpadded(value))
+    is_decimal = type(value) is str and _DECIMAL.fullmatch(value)
+    number = parse_count(int(str(value)) if is_decimal else _unpadded(value))
     if number >= CHOSEN_TIME_S_MAX:
         raise InvalidInput("the number is too large")
     return number
+
+
+def parse_interval(value: object) -> int:
+    """Read milliseconds, or the least and the most of them. The chain has no randomness, so it takes their mean."""
+    if type(value) is not list:
+        return parse_number(value)
+    bounds = [parse_number(each) for each in value]
+    if len(bounds) != 2 or bounds[0] > bounds[1]:
+        raise InvalidInput("expected the shortest and the longest interval")
+    return (sum(bounds) + 1) // 2
 
 
 def parse_sending(value: object) -> Sending:

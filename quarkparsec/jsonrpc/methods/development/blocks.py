@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from quarkparsec.codec.quantities import quantity
+from quarkparsec.chain.block import BodyEntry
+from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import (
     HASH,
     Mining,
+    parse_interval,
     parse_mining,
     parse_number,
     parse_reset,
@@ -45,6 +48,11 @@ async def mine_many(dev_api: DevApi, count: int, interval_s: int) -> bool:
     if count:
         await dev_api.order(Mine(count, interval_s))
     return True
+
+
+async def mine_many_rising(dev_api: DevApi, count: int, interval_s: int) -> bool:
+    """Make many blocks, with an interval of at least a second between their times."""
+    return await mine_many(dev_api, count, max(1, interval_s))
 
 
 async def set_automine(dev_api: DevApi, at_once: bool) -> bool:
@@ -109,6 +117,16 @@ async def drop_transaction(dev_api: DevApi, transaction_hash: Hash32) -> bool:
     return await dev_api.drop(transaction_hash)
 
 
+async def drop_unless_mined(dev_api: DevApi, transaction_hash: Hash32) -> bool:
+    """Remove a transaction from its pool. False if it is unknown, and an error if it is in a block."""
+    found = await dev_api.find_transaction(transaction_hash)
+    if found is not None and not isinstance(found, BodyEntry):
+        raise Rejected(
+            f"transaction {data(transaction_hash)} can't be dropped, because it's already mined"
+        )
+    return await dev_api.drop(transaction_hash)
+
+
 async def drop_all(dev_api: DevApi) -> bool:
     """Empty the pools."""
     for each in await read_waiting(dev_api, None):
@@ -129,7 +147,7 @@ _SECONDS: Final = Argument("seconds", parse_number)
 
 METHODS: Final = (
     Method("evm_mine", mine, (Argument("time", parse_mining, Mining()),), Cost.BLOCK),
-    Method("hardhat_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
+    Method("hardhat_mine", mine_many_rising, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("anvil_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("evm_setAutomine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
     Method(
@@ -140,7 +158,7 @@ METHODS: Final = (
     Method(
         "evm_setIntervalMining",
         set_interval_ms,
-        (Argument("milliseconds", parse_number),),
+        (Argument("milliseconds", parse_interval),),
         Cost.LOOKUP,
     ),
     Method("anvil_setIntervalMining", set_interval_s, (_SECONDS,), Cost.LOOKUP),
@@ -164,7 +182,7 @@ METHODS: Final = (
     Method("anvil_revert", revert, (Argument("snapshot", parse_snapshot),), Cost.BLOCK),
     Method("hardhat_reset", reset, (Argument("forking", parse_reset, None),), Cost.BLOCK),
     Method("anvil_reset", reset, (Argument("forking", parse_reset, None),), Cost.BLOCK),
-    Method("hardhat_dropTransaction", drop_transaction, (HASH,), Cost.LOOKUP),
+    Method("hardhat_dropTransaction", drop_unless_mined, (HASH,), Cost.LOOKUP),
     Method("anvil_dropTransaction", drop_transaction, (HASH,), Cost.LOOKUP),
     Method("anvil_dropAllTransactions", drop_all, (), Cost.SEARCH),
     Method("eth_pendingTransactions", pending_transactions, (), Cost.SEARCH),

@@ -17,9 +17,9 @@ from quarkparsec.chain.genesis.values import (
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.rlp import scalar_bytes
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.scalars import parse_bytes
+from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_bytes
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.limits import CHOSEN_TIME_S_MAX, STATE_DUMP_BYTES_MAX
@@ -29,8 +29,10 @@ from quarkparsec.wire.development import AccountChange, LoadState
 _GZIP: Final = b"\x1f\x8b"
 
 
-async def dump_state(dev_api: DevApi) -> str:
+async def dump_state(dev_api: DevApi, with_history: bool) -> str:
     """All accounts, and the number and time of the latest block."""
+    if with_history:
+        raise Rejected("a dump can't have the states of earlier blocks")
     return data(await dev_api.dump_state())
 
 
@@ -84,7 +86,7 @@ def _change(accounts: Fields, name: str) -> AccountChange:
         home_key(recipient),
         scalar_bytes(account.get("balance", read_number, 0)),
         account.get("nonce", number_of(63), 0),
-        account.get("code", read_data, b"") or None,
+        account.get("code", read_data, b""),
         tuple(
             [
                 (Slot(slot.to_bytes(32, "big")), scalar_bytes(word))
@@ -95,6 +97,6 @@ def _change(accounts: Fields, name: str) -> AccountChange:
 
 
 METHODS: Final = (
-    Method("anvil_dumpState", dump_state, (), Cost.SEARCH),
+    Method("anvil_dumpState", dump_state, (Argument("history", parse_bool, False),), Cost.SEARCH),
     Method("anvil_loadState", load_state, (Argument("state", parse_dump),), Cost.SEARCH),
 )

@@ -1,71 +1,108 @@
 """Transactions that the node completes and signs, as hardhat's tools expect.
 
 With automine, a transaction is in a block when the answer comes. If it has failed, eth_sendTransaction answers with
-the reason, as hardhat's node does.
+the reason, as hardhat's node does. One without a gas limit that would fail isn't mined, because its estimate fails.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.impersonation import impersonated_in, stand_in_for
 from quarkparsec.chain.signer import Unsigned
 from quarkparsec.chain.transaction import ACCESS_LIST, decode_transaction
-from quarkparsec.codec.quantities import data
+from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import sign
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BLOCK, Tag, resolve_state
-from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
+from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import Sending, parse_sending
 from quarkparsec.jsonrpc.methods.development.envelopes import Sign, seal
 from quarkparsec.jsonrpc.methods.development.next_block import usual_tip
 from quarkparsec.jsonrpc.methods.development.signing import keys
-from quarkparsec.jsonrpc.methods.eth import call, transactions
-from quarkparsec.jsonrpc.node import DevApi
+from quarkparsec.jsonrpc.methods.eth import call, state, transactions
+from quarkparsec.jsonrpc.node import CallFailed, DevApi, ExecutionReverted
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import Account, delegate_of
-from quarkparsec.types import Hash32, Recipient, Wei
+from quarkparsec.types import Gas, Hash32, Recipient, Wei
+from quarkparsec.wire.development import WOULD_FAIL, RequireSuccess
 
 
 async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
     """Sign a transaction of a development account, or send one for an impersonated account."""
     async with dev_api.turn_to_sign:
-        raw = await _complete(dev_api, sending, is_sent=True)
-        sent = await transactions.send_raw_transaction(dev_api, raw)
+        try:
+            raw = await _send(dev_api, sending, may_skip_estimate=True)
+        except Rejected as refusal:
+            if str(refusal) != WOULD_FAIL:
+                raise
+            raw = await _send(dev_api, sending, may_skip_estimate=False)
     if (failure := await dev_api.failure(Hash32(keccak(raw)))) is not None:
         raise failure
-    return sent
+    return data(keccak(raw))
 
 
 async def sign_transaction(dev_api: DevApi, sending: Sending) -> dict[str, Any]:
     """Sign a transaction as eth_sendTransaction does, without sending it: `raw`, and its members in `tx`."""
-    raw = await _complete(dev_api, sending, is_sent=False)
+    raw, _ = await _complete(dev_api, sending, may_skip_estimate=False)
     transaction = decode_transaction(raw, impersonated_in(raw))
     return {"raw": data(raw), "tx": pending_transaction_view(transaction)}
 
 
-async def _complete(dev_api: DevApi, sending: Sending, *, is_sent: bool) -> bytes:
-    """The transaction with what its sender has left out, signed."""
+async def estimate_gas(dev_api: DevApi, client: Client, *arguments: Any) -> str:
+    """The lowest gas limit with which a transaction would succeed in the next block."""
+    with _out_of_gas_with_data():
+        return await call.estimate_gas(dev_api, client, *arguments)
+
+
+async def get_transaction_count(
+    dev_api: DevApi, recipient: Recipient, block: BlockReference
+) -> str:
+    """The nonce of an account; with "pending", after its waiting transactions and the pending block."""
+    if block is not Tag.PENDING:
+        return await state.get_transaction_count(dev_api, recipient, block)
+    nonce: int = await dev_api.request(ReadPendingNonce(recipient))
+    if (
+        pending := await dev_api.pending_block()
+    ) is not None:  # creations and authorizations count, too
+        account = await dev_api.request(ReadAccount(recipient, pending.number))
+        nonce = max(nonce, account.nonce if account else 0)
+    return quantity(nonce)
+
+
+async def _send(dev_api: DevApi, sending: Sending, *, may_skip_estimate: bool) -> bytes:
+    raw, has_skipped = await _complete(dev_api, sending, may_skip_estimate=may_skip_estimate)
+    if has_skipped:
+        await dev_api.order(RequireSuccess(keccak(raw)))
+    await transactions.send_raw_transaction(dev_api, raw)
+    return raw
+
+
+async def _complete(
+    dev_api: DevApi, sending: Sending, *, may_skip_estimate: bool
+) -> tuple[bytes, bool]:
+    """The transaction with what its sender has left out, signed; and whether an estimate was skipped."""
     call.check_chain_id(dev_api, sending.call)
     request, nonce, gas_limit = sending.call.request, sending.call.nonce, sending.call.gas_limit
     sender = request.sender if sending.has_sender else next(iter(keys()))
     account = await dev_api.request(ReadAccount(sender, dev_api.head().number))
     signer, plan = await _signer(dev_api, sender, account), await dev_api.next_plan()
     tip, fee_cap = await _fees(dev_api, sending, plan.base_fee)
+    skips = False
     if gas_limit is None:
         # A block of its own has room for the most gas. That saves an estimate, which costs several runs.
         gas_limit = (plan.rules or dev_api.first_rules).transaction_gas_limit
         can_pay = account is not None and gas_limit * fee_cap + request.value <= account.balance
-        if not (is_sent and can_pay and (await dev_api.settings()).at_once):
-            epoch = await resolve_state(dev_api, Tag.PENDING)
-            free = request._replace(
-                sender=sender, max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0)
-            )
-            gas_limit = await dev_api.estimate_gas(free, epoch)
+        skips = may_skip_estimate and can_pay and (await dev_api.settings()).at_once
+        if not skips:
+            gas_limit = await _estimate(dev_api, request._replace(sender=sender))
     if nonce is None:
         nonce = await dev_api.request(ReadPendingNonce(sender))
     unsigned = Unsigned(
@@ -79,7 +116,30 @@ async def _complete(dev_api: DevApi, sending: Sending, *, is_sent: bool) -> byte
         request.data,
         request.access_list,
     )
-    return seal(sending.type, unsigned, request.authorizations, signer)
+    return seal(sending.type, unsigned, request.authorizations, signer), skips
+
+
+async def _estimate(dev_api: DevApi, request: CallMessage) -> Gas:
+    epoch = await resolve_state(dev_api, Tag.PENDING)
+    free = request._replace(max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0))
+    try:
+        with _out_of_gas_with_data():
+            return await dev_api.estimate_gas(free, epoch)
+    except (CallFailed, ExecutionReverted):
+        with suppress(Rejected):  # only a call prints what the contract tells console.log
+            await dev_api.call(free, epoch, is_next=True)
+        raise
+
+
+@contextmanager
+def _out_of_gas_with_data() -> Iterator[None]:
+    """Hardhat's matchers need data in the error of every failed execution, and geth's for this one has none."""
+    try:
+        yield
+    except Rejected as refusal:
+        if str(refusal).startswith("gas required exceeds allowance"):
+            raise CallFailed(str(refusal), has_data=True) from refusal
+        raise
 
 
 async def _fees(dev_api: DevApi, sending: Sending, base_fee: Wei) -> tuple[int, int]:
@@ -111,6 +171,7 @@ async def _signer(dev_api: DevApi, sender: Recipient, account: Account | None) -
     return lambda _: stand_in
 
 
+_NONCE: Final = next(each for each in state.METHODS if each.run is state.get_transaction_count)
 _SENDING: Final = (Argument("transaction", parse_sending),)
 _AT_PENDING: Final = tuple(
     [each._replace(default=Tag.PENDING) if each is BLOCK else each for each in call.ARGUMENTS]
@@ -119,5 +180,6 @@ _AT_PENDING: Final = tuple(
 METHODS: Final = (
     Method("eth_sendTransaction", send_transaction, _SENDING, Cost.EXECUTION),
     Method("eth_signTransaction", sign_transaction, _SENDING, Cost.EXECUTION),
-    Method("eth_estimateGas", call.estimate_gas, _AT_PENDING, Cost.EXECUTION, sees_client=True),
+    Method("eth_estimateGas", estimate_gas, _AT_PENDING, Cost.EXECUTION, sees_client=True),
+    _NONCE._replace(run=get_transaction_count),
 )

@@ -75,6 +75,12 @@ async def stop_impersonating(dev_api: DevApi, recipient: Recipient) -> bool:
     return True
 
 
+async def stop_if_impersonating(dev_api: DevApi, recipient: Recipient) -> bool:
+    """End the impersonation of an account. False if there was none."""
+    is_impersonated = recipient in (await dev_api.settings()).impersonated
+    return is_impersonated and await stop_impersonating(dev_api, recipient)
+
+
 async def impersonate_all(dev_api: DevApi, is_allowed: bool) -> bool:
     """Choose whether all accounts are impersonated."""
     await dev_api.order(Impersonate(None, is_allowed))
@@ -98,7 +104,7 @@ METHODS: Final = (
     Method("eth_signTypedData_v4", sign_typed_data, (ADDRESS, _TYPED), Cost.SUBMIT),
     Method("hardhat_impersonateAccount", begin_to_impersonate, (ADDRESS,), Cost.LOOKUP),
     Method("anvil_impersonateAccount", begin_to_impersonate, (ADDRESS,), Cost.LOOKUP),
-    Method("hardhat_stopImpersonatingAccount", stop_impersonating, (ADDRESS,), Cost.LOOKUP),
+    Method("hardhat_stopImpersonatingAccount", stop_if_impersonating, (ADDRESS,), Cost.LOOKUP),
     Method("anvil_stopImpersonatingAccount", stop_impersonating, (ADDRESS,), Cost.LOOKUP),
     Method("anvil_autoImpersonateAccount", impersonate_all, (_ON,), Cost.LOOKUP),
 )
