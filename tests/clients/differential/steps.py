@@ -10,8 +10,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
+import rlp
 from eth_account import Account
-from eth_utils import to_checksum_address
+from eth_utils import keccak, to_checksum_address
 
 from quarkparsec.chain.fees import BASE_FEE_MIN
 from tests.clients.differential import views
@@ -83,11 +84,11 @@ class _Script:
     def __init__(self, hardhat, seed):
         self.steps = []
         self._hardhat, self._random = hardhat, random.Random(seed)
-        self._strangers = [self._address() for _ in range(2)]
         self._contracts = {self._address(): name for name in (*PROGRAMS, "counter", "relay")}
+        self._strangers = [self._address(), self._address(), next(iter(self._contracts))]
         self._coinbases = [self._address() for _ in range(2)]
         self._is_automatic, self._pool, self._head = True, [], 0
-        self._run_end = 1
+        self._run_end, self._usable, self._created, self._has_dropped = 1, [], [], False
         self._time, self._times, self._seeds = 0, 0, ()
 
     def begin(self):
@@ -124,8 +125,8 @@ class _Script:
             self._look()
 
     def end(self):
-        everybody = self._everybody()
-        for some in (everybody[:14], everybody[14:]):
+        everybody = [*self._everybody(), *self._created[-8:]]
+        for some in (everybody[:16], everybody[16:]):
             self._do("state", partial(views.state_view, addresses=some, tag="latest"))
         wanted = {"fromBlock": hex(max(0, self._head - 500))}
         self._do(
@@ -144,6 +145,11 @@ class _Script:
             self._leave_open(fields)
         elif "maxFeePerGas" in fields and "to" in fields and self._chance(0.12):
             fields["authorizationList"] = [self._authorization()]
+        if "to" not in fields:  # later ones call it, maybe before it exists
+            nonce = fields.get("nonce", self._next_nonce(sender))
+            self._created.append(
+                "0x" + keccak(rlp.encode([bytes.fromhex(sender[2:]), nonce]))[12:].hex()
+            )
         if sender in SIGNERS and not fields["data"].endswith(COMPLETED) and self._chance(0.25):
             self._send_raw(fields)
         else:
@@ -177,6 +183,7 @@ class _Script:
             *self._contracts,
             CONTEXT,
             CONTEXT,
+            *self._created[-2:] * 3,
             *_AUTHORITIES,
             *self._strangers,
             self._address(),
@@ -221,10 +228,14 @@ class _Script:
             "maxPriorityFeePerGas": self._base_fee() // 8,
             "data": fields["data"] + COMPLETED,
         }
-        is_direct = self._contracts.get(fields.get("to")) not in (None, "relay")
-        if is_direct and self._chance(
-            0.7
-        ):  # a failing inner call would use up all gas, however much that is
+        # What these two do depends on the gas. And of two reasons for a refusal, the nodes name different ones.
+        is_steady = self._contracts.get(fields.get("to")) not in (None, "relay", "watcher")
+        is_valid = fields["value"] < ETHER and not fields.keys() & {"nonce", "chainId"}
+        if (
+            is_steady
+            and is_valid
+            and int(self._hardhat.get("eth_getBalance", fields["from"]), 16) > ETHER
+        ):
             del fields["gas"]
 
     def _authorization(self):
@@ -241,7 +252,7 @@ class _Script:
 
     def _drop(self):
         if self._pool and self._chance(0.8):
-            chosen = self._pick(*self._pool)
+            chosen, self._has_dropped = self._pick(*self._pool), True
             self._do(f"drop {chosen['from']} {chosen['nonce']}", partial(_drop, chosen))
         else:
             self._do("drop a mined or unknown one", _drop_mined)
@@ -253,7 +264,7 @@ class _Script:
         if count is None:
             self._do("evm_mine", lambda node: _is_done(node.ask("evm_mine")))
         elif count < 8:
-            self._mine_many(count, self._pick(0, 1, 12))
+            self._mine_many(count, self._pick(1, 12))
         else:  # the base fee stands still in a long run, and the nodes differ in what is long
             self._mine_many(count, self._pick(1, 12), is_long=True)
             self._run_end = max(self._run_end, self._head + count)
@@ -305,7 +316,7 @@ class _Script:
                     "evm_setBlockGasLimit",
                     _padded(self._pick(200_000, 450_000, 450_000, 30_000_000)),
                 ),
-                ("hardhat_setCoinbase", self._pick(*self._coinbases, *self._contracts)),
+                ("hardhat_setCoinbase", self._pick(*self._coinbases, *self._strangers)),
                 ("hardhat_setPrevRandao", seed),
             )
         )
@@ -316,11 +327,15 @@ class _Script:
             )
 
     def _snapshot(self):
+        self._usable.append(len(self._hardhat.snapshots))
         self._do("evm_snapshot", lambda node: node.snapshots.append(node.get("evm_snapshot")))
 
     def _revert(self):
-        if count := len(self._hardhat.snapshots):
-            index = self._pick(count - 1, self._random.randrange(count))
+        """For a snapshot that is used up, hardhat's node answers false, but forgets all later ones."""
+        spent = range(max(self._usable, default=-1) + 1, len(self._hardhat.snapshots))
+        if choices := [*self._usable, *self._usable[-1:] * 2, *spent[:1]]:
+            index = self._pick(*choices)
+            self._usable = [each for each in self._usable if each < index]
             self._do(
                 f"evm_revert {index}", lambda node: node.ask("evm_revert", node.snapshots[index])
             )
@@ -350,7 +365,7 @@ class _Script:
                 self._pick("0x", PROGRAMS["counter"], PROGRAMS[self._contracts[contract]]),
             ),
         ]
-        if not self._pool:  # hardhat's node refuses it while anything waits
+        if not (self._pool or self._has_dropped):  # hardhat's node refuses it then
             nonce = max(0, self._next_nonce(address) + self._pick(-1, 0, 1, 300))
             requests.append(("hardhat_setNonce", address, _padded(nonce)))
         request = self._pick(*requests)
