@@ -54,6 +54,12 @@ class Cache(Generic[K, V]):
             self._old = young
             self._young = {}
 
+    def copy(self) -> Cache[K, V]:
+        """Another cache with the same values."""
+        other: Cache[K, V] = Cache(2 * self._generation_max)
+        other._young, other._old = self._young.copy(), self._old.copy()
+        return other
+
     def pop(self, key: K) -> V | None:
         """Remove a value and return it, or None."""
         young = self._young.pop(key, None)

@@ -20,6 +20,9 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 
+REVERTS_PER_FLUSH: Final = 200
+"""Each revert deletes the same keys again, and a scan passes all their versions that LevelDB still has in memory."""
+
 
 class MemoryDisks:
     """`Disks` that end with the process."""
@@ -38,6 +41,9 @@ class MemoryDisks:
     def check_room(self) -> None:
         """There is no disk that could be full."""
 
+    def went_back(self) -> None:
+        """Deleted rows leave no trace."""
+
     def close(self) -> None:
         """Nothing is open."""
 
@@ -49,6 +55,8 @@ class FolderDisks:
         """Raises Unavailable, Corrupt."""
         self._data_dir: Final = data_dir
         self.root: Final = LevelDBStore(data_dir / master)
+        self.root.expect_small_writes()
+        self._reverts = 0
         self._open: Final[dict[ShardId, LevelDBStore]] = {}
 
     def shards(self, topology: Topology) -> Sequence[LevelDBStore]:
@@ -63,6 +71,7 @@ class FolderDisks:
                 self._bring(topology, shard_id, path)
             if shard_id not in self._open:
                 self._open[shard_id] = open_database(path, shard_id, topology.shard_count)
+                self._open[shard_id].expect_small_writes()
         for path in self._data_dir.iterdir():
             if topology.slave(path.name) or (path / TOPOLOGY_FILE).exists():
                 save_topology(path / TOPOLOGY_FILE, topology)
@@ -72,6 +81,13 @@ class FolderDisks:
     def check_room(self) -> None:
         """Raises DiskFull."""
         check_room(self.root.path)
+
+    def went_back(self) -> None:
+        """Keep reverts from getting slower. Raises DiskFull, Damaged."""
+        self._reverts += 1
+        if self._reverts % REVERTS_PER_FLUSH == 0:
+            for store in (*self._open.values(), self.root):
+                store.flush()
 
     def close(self) -> None:
         for store in (*self._open.values(), self.root):

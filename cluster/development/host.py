@@ -89,6 +89,10 @@ class Host:
         if not self.failed.done() or self.failed.cancelled():
             self._chain.databases.sync()
 
+    @property
+    def head(self) -> RootBlock:
+        return self._chain.head
+
     def follow(self, follower: Follower) -> None:
         """Tell a gateway how things are, and from now on what changes."""
         self.followers.append(follower)
@@ -125,6 +129,7 @@ class Host:
 
     def went_back(self, head: RootBlock) -> None:
         self._failures = Cache(FAILURES_KEPT)
+        self._disks.went_back()
         self._tell(WentBack(head.encode()))
 
     # --- within

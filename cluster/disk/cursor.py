@@ -57,6 +57,10 @@ class Cursor:
         value: bytes | None = self._database.get(key, verify_checksums=True)
         return value
 
+    def retire(self) -> None:
+        """Leave all lookups to LevelDB."""
+        self._rests_until_s = float("inf")
+
     @contextmanager
     def put_away(self) -> Iterator[None]:
         """Have no iterator while the database changes or closes."""

@@ -149,6 +149,10 @@ class LevelDBStore(LevelDBReader):
         with self._writing():
             self._log.append(writer, sync=sync)
 
+    def expect_small_writes(self) -> None:
+        """Do without the cursor, whose iterator would be made anew after each write for a few lookups."""
+        self._cursor.retire()
+
     def size_bytes(self) -> int:
         """The approximate size of the database on disk, perhaps without the latest writes."""
         return int(self._source.approximate_size(b"", b"\xff"))

@@ -7,12 +7,17 @@ from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 
 from cluster.gateway.root_follower import RootFollower
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.root.topology import Topology
 from quarkparsec.wire.envelope import Message
 
 
 class LocalCluster(Protocol):
     """Answers for the master and all slaves."""
+
+    @property
+    def head(self) -> RootBlock:
+        """The block that the latest notice has named."""
 
     def follow(self, follower: Callable[[Message], None]) -> None:
         """Pass on the master's notices."""
@@ -41,6 +46,9 @@ class LocalRoot(RootFollower):
 
     async def order(self, order: Message) -> Message:
         return self._cluster.answer(self.master, order)
+
+    def _new_head(self, encoded: bytes) -> RootBlock:
+        return self._cluster.head
 
 
 class _Link(NamedTuple):

@@ -209,9 +209,9 @@ class RootFollower:
         """Take a notice of the master."""
         if isinstance(message, RootCommitted):
             self.first_kept = Epoch(message.first_kept)
-            self._take(RootBlock.decode(message.block))
+            self._take(self._new_head(message.block))
         elif isinstance(message, WentBack):
-            self._go_back(RootBlock.decode(message.block))
+            self._go_back(self._new_head(message.block))
         elif isinstance(message, TopologyChanged):
             self._on_topology(Topology.decode(message.topology))
             self.upheaval.set()
@@ -267,6 +267,9 @@ class RootFollower:
             self._led_until_ms = began_ms + answer.left_ms
             self._is_led.set()
 
+    def _new_head(self, encoded: bytes) -> RootBlock:
+        return RootBlock.decode(encoded)
+
     def _take(self, block: RootBlock) -> None:
         self._keep(block)
         if self._head is None or block.number > self._head.number:
@@ -277,7 +280,11 @@ class RootFollower:
 
     def _go_back(self, block: RootBlock) -> None:
         """Forget everything after `block`. Answers that are still on their way end up in the old caches."""
-        self._by_number = Cache(ROOT_BLOCK_CACHE_MAX)
+        undone = range(block.number + 1, self._head.number + 1 if self._head else 0)
+        is_near = self._head is not None and len(undone) <= ROOT_BLOCK_CACHE_MAX
+        self._by_number = self._by_number.copy() if is_near else Cache(ROOT_BLOCK_CACHE_MAX)
+        for number in undone if is_near else ():
+            self._by_number.pop(Epoch(number))
         self._by_hash = Cache(ROOT_BLOCK_CACHE_MAX)
         self._head = block
         self._keep(block)
