@@ -1,0 +1,1 @@
+"""Tests of the development chain for Python's tests."""
