@@ -1,4 +1,5 @@
-"""Writes the stored chains of this commit: a stopped chain and a backup of it, each with the answers that it gave.
+"""Writes the stored chains of this commit: a stopped chain, a backup of it and a development chain, with their
+answers.
 
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
@@ -107,6 +108,44 @@ def answers(cluster, commit, upcoming):
     }
 
 
+def development_answers(cluster, commit):
+    """Let a development chain have its history, and return what it says about it."""
+    rpc, to = JsonRpc(cluster.url), somebody("paid after reopening", 1).address
+    strangers = [somebody("changed", shard).address for shard in range(4)]
+
+    def recorded(*asked):
+        return [
+            {
+                "method": method,
+                "params": params,
+                "answer": {"result": rpc.request(method, *params)},
+            }
+            for method, *params in asked
+        ]
+
+    def balances():
+        return recorded(*(("eth_getBalance", each, "latest") for each in strangers))
+
+    sent = [rpc.request("eth_sendTransaction", {"to": each, "value": "0x7"}) for each in strangers]
+    rpc.request("hardhat_setBalance", strangers[0], "0x11")
+    rpc.request("hardhat_mine", hex(10**6), "0xc")
+    rpc.request("hardhat_setBalance", strangers[1], "0x12")
+    snapshot, then = rpc.request("evm_snapshot"), balances()
+    rpc.request("hardhat_setBalance", strangers[2], "0x13")
+    numbers = (*range(9), 500_000, 10**6 + 3, 10**6 + 4)
+    nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
+    reverted = {"method": "evm_revert", "params": [snapshot], "answer": {"result": True}}
+    return {
+        "commit": commit,
+        "options": ["--dev"],
+        "calls": balances()
+        + recorded(*(("eth_getBlockByNumber", hex(each), True) for each in numbers))
+        + recorded(*(("eth_getTransactionReceipt", each) for each in sent)),
+        "payment": {"raw": sign(rich(), to, 4_242, nonce), "to": to, "value": hex(4_242)},
+        "after_revert": [reverted, *then],
+    }
+
+
 def pack(path, folder, member):
     """Without the logs, which name this machine's folders."""
 
@@ -132,6 +171,16 @@ def main(target):
             path = target / f"{commit[:7]}{suffix}.tar.xz"
             pack(path, folder, member)
             sys.stdout.write(f"{path}\n")
+    write_development_chain(target / f"{commit[:7]}-dev.tar.xz", commit)
+
+
+def write_development_chain(path, commit):
+    with tempfile.TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        with RunningCluster(folder / "data", "--dev", port=PORT + 20) as cluster:
+            (folder / "answers.json").write_text(json.dumps(development_answers(cluster, commit)))
+        pack(path, folder, "data")
+        sys.stdout.write(f"{path}\n")
 
 
 if __name__ == "__main__":

@@ -142,7 +142,7 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         if "upcoming" in then:
             reach(cluster, then["upcoming"])
         assert differing(cluster, list(filter(is_about_the_past, then["calls"]))) == []
-        if "after_revert" in then:  # the snapshot is from before true blocks
+        if "after_revert" in then:
             assert differing(cluster, then["after_revert"]) == []
             go_on(cluster)
     assert "no errors found" in script("audit", "--data-dir", data_dir, "--all")
