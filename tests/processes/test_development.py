@@ -9,7 +9,7 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,10 +22,13 @@ from cluster.commands.backups.backup import main as backup
 from cluster.commands.backups.restore import main as restore
 from cluster.commands.export_genesis import main as export_genesis
 from cluster.commands.operating.repair import main as repair
+from cluster.local.layout import DataDirectory
 from cluster.testing import start_chain
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Unavailable
 from tests.cluster.commands.backups.test_backup import run
 from tests.cluster.commands.backups.test_backup_file import read
+from tests.cluster.local.test_layout import ORDINARY
 from tests.cluster.metrics.queries import Scrape
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.json_rpc import JsonRpc, Refused
@@ -86,6 +89,18 @@ def receipts_again(cluster: RunningCluster, receipts: list[Any]) -> list[Any]:
     return [cluster.rpc("eth_getTransactionReceipt", each["transactionHash"]) for each in receipts]
 
 
+def once_the_root_is_copied(monkeypatch: pytest.MonkeyPatch, meddle: Callable[[], object]) -> None:
+    """Let something happen before an audit or a backup copies the shards."""
+    copy = opening.copy_to_inspect
+
+    def copy_and_meddle(*paths: Path, is_locked: bool) -> None:
+        copy(*paths, is_locked=is_locked)
+        monkeypatch.setattr(opening, "copy_to_inspect", copy)
+        meddle()
+
+    monkeypatch.setattr(opening, "copy_to_inspect", copy_and_meddle)
+
+
 def test_receipts_changed_accounts_gaps_and_snapshots_survive_a_kill(cluster) -> None:
     fill(cluster, 10)
     first, snapshot = state(cluster), cluster.rpc("evm_snapshot")
@@ -98,9 +113,11 @@ def test_receipts_changed_accounts_gaps_and_snapshots_survive_a_kill(cluster) ->
     assert (state(cluster), receipts_again(cluster, receipts)) == (first, [None, None])
 
 
-def test_shards_split_and_move_while_slaves_come_and_go(cluster) -> None:
+def test_shards_split_and_move_while_slaves_come_and_go(cluster, monkeypatch) -> None:
     operator, receipts = Operator(cluster), fill(cluster, 30)
-    operator.reshard(2)
+    once_the_root_is_copied(monkeypatch, lambda: operator.reshard(2))
+    with pytest.raises(Unavailable, match="being split"), opening.opened(cluster.data_dir):
+        pass  # a backup begins again then
     with running_slave(cluster, "slave-1") as slave:
         logs = cluster.data_dir.parent / "slave-1.log", cluster.data_dir / "logs" / "slave-1.log"
         wait_for(lambda: "has joined" in logs[0].read_text(), "the slave didn't join")
@@ -177,17 +194,14 @@ def test_a_copy_has_changed_accounts_gaps_and_snapshots(cluster, tmp_path: Path)
 def test_a_backup_ends_where_the_chain_goes_back_to_meanwhile(
     cluster, tmp_path, monkeypatch
 ) -> None:
-    kept, snapshots = send(cluster, to=STRANGERS[0]), [cluster.rpc("evm_snapshot")]
+    kept, snapshot = send(cluster, to=STRANGERS[0]), cluster.rpc("evm_snapshot")
     send(cluster, to=STRANGERS[0], value="0x1")
-    copy = opening.copy_to_inspect
 
-    def copy_and_go_back(*paths: Path, is_locked: bool) -> None:
-        copy(*paths, is_locked=is_locked)
-        if snapshots:
-            assert cluster.rpc("evm_revert", snapshots.pop())
-            send(cluster, to=STRANGERS[0], value="0x2")
+    def go_another_way() -> None:
+        assert cluster.rpc("evm_revert", snapshot)
+        send(cluster, to=STRANGERS[0], value="0x2")
 
-    monkeypatch.setattr(opening, "copy_to_inspect", copy_and_go_back)
+    once_the_root_is_copied(monkeypatch, go_another_way)
     run(backup, tmp_path / "backup", "--data-dir", cluster.data_dir)
     assert read(tmp_path / "backup")[0].block_hash == kept["blockHash"]
 
@@ -232,11 +246,10 @@ def test_a_chain_in_memory_prints_on_the_console_and_leaves_nothing_behind(tmp_p
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:
-    for first, second in ((("--dev",), ()), ((), ("--dev",))):
-        folder = tmp_path / str(len(first))
-        with RunningCluster(folder, *first):
-            pass
-        code, said = launch(folder, *second)
+    for dev, flags in ((True, ()), (False, ("--dev",))):
+        folder = tmp_path / str(dev)
+        DataDirectory(folder).prepare(ORDINARY._replace(dev=dev))
+        code, said = launch(folder, *flags)
         assert code == 2
         assert "development chain" in said
     held = set(folder.iterdir())

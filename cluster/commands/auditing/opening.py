@@ -28,8 +28,9 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.migration.directory import check_is_current
 from quarkparsec.audit.auditor import Databases
-from quarkparsec.development.databases import align
-from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.development.databases import align, is_swept
+from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
@@ -55,10 +56,7 @@ def opened(data_dir: Path, track: Track = untracked) -> Iterator[Databases]:
     with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as open_ones:
         copies = _copy_all(data_dir, Path(folder), open_ones)
         if identity.genesis.development:
-            shards = {
-                shard_id: next(iter(each.values())) for shard_id, each in copies.shards.items()
-            }
-            align(identity.genesis, copies.master, shards)
+            _align(identity.genesis, copies)
 
         def empty_store(shard_id: ShardId) -> LevelDBStore:
             return _open(Path(folder) / "replay" / shard_folder(shard_id), open_ones)
@@ -78,6 +76,16 @@ class _Copies(NamedTuple):
     shards: dict[ShardId, dict[str, LevelDBStore]]
     missing: list[tuple[ShardId, str]]
     at_rest: bool
+
+
+def _align(genesis: Genesis, copies: _Copies) -> None:
+    """Bring a development chain's copies to one block. Raises Unavailable at a split, which can't be undone."""
+    shards = {shard_id: next(iter(each.values())) for shard_id, each in copies.shards.items()}
+    head = RootStore(copies.master).head()
+    is_split = any(read_place(each).shard_count != head.shard_count for each in shards.values())
+    if not copies.at_rest and (is_split or not is_swept(head)):
+        raise Unavailable("the shards were being split while they were copied")
+    align(genesis, copies.master, shards)
 
 
 def _copy_all(data_dir: Path, folder: Path, open_ones: ExitStack) -> _Copies:
