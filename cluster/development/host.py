@@ -77,6 +77,8 @@ class Host:
         self._failures = Cache[bytes, queries.CallResponse](FAILURES_KEPT)
         self.topology = self._chain.databases.topology
         """The one that followers know."""
+        self._pause_s: Final = identity.genesis.min_epoch_ms / 1000
+        self._mined_s = -self._pause_s
         self._interval_ms = 0
         self._timer: asyncio.TimerHandle | None = None
         self._chain.finish_sweep()
@@ -96,6 +98,16 @@ class Host:
         follower(RootCommitted(self._chain.head.encode(), 0))
         follower(TroubleChanged("", {}))
         follower(self._status.members())
+
+    async def ask(self, name: str, message: Message) -> Message:
+        """The same as `answer`, but what makes blocks waits until `min_epoch_ms` have passed since the last one."""
+        while (  # noqa: ASYNC110 - another request may have mined meanwhile
+            self._pause_s
+            and self._mines(message)
+            and (left_s := self._mined_s + self._pause_s - time.monotonic()) > 0
+        ):
+            await asyncio.sleep(left_s)
+        return self.answer(name, message)
 
     def answer(self, name: str, message: Message) -> Message:
         """What the master or the slave with this name would answer. Raises their errors."""
@@ -119,6 +131,7 @@ class Host:
             self._failures.put(transaction_hash, failure)
         for call in sealed.printed:
             self._print(call)
+        self._mined_s = time.monotonic()
         self._status.count(sealed)
         self._tell_topology()
         self._tell(RootCommitted(sealed.root.encode(), 0))
@@ -128,6 +141,10 @@ class Host:
         self._tell(WentBack(head.encode()))
 
     # --- within
+
+    def _mines(self, message: Message) -> bool:
+        is_mined = isinstance(message, queries.Admit) and self._chain.settings.at_once
+        return is_mined or isinstance(message, wire.Mine | wire.Drain)
 
     def _inquire(self, inquiry: wire.Inquiry) -> Message:
         chain = self._chain
@@ -225,7 +242,7 @@ class Host:
             self._timer.cancel()
         if self._interval_ms:
             self._timer = asyncio.get_running_loop().call_later(
-                self._interval_ms / 1000, self._mine_in_time
+                max(self._interval_ms / 1000, self._pause_s), self._mine_in_time
             )
 
     def _mine_in_time(self) -> None:

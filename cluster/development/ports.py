@@ -71,7 +71,7 @@ class _Port:
             return Nothing()
         if isinstance(message, ReadLease):
             return Lease(_FOREVER_MS)
-        return self._host.answer(self._name, message)
+        return await self._host.ask(self._name, message)
 
     def notice(self, connection: Connection, message: Message) -> None:
         raise InvalidInput(f"{connection.peer.name} may not send {type(message).__name__}")

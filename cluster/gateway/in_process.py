@@ -17,7 +17,7 @@ class LocalCluster(Protocol):
     def follow(self, follower: Callable[[Message], None]) -> None:
         """Pass on the master's notices."""
 
-    def answer(self, name: str, message: Message) -> Message:
+    async def ask(self, name: str, message: Message) -> Message:
         """What the process with this name answers. Raises its errors."""
 
 
@@ -37,10 +37,10 @@ class LocalRoot(RootFollower):
         await asyncio.Event().wait()
 
     async def request(self, query: Message) -> Message:
-        return self._cluster.answer(self.master, query)
+        return await self._cluster.ask(self.master, query)
 
     async def order(self, order: Message) -> Message:
-        return self._cluster.answer(self.master, order)
+        return await self._cluster.ask(self.master, order)
 
 
 class _Link(NamedTuple):
@@ -48,7 +48,7 @@ class _Link(NamedTuple):
     name: str
 
     async def request(self, message: Message) -> Message:
-        return self.cluster.answer(self.name, message)
+        return await self.cluster.ask(self.name, message)
 
 
 class LocalLinks:
