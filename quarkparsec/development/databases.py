@@ -32,8 +32,9 @@ from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import ShardState, is_created
 from quarkparsec.state.stored import StateHead, read_head, read_place
-from quarkparsec.store import Batch, Store
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.state.tables import CODE, NEW_CODE, code_key
+from quarkparsec.store import Batch, Store, prefix_stop
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 
 
@@ -124,6 +125,7 @@ class DevDatabases:
         for shard_id, built in sealed.shards.items():
             store = self.stores[shard_id]
             batch = built.state.batch | rows.block_batch(built)
+            batch |= _new_code_rows(store, sealed.root.number, built.state.batch)
             if len(self.states) > self._genesis.shard_count:
                 batch = collect(store) | batch | rows.born_batch(store, sealed.root.number)
             store.write(batch, sync=False)
@@ -186,5 +188,20 @@ def _rewind(store: Store, state: ShardState, summary: ShardSummary) -> None:
     header = summary.shard_header()
     if state.head > header.number:
         then = StateHead(Epoch(header.number), header.state_root)
-        store.write(rewind_blocks(store, then.epoch) | state.rewind(then), sync=False)
+        batch = rewind_blocks(store, then.epoch) | state.rewind(then)
+        for key, _ in store.scan(rows.epoch_key(NEW_CODE, then.epoch + 1), prefix_stop(NEW_CODE)):
+            code_hash = Hash32(key[len(NEW_CODE) + rows.EPOCH_BYTES :])
+            batch[key] = batch[code_key(code_hash)] = None
+            state.forget_code(code_hash)
+        store.write(batch, sync=False)
         state.rewound()
+
+
+def _new_code_rows(store: Store, epoch: Epoch, batch: Batch) -> Batch:
+    """Which codes a block brings into its shard. They must leave with it: a later block carries only those that its
+    shard lacks, and an audit, which never ran the reverted block, would miss them."""
+    return {
+        rows.epoch_key(NEW_CODE, epoch) + key[len(CODE) :]: b"\1"
+        for key in batch
+        if key.startswith(CODE) and store.get(key) is None
+    }

@@ -8,7 +8,7 @@ missing or wrong is always noticed.
 The history lacks the storage that the sweep after a split deletes. So beyond a block that has swept anything, it
 serves only proofs of the shard's own accounts.
 
-Codes stay. They are stored under their hashes, so no state sees one that it shouldn't have.
+Codes stay here. They are stored under their hashes, so no state sees one that it shouldn't have.
 """
 
 from __future__ import annotations

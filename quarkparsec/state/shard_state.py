@@ -249,6 +249,10 @@ class ShardState:
         self.head, self.root = read_head(self._store)
         self._forget()
 
+    def forget_code(self, code_hash: Hash32) -> None:
+        """A code's row has been deleted."""
+        self._codes.pop(code_hash)
+
     def _rewrites(
         self, changes: Mapping[Recipient, EntryChange], piece: Piece
     ) -> dict[Recipient, Rewrite]:

@@ -5,6 +5,7 @@
     a      recipient                    account, RLP
     s      recipient ‖ slot             storage word, big endian without leading zeros, never 0
     c      code hash                    code
+    n      epoch ‖ code hash            only on a development chain: that epoch has brought the code
     t      path                         node of the account trie
     u      recipient ‖ path             node of an account's storage trie
     d      a… or s… ‖ epoch             value of that flat key before the epoch changed it
@@ -18,7 +19,7 @@ bytes, big endian, so keys sort by time. A path has one byte per nibble. All key
 length, so the diffs of different keys never mix.
 
 Everything except code is overwritten in place. Code is stored under its hash, because accounts may share it. It is
-never deleted: a shard that has it can run it for contracts of all shards.
+only deleted if a development chain goes back: a shard that has it can run it for contracts of all shards.
 
 *Garbage* is what a split leaves behind: rows that belong to the other half and are never read again. They are
 deleted in bounded pieces (quarkparsec.shard.blocks.pruning). Until then they are listed here:
@@ -53,6 +54,7 @@ JOINED_KEY: Final = b"m:joined"
 ACCOUNT: Final = b"a"
 STORAGE: Final = b"s"
 CODE: Final = b"c"
+NEW_CODE: Final = b"n"
 ACCOUNT_NODE: Final = b"t"
 STORAGE_NODE: Final = b"u"
 DIFF: Final = b"d"

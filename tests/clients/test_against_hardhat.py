@@ -1,5 +1,6 @@
 """A development chain answers random requests as hardhat's node does, and exchanges its state with anvil.
 
+The blocks that it makes meanwhile must pass the audit.
 QUARKPARSEC_HARDHAT_SEEDS runs that many seeds instead of 6.
 """
 
@@ -20,6 +21,7 @@ from tests.clients.differential.nodes import Node, anvil_node, hardhat_node
 from tests.clients.differential.steps import PROGRAMS, record, replay
 from tests.clients.differential.views import SIGNERS, state_view
 from tests.clients.toolbox import node_needed
+from tests.development.audited import audited_chain
 from tests.patience import wait_for
 from tests.plants import Symptom, expect
 from tests.runners.assembler import deploying
@@ -45,13 +47,14 @@ def steps_of(toolbox):
 
 @pytest.fixture(scope="module")
 def chains():
-    with start_chain(shards=1) as one, start_chain(shards=4) as four:
+    with audited_chain(1) as one, audited_chain(4) as four:
         yield {1: one, 4: four}
 
 
 def compare(steps, chain):
     with chain.isolated(), closing(Node(chain.url)) as node:
         replay(steps, node)
+        assert chain.findings() == []
 
 
 @pytest.mark.parametrize("shards", [1, 4])
@@ -64,8 +67,11 @@ def test_the_same_requests_give_the_same_blocks(steps_of, monkeypatch):
     steps, heads = steps_of(0), []
     monkeypatch.setattr(time, "time", lambda: 1_800_000_000.0)
     monkeypatch.setattr(time, "time_ns", lambda: 1_800_000_000 * 10**9)
-    for _ in range(2):
+    for is_used in (False, True):
         with start_chain(shards=4) as chain, closing(Node(chain.url)) as node:
+            if is_used:  # nothing may be left of reverted blocks
+                with chain.isolated(), closing(Node(chain.url)) as earlier:
+                    replay(steps, earlier)
             replay(steps, node)
             heads.append(node.get("eth_getBlockByNumber", "latest", False))
     assert heads[0] == heads[1]

@@ -6,11 +6,12 @@ import json
 
 import pytest
 
-from cluster.testing import RequestFailed, start_chain
+from cluster.testing import RequestFailed
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.methods.development.arguments import parse_interval
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from tests.development.audited import audited_chain
 from tests.runners.assembler import assemble
 
 GWEI = 10**9
@@ -19,7 +20,7 @@ CONTRACT = "0x" + "c1" * 20
 
 @pytest.fixture(scope="module")
 def running():
-    with start_chain(shards=4) as chain:
+    with audited_chain(4) as chain:
         yield chain
 
 
@@ -156,6 +157,19 @@ def test_a_range_of_intervals_is_its_mean():
     for wrong in ([], [1], [2, 1], [1, 2, 3], [1, None]):
         with pytest.raises(InvalidInput):
             parse_interval(wrong)
+
+
+def test_a_reverted_call_leaves_no_code_in_another_shard(chain):
+    far, hashes = "0x" + "c2" * 20, []
+    set_code(chain, f"0 0 0 0 0 {far} GAS CALL")
+    chain.request("hardhat_setCode", far, "0x" + assemble("1 0 SSTORE").hex())
+    for _ in range(2):
+        with chain.isolated():
+            chain.request("evm_setNextBlockTimestamp", 4_000_000_000)
+            send(chain)
+            hashes.append(chain.request("eth_getBlockByNumber", "latest", False)["hash"])
+            assert chain.findings() == []
+    assert hashes[0] == hashes[1]
 
 
 def test_a_dump_leaves_the_history_contract_to_the_chain(chain):

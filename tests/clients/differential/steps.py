@@ -86,6 +86,10 @@ class _Script:
         self._hardhat, self._random = hardhat, random.Random(seed)
         self._contracts = {self._address(): name for name in (*PROGRAMS, "counter", "relay")}
         self._strangers = [self._address(), self._address(), next(iter(self._contracts))]
+        # Tips arrive at the end of a block here, so no coinbase may read or spend its balance.
+        self._eraser = next(
+            address for address, name in self._contracts.items() if name == "eraser"
+        )
         self._coinbases = [self._address() for _ in range(2)]
         self._is_automatic, self._pool, self._head = True, [], 0
         self._run_end, self._usable, self._created, self._has_dropped = 1, [], [], False
@@ -98,6 +102,7 @@ class _Script:
         self._ask("hardhat_setCode", CONTEXT, "0x" + _CONTEXT_CODE.hex())
         for address, name in self._contracts.items():
             self._ask("hardhat_setCode", address, PROGRAMS[name])
+            self._ask("hardhat_setNonce", address, "0x1")
         for address in self._strangers:
             self._ask("hardhat_setBalance", address, hex(100 * ETHER))
             self._ask("hardhat_impersonateAccount", address)
@@ -230,7 +235,11 @@ class _Script:
         }
         # What these two do depends on the gas. And of two reasons for a refusal, the nodes name different ones.
         is_steady = self._contracts.get(fields.get("to")) not in (None, "relay", "watcher")
-        is_valid = fields["value"] < ETHER and not fields.keys() & {"nonce", "chainId"}
+        is_valid = (
+            fields["value"] < ETHER
+            and fields["from"] in SIGNERS
+            and not fields.keys() & {"nonce", "chainId"}
+        )
         if (
             is_steady
             and is_valid
@@ -316,7 +325,7 @@ class _Script:
                     "evm_setBlockGasLimit",
                     _padded(self._pick(200_000, 450_000, 450_000, 30_000_000)),
                 ),
-                ("hardhat_setCoinbase", self._pick(*self._coinbases, *self._strangers)),
+                ("hardhat_setCoinbase", self._pick(*self._coinbases, self._eraser)),
                 ("hardhat_setPrevRandao", seed),
             )
         )
@@ -347,6 +356,10 @@ class _Script:
     def _set_account(self):
         address, contract = self._pick(*self._everybody()), self._pick(*self._contracts)
         word = f"{self._pick(0, 7, 2**255):#066x}"
+        # Only hardhat's node deletes an account that has nothing but storage when it is touched.
+        used = (
+            address if int(self._hardhat.get("eth_getTransactionCount", address), 16) else contract
+        )
         requests = [
             (
                 "hardhat_setBalance",
@@ -355,7 +368,7 @@ class _Script:
             ),
             (
                 "hardhat_setStorageAt",
-                self._pick(contract, address),
+                self._pick(contract, used),
                 self._pick("0x0", "0x00"),
                 word,
             ),
