@@ -24,9 +24,10 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
 from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore
-from quarkparsec.state.account import Account, is_portable
+from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.history import table_as_of, value_as_of
+from quarkparsec.state.spreading import PREFIX_BYTES, gather, prefix_of
 from quarkparsec.state.stored import decode_account, decode_word, read_code, read_place
 from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, storage_prefix
 from quarkparsec.state.visibility import is_contract
@@ -89,6 +90,8 @@ class Export:
         """Contracts without code that live elsewhere. A genesis file can't say so."""
         self._written: Final[set[Recipient]] = set()
         """Well-known contracts that have their own section."""
+        self._prefixes: Final[set[bytes]] = set()
+        """Of the parts of spread contracts. Their storage is written with the contract."""
         self._supply = self._joined = self._in_lua = 0
         self._survey()
 
@@ -104,8 +107,14 @@ class Export:
                 is_main = self._is_main(reader, recipient, account)
                 if recipient in self._written or (self._for_geth and not is_main):
                     continue
-                entry = self._entry(reader, recipient if is_main else None, account, storage)
+                is_part = recipient[:PREFIX_BYTES] in self._prefixes
+                if is_part and not (account.balance or self._added[recipient]):
+                    continue
+                words = {} if is_part else self._storage_of(recipient, account, storage)
+                entry = self._entry(reader, recipient if is_main else None, account, words)
                 fields = write_account(entry)
+                if account.spread is Spread.STORAGE and entry.code and not self._for_geth:
+                    fields["spread"] = True
                 if not is_main:
                     yield data(Address(recipient, entry.shard_key).encode()), fields
                 elif self._for_geth or not entry.code or entry.shard_key == home_key(recipient):
@@ -155,6 +164,8 @@ class Export:
             "coinbase": data(rules.coinbase),
             "well_known": dict(self._well_known(template["well_known"])),
         }
+        if rules.spread_contracts or "spread_contracts" in fields:
+            fields["spread_contracts"] = rules.spread_contracts
         if rules.permissions != USUAL_PERMISSIONS:
             fields["code_size_limit"] = rules.code_size_limit
             fields["senders"] = list(map(data, sorted(rules.senders)))
@@ -226,12 +237,25 @@ class Export:
                 )
                 if is_reference and not account.has_code:
                     self._at_home.add(recipient)
+                if account.spread is Spread.STORAGE:
+                    self._prefixes.add(prefix_of(recipient))
         for reader in self._shards.values() if self._for_geth else ():
             place = read_place(reader)
             for recipient, account in self._accounts(reader):
                 if place.owns(account.shard_key) and not self._is_main(reader, recipient, account):
                     self._added[recipient] += account.balance
                     self._joined += 1
+
+    def _storage_of(
+        self, recipient: Recipient, account: Account, own: dict[Slot, int]
+    ) -> dict[Slot, int]:
+        is_spread = account.spread is Spread.STORAGE
+        return gather(recipient, self.block.shard_count, self._words_in) if is_spread else own
+
+    def _words_in(self, shard_id: ShardId, part: Recipient) -> dict[Slot, int]:
+        return _storage(
+            table_as_of(self._shards[shard_id], storage_prefix(part), self.block.number)
+        )
 
     def _is_main(self, reader: Reader, recipient: Recipient, account: Account) -> bool:
         """Whether this is the account that wallets see under the recipient's 20 bytes."""

@@ -164,6 +164,7 @@ def block_of(
         cluster_gas_limit=Gas(environment.gas_limit),
         history_since=rules.history_since,
         permissions=rules.permissions,
+        spread_contracts=rules.spread_contracts,
     )
 
 

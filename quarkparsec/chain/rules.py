@@ -44,6 +44,9 @@ AllowList = frozenset[Recipient]
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The sender of calls that name none. No transaction comes from it."""
 
+_SPREAD: Final[tuple[rlp.Item, rlp.Item]] = [b"spread", b""], [b"spread", b"\1"]
+"""Off and on. Neither could be an allow-list."""
+
 
 class Permissions(NamedTuple):
     """Who may send transactions and create contracts, and how large those may be."""
@@ -97,6 +100,9 @@ class ChainRules(NamedTuple):
     shares_gas: bool = False
     """Whether `gas_limit` is also that of all shards together. Only the owner of a development chain chooses that."""
 
+    spread_contracts: bool = False
+    """Whether transactions can create spread contracts. Those that exist stay spread without it."""
+
     def block_gas_limit(self, shard_count: int) -> Gas:
         """The gas limit of the cluster's block."""
         return Gas(self.gas_limit * (1 if self.shares_gas else shard_count))
@@ -147,15 +153,22 @@ class ChainRules(NamedTuple):
         """rlp([since, fork, gas limit, transaction gas limit, coinbase, history since]).
 
         Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
-        always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 comes last.
+        always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
+        With spread contracts, ["spread", 1] comes last.
         """
         return _encode_rules(self)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
         """Read decoded rules. Raises InvalidInput."""
+        if isinstance(item, list) and item[-1:] == [_SPREAD[True]]:
+            return cls._without_spread(item[:-1])._replace(spread_contracts=True)
+        return cls._without_spread(item)
+
+    @classmethod
+    def _without_spread(cls, item: rlp.Item) -> ChainRules:
         if isinstance(item, list) and len(item) in (7, 10) and item[-1] == b"\1":
-            return cls.from_item(item[:-1])._replace(shares_gas=True)
+            return cls._without_spread(item[:-1])._replace(shares_gas=True)
         if not isinstance(item, list) or len(item) not in (6, 9, 12):
             raise InvalidInput("the rules of a block have six, nine or twelve fields")
         change = RuleChange.from_item(item[:5] + item[6:11])
@@ -186,6 +199,7 @@ class RuleChange(NamedTuple):
     deployers: AllowList | None = None
     producer: Recipient | None = None
     owner: Recipient | None = None
+    spread_contracts: bool | None = None
 
     @property
     def values(self) -> dict[str, Any]:
@@ -197,15 +211,20 @@ class RuleChange(NamedTuple):
         """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
 
         If one of them changes, the code size limit, [sender …] and [deployer …] follow. If the producer or
-        the owner changes, all five do.
+        the owner changes, all five do. If spread contracts begin or end, ["spread", 1 or 0] comes last.
         """
         keys = _encode_keys(self.producer, self.owner)
         rest = _encode_rest(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
-        return rlp.wrap_list(_encode_fields(*self[:5]) + rest + keys)
+        spread = (
+            b"" if self.spread_contracts is None else rlp.encode(_SPREAD[self.spread_contracts])
+        )
+        return rlp.wrap_list(_encode_fields(*self[:5]) + rest + keys + spread)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
         """Read a decoded change. Raises InvalidInput."""
+        if isinstance(item, list) and len(item) in (6, 9, 11) and item[-1] in _SPREAD:
+            return cls.from_item(item[:-1])._replace(spread_contracts=item[-1] == _SPREAD[True])
         if not isinstance(item, list) or len(item) not in (5, 8, 10):
             raise InvalidInput("a change of rules has five, eight or ten fields")
         if item[5:] == [b""] * 3 or item[8:] == [b""] * 2:
@@ -289,6 +308,7 @@ def _encode_rules(rules: ChainRules) -> bytes:
     rest = b"" if is_usual else _encode_rest(*rules.permissions)
     rest += keys and keys + rlp.encode_bytes(rules.appointment)
     rest += b"\1" * rules.shares_gas
+    rest += rlp.encode(_SPREAD[True]) * rules.spread_contracts
     return rlp.wrap_list(
         _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )

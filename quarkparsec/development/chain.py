@@ -43,9 +43,10 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.spreading import by_part
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visible_accounts import StateSource
 from quarkparsec.store import Batch, Overlay, Store
@@ -329,14 +330,14 @@ class DevChain:
     def _amend(self, changes: Sequence[AccountChange]) -> None:
         self._check_changes(changes)
         found = []
-        for change in changes:
+        for change in (one for each in changes for one in self._where_stored(each)):
             keys = [change.shard_key]
             if change.code is not None:  # shards that refer to the contract have its code, too
-                is_known = change.recipient in self.genesis.well_known
-                keys += [
-                    home_key(change.recipient),
-                    *map(ShardKey, range(self.head.shard_count * is_known)),
+                shards = map(ShardId, range(self.head.shard_count))
+                referring = [
+                    each for each in shards if self._journal(each).contract(change.recipient)
                 ]
+                keys += [home_key(change.recipient), *map(ShardKey, referring)]
             by_shard = {shard_of(key, self.head.shard_count): key for key in reversed(keys)}
             found += [
                 Amendment(key, amended(self._journal(shard_id), change))
@@ -352,6 +353,17 @@ class DevChain:
                 each.copy.recipient,
                 Account.decode(each.copy.account),
             )
+
+    def _where_stored(self, change: AccountChange) -> list[AccountChange]:
+        """The words of a spread contract are changes of its parts."""
+        account = self._account(self._shard_of(change.shard_key), change.recipient)
+        if account is None or account.spread is not Spread.STORAGE:
+            return [change]
+        parts = by_part(change.recipient, dict(change.words)).items()
+        return [
+            replace(change, words=()),
+            *(AccountChange(part, home_key(part), words=(*some.items(),)) for part, some in parts),
+        ]
 
     def _take_amendments(self, amendments: Iterable[Amendment]) -> None:
         for each in amendments:

@@ -4,7 +4,7 @@
 
 That alone would let a node answer from any shard, and most shards have nothing of an account. So the number of shards
 is proved, too, which gives the account's home. If the account lives elsewhere, the home's reference to it is proved
-the same way (`state/visibility.py`).
+the same way (`state/visibility.py`). The slots of a spread contract are proved in its parts (`state/spreading.py`).
 """
 
 from __future__ import annotations
@@ -19,7 +19,9 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import PrunedHistory, Unavailable
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.accounts import Prove, ProveBeforeSplit
+from quarkparsec.state.account import Spread
 from quarkparsec.state.proof import Proof
+from quarkparsec.state.spreading import by_part
 from quarkparsec.types import (
     SHARD_KEY_BYTES,
     Epoch,
@@ -116,6 +118,28 @@ async def prove_latest(node: Node, recipient: Recipient, slots: tuple[Slot, ...]
             if _fits(block, shard_id, proof) and (fits_home or not is_away):
                 return Proven(block, shard_id, proof, home if is_away else None)
     raise Unavailable("the shards change faster than they can be proved, try again in a moment")
+
+
+async def prove_parts(
+    node: Node, contract: Proven, recipient: Recipient, slots: tuple[Slot, ...]
+) -> dict[Slot, Proven]:
+    """Prove each slot in its part, after the same block; nothing unless the account is spread. Raises the same."""
+    account, block = contract.proof.account, contract.block
+    if account is None or account.spread is not Spread.STORAGE:
+        return {}
+    roots, found = _roots_if_split(node, block), {}
+    parts = by_part(recipient, dict.fromkeys(slots))
+    queries = [
+        _AtHomeBeforeSplit(part, tuple(some), block.number, roots=roots)
+        if roots
+        else _AtHome(part, tuple(some), block.number)
+        for part, some in parts.items()
+    ]
+    for part, proof in zip(parts, await node.request_all(queries), strict=True):
+        shard_id = shard_of(home_key(part), block.shard_count)
+        for slot, word in zip(parts[part], proof.slots, strict=True):
+            found[slot] = Proven(block, shard_id, proof._replace(slots=[word]), None)
+    return found
 
 
 def _roots_if_split(node: Node, block: RootBlock) -> tuple[Hash32, ...]:

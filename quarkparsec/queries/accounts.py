@@ -20,7 +20,7 @@ from quarkparsec.queries.query import (
 )
 from quarkparsec.queries.shard import Shard
 from quarkparsec.runners.block_context import STUB
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.view import ShardView, StateView
@@ -163,13 +163,15 @@ class ReadCode(StateQuery[bytes, bytes], frozen=True):
 
 
 class ReadStorage(StateQuery[list[bytes], Sequence[int]], frozen=True):
-    """Read the words in some slots of an account."""
+    """Read the words in some slots of an account; none if it is spread, because then its parts have them."""
 
     slots: tuple[Slot, ...]
 
     def handle(self, shard: Shard) -> list[bytes]:
         view = shard.view(self.epoch)
         account = self.seen(view)
+        if account is not None and account.spread is Spread.STORAGE:
+            return []
         if account is None or account.storage_root == EMPTY_TRIE_ROOT:
             return [b""] * len(self.slots)
         holder = view.holder(self.recipient, self.key)

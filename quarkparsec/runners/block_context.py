@@ -53,6 +53,9 @@ class BlockContext(NamedTuple):
 
     permissions: Permissions = USUAL_PERMISSIONS
 
+    spread_contracts: bool = False
+    """Whether transactions can create spread contracts (state/spreading.py)."""
+
     console: Callable[[bytes], None] | None = None
     """Gets the input of each call of console.log, on a development chain."""
 

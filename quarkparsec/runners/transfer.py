@@ -12,6 +12,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import SUCCESS, Done
 from quarkparsec.runners.validity import GasTerms
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
 from quarkparsec.types import Recipient, Wei
 
 
@@ -22,8 +23,14 @@ def is_transfer(
     return (
         not transaction.authorizations
         and recipient not in PRECOMPILES[block.fork]
+        and not is_switch(recipient, transaction.data, block)
         and not journal.has_code(recipient)
     )
+
+
+def is_switch(to: Recipient, data: bytes, block: BlockContext) -> bool:
+    """Whether a transaction chooses if its sender's later contracts are spread."""
+    return to == SPREAD_ADDRESS and block.spread_contracts and data in (SWITCH_OFF, SWITCH_ON)
 
 
 def transfer(

@@ -2,8 +2,8 @@
 
 account           an account as the trie commits to it
 place             which shard this is, and so which accounts are its own
-residence         which accounts live in a shard
-visibility        what a shard knows of accounts that live elsewhere
+visibility        which accounts live in a shard, and what it knows of the others
+spreading         where the slots of a spread contract are
 
 entry             the working copy of an account during an epoch, and what the epoch changed
 journal           all working copies of an epoch, with an undo log: transactions run on it

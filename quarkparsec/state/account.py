@@ -5,11 +5,14 @@
 The fifth field says which shard the account belongs to: shard key mod shard count. It is set when the entry is
 created. Only the creation of a contract changes it, at an entry without code. Otherwise an attacker could choose the
 key of somebody's future contract by sending money to its address first.
+
+A sixth field follows only if it isn't 0: what the account spreads over the shards (`spreading`).
 """
 
 from __future__ import annotations
 
 import re
+from enum import IntEnum
 from typing import Final, NamedTuple
 
 from quarkparsec.codec import rlp
@@ -30,6 +33,16 @@ UNSEALED_ROOT: Final = Hash32(bytes(32))
 """Stands for the root of storage that was only created in this epoch."""
 
 
+class Spread(IntEnum):
+    """What an account spreads over the shards."""
+
+    NOTHING = 0
+    STORAGE = 1
+    """A contract, from its creation on."""
+    CREATIONS = 2
+    """A user: the contracts that its transactions create."""
+
+
 class Account(NamedTuple):
     """One entry of the state trie."""
 
@@ -38,6 +51,7 @@ class Account(NamedTuple):
     storage_root: Hash32
     code_hash: Hash32
     shard_key: ShardKey
+    spread: Spread = Spread.NOTHING
 
     @property
     def has_code(self) -> bool:
@@ -63,14 +77,20 @@ class Account(NamedTuple):
             + b"\xa0"
             + self.code_hash
             + rlp.encode_scalar(self.shard_key)
+            + (rlp.encode_scalar(self.spread) if self.spread else b"")
         )
 
     @classmethod
     def decode(cls, encoded: bytes) -> Account:
         """The inverse of `encode`. Raises InvalidInput."""
         fields = rlp.decode_list(encoded)
+        if len(fields) == 6 and fields[5] in (b"\1", b"\2"):
+            usual = cls.decode(rlp.encode(fields[:5]))
+            return usual._replace(spread=Spread(rlp.scalar(fields[5])))
         if len(fields) != 5:
-            raise InvalidInput("an account has five fields")
+            raise InvalidInput(
+                "an account has five fields, and perhaps one that says what it spreads"
+            )
         nonce, balance, storage_root, code_hash, shard_key = fields
         if not (isinstance(storage_root, bytes) and isinstance(code_hash, bytes)):
             raise InvalidInput("an account's hashes are byte strings")

@@ -5,13 +5,15 @@ A `GenesisEntry` is an account that the genesis file defines. Writing it is the 
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import Account, Spread
 from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei
+
+_NOTHING: Final = Spread.NOTHING
 
 
 class Entry:
@@ -28,6 +30,7 @@ class Entry:
         "nonce",
         "recipient",
         "shard_key",
+        "spread",
         "storage",
         "storage_root",
     )
@@ -43,6 +46,7 @@ class Entry:
         """Covers the slots that this epoch hasn't loaded: the last epoch's root, or the empty one once deleted."""
         self.code_hash: Hash32 = account.code_hash if account else EMPTY_HASH
         self.shard_key: ShardKey = account.shard_key if account else shard_key
+        self.spread = account.spread if account else _NOTHING
         self.created = False
         """Whether the running transaction created a contract here (EIP-6780)."""
         self.is_new_contract = False
@@ -79,7 +83,12 @@ class Entry:
     def to_account(self) -> Account:
         """The account for the trie, still with the storage root of the last epoch."""
         return Account(
-            Nonce(self.nonce), Wei(self.balance), self.storage_root, self.code_hash, self.shard_key
+            Nonce(self.nonce),
+            Wei(self.balance),
+            self.storage_root,
+            self.code_hash,
+            self.shard_key,
+            self.spread,
         )
 
 
@@ -124,6 +133,7 @@ class GenesisEntry(NamedTuple):
     balance: int
     code: bytes
     storage: dict[Slot, int]
+    spread: Spread = Spread.NOTHING
 
     def change(self) -> EntryChange:
         """The change that creates it in epoch 0."""
@@ -133,5 +143,6 @@ class GenesisEntry(NamedTuple):
             EMPTY_TRIE_ROOT,
             keccak(self.code),
             self.shard_key,
+            self.spread,
         )
         return EntryChange(None, account, self.storage, dict.fromkeys(self.storage, 0))

@@ -23,13 +23,15 @@ from typing import Any
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvariantBroken, invariant
-from quarkparsec.state.account import is_portable
+from quarkparsec.state.account import Spread, is_portable
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.entry import Entry, EntryChange
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_NONCE
 from quarkparsec.state.place import Place
+from quarkparsec.state.spreading import by_part
 from quarkparsec.state.visible_accounts import StateSource, VisibleAccounts
 from quarkparsec.types import (
+    RECIPIENT_BYTES,
     WORD_MAX,
     Address,
     Hash32,
@@ -101,6 +103,7 @@ class Journal(VisibleAccounts):
         self.row_credits.clear()
         self.touched.clear()
         self.accessed.clear()
+        self.spread_slots.clear()
         self.frame_key = frame_key
         for address in named:
             self._admit_named(address)
@@ -227,6 +230,12 @@ class Journal(VisibleAccounts):
         self.credit_word(credit.recipient, credit.slot, credit.amount)
         self.end_transaction()
 
+    def spread_creations(self, user: Recipient, *, is_on: bool) -> None:
+        """Choose whether the contracts are spread that a user's later transactions create."""
+        entry = self._written(user)
+        if entry.spread is not Spread.STORAGE:  # a development chain lets contracts send
+            self._set(entry, "spread", Spread.CREATIONS if is_on else Spread.NOTHING)
+
     def burn(self, amount: int) -> None:
         """Record wei that a contract destroyed by naming itself as beneficiary."""
         if amount:
@@ -249,7 +258,7 @@ class Journal(VisibleAccounts):
             self.history.code, self.history.code_hash = code, keccak(code)
             self.set_nonce(recipient, self.nonce(recipient))  # the new code may create contracts
 
-    def create_contract(self, recipient: Recipient) -> None:
+    def create_contract(self, recipient: Recipient, *, is_spread: bool = False) -> None:
         """Turn an account without code into a new contract of this shard, with the frames' key.
 
         If the address has its home elsewhere, its account was borrowed from there, and stays from now on. Money that
@@ -264,6 +273,8 @@ class Journal(VisibleAccounts):
             self._set(found, "balance", 0)  # in case the contract doesn't survive the transaction
             self._set(found, "exists", not found.is_empty)
         self._set(entry, "shard_key", self.frame_key)
+        if is_spread:
+            self._set(entry, "spread", Spread.STORAGE)
         self._set(entry, "created", True)
         self._set(entry, "is_new_contract", True)
         self.newborn.append(entry)
@@ -273,6 +284,9 @@ class Journal(VisibleAccounts):
         entry = self.entry(recipient)
         invariant(entry.created, "only a contract created in the same transaction is deleted")
         self.burn(entry.balance)
+        for key, contract in [*self.spread_slots.items()]:
+            if contract == recipient and key in self.originals:
+                self.set_storage(recipient, Slot(key[RECIPIENT_BYTES:]), 0)
         self._empty(entry)
         self._delete(entry)
 
@@ -280,21 +294,27 @@ class Journal(VisibleAccounts):
 
     def original_storage(self, recipient: Recipient, slot: Slot) -> int:
         """The word in a slot when the transaction began (EIP-2200)."""
-        original = self.originals.get(recipient + slot)
-        return self.storage(recipient, slot) if original is None else original
+        current = self.storage(recipient, slot)
+        may_be_spread = self.spread_slots and recipient != HISTORY_ADDRESS
+        holder = self._holder(recipient, slot).recipient if may_be_spread else recipient
+        return self.originals.get(holder + slot, current)
 
     def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
         old = self.storage(recipient, slot)
-        self.originals.setdefault(recipient + slot, old)
         if recipient == HISTORY_ADDRESS and self.history:
+            self.originals.setdefault(recipient + slot, old)
             written = self.history.written
             self.undo.append((written, slot, written.get(slot)))
             written[slot] = value
             return
-        entry = self.entries[recipient]
-        if not entry.exists:
-            self._written(recipient)
-        self.dirty.add(recipient)
+        entry = self._holder(recipient, slot) if self.spread_slots else self.entries[recipient]
+        holder = entry.recipient
+        self.originals.setdefault(holder + slot, old)
+        # A part that is missing here most likely exists. A lock to create it would stop all who use other slots of
+        # it.
+        if not entry.exists and (holder == recipient or holder not in self._borrowed.stand_ins):
+            self._written(holder)
+        self.dirty.add(holder)
         self.undo.append((entry.storage, slot, old))
         entry.storage[slot] = value
 
@@ -306,8 +326,14 @@ class Journal(VisibleAccounts):
             self.history.assume(words, is_all=is_all)
             return
         entry = self.entry(recipient)
+        if entry.spread is Spread.STORAGE and not is_all:
+            for part, some in by_part(recipient, words).items():
+                self.assume_storage(part, some, is_all=False)
+            return
         if is_all:
             entry.storage_root = EMPTY_TRIE_ROOT
+            if entry.spread is Spread.STORAGE:
+                entry.spread = Spread.NOTHING
             entry.storage, entry.loaded = {}, {}
         entry.storage.update(words)
         entry.loaded.update(words)
@@ -360,6 +386,8 @@ class Journal(VisibleAccounts):
         `warm_before`: what was warm before its first frame, so that the journal can't know whether it was used.
         """
         found = dict.fromkeys((*warm_before, *self.accessed), LockType.READ)
+        for key in self.spread_slots:
+            found[key] = found[key[:RECIPIENT_BYTES]] = LockType.READ
         written = *self.originals, *self.touched, *self.row_credits
         return found | dict.fromkeys(written, LockType.WRITE)
 
@@ -373,7 +401,8 @@ class Journal(VisibleAccounts):
     def keep_codes(self) -> None:
         """The transaction is in the block, so the codes that it borrowed stay in this shard.
 
-        If a code can run anywhere, its contract gets a reference, too. So the next call needs no other shard.
+        If a code can run anywhere, its contract gets a reference, too. So the next call needn't borrow it. A spread
+        contract gets one if its storage was used, because then every replay has its code.
         """
         self.codes.update(self._borrowed.codes)
         self.borrowed_codes.update(self._borrowed.codes)
@@ -381,10 +410,12 @@ class Journal(VisibleAccounts):
             code = (
                 self.codes.get(contract.code_hash) or self.source.code(contract.code_hash) or b""
             )
-            if is_portable(code) and not (row := self._row(recipient)).exists:
+            is_spread = contract.spread and recipient in self.spread_slots.values()
+            if (is_spread or is_portable(code)) and not (row := self._row(recipient)).exists:
                 self.codes[contract.code_hash] = code
                 row.exists, row.nonce = True, 1
                 row.code_hash, row.shard_key = contract.code_hash, contract.shard_key
+                row.spread = contract.spread
                 self.dirty.add(recipient)
 
     def take_back(self, copy: EntryCopy) -> None:
@@ -401,6 +432,7 @@ class Journal(VisibleAccounts):
             row.exists = True
             row.nonce, row.balance = account.nonce, account.balance
             row.code_hash, row.shard_key = account.code_hash, account.shard_key
+            row.spread = account.spread
         else:
             self._empty(row)
             self._delete(row)
@@ -447,6 +479,7 @@ class Journal(VisibleAccounts):
         self._set(entry, "storage", {})
         self._set(entry, "loaded", {})
         self._set(entry, "is_new_contract", False)
+        self._set(entry, "spread", Spread.NOTHING)
 
     def _empty(self, entry: Entry) -> None:
         self._set(entry, "nonce", 0)

@@ -8,6 +8,8 @@ This is the half of the journal that only reads. A transaction sees each account
   transaction with an explicit shard key can see, because their home is elsewhere.
 - Anything else raises KeysNeeded, which says what to borrow, and where. Only the code of a contract needs no loan if
   this shard has a *reference* to it (`visibility`).
+- The slots of a spread contract are those of other accounts, its parts (`spreading`). A reference suffices to find
+  them.
 - The history contract is in every shard (`history_contract`). Only its balance is in an account, at its home.
 """
 
@@ -19,13 +21,14 @@ from typing import Final, Protocol
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
-from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of, is_portable
+from quarkparsec.state.account import UNSEALED_ROOT, Account, Spread, delegate_of, is_portable
 from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.missing import Missing, StaleCopies
 from quarkparsec.state.place import Place
-from quarkparsec.state.residence import Residence
+from quarkparsec.state.spreading import part_of
+from quarkparsec.state.visibility import Residence
 from quarkparsec.types import Address, Hash32, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 
@@ -77,6 +80,8 @@ class VisibleAccounts:
         """What stands in for missing entries; without it, they are empty."""
         self.history: HistoryContract | None = None
         """None in a block that doesn't have it."""
+        self.spread_slots: Final[dict[bytes, Recipient]] = {}
+        """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
         self._residence: Final = Residence(place)
         self._others: Final[dict[Recipient, Entry]] = {}
         """This shard's entries of accounts that aren't residents."""
@@ -137,10 +142,23 @@ class VisibleAccounts:
         if recipient == HISTORY_ADDRESS and self.history:
             return self.history.word(slot)
         entry = self.entries.get(recipient)
-        if entry is None:
-            entry = self._find(recipient, slot)
+        if entry is None or entry.spread:
+            entry = self._holder(recipient, slot)
         value = entry.storage.get(slot)
         return self._first_word(entry, slot) if value is None else value
+
+    def _holder(self, recipient: Recipient, slot: Slot) -> Entry:
+        """The entry that has a slot of an account: its own, or a part. Raises KeysNeeded."""
+        entry = self.entries.get(recipient)
+        if entry is None:
+            entry = self._borrowed.references.get(recipient) or self._row(recipient)
+            if not (entry.spread is Spread.STORAGE and self._is_reference(entry)):
+                entry = self._find(recipient, slot)
+        if entry.spread is not Spread.STORAGE:
+            return entry
+        part = part_of(recipient, slot)
+        self.spread_slots[part + slot] = recipient
+        return self.entries.get(part) or self._find(part, slot)
 
     def _first_word(self, entry: Entry, slot: Slot) -> int:
         """Load a slot. Raises KeysNeeded if the entry is borrowed, and this slot isn't: others may write to it."""
@@ -222,7 +240,7 @@ class VisibleAccounts:
 
     def is_portable(self, contract: Entry) -> bool:
         """Whether a contract's code runs in the shard of its caller."""
-        return is_portable(self._code_of(contract))
+        return contract.spread is Spread.STORAGE or is_portable(self._code_of(contract))
 
     def has_portable_code(self, recipient: Recipient) -> bool:
         """Whether this shard knows a contract to be portable."""

@@ -164,6 +164,7 @@ def _cluster(scene: Scene) -> list[Example]:
         Example("qp_getCluster"),
         *_all("qp_getRules", (), ("earliest",), ("pending",)),
         *_all("qp_getAddress", (scene.token,), (scene.account,)),
+        *_all("qp_getSpreading", (scene.token,)),
         *_all("qp_getBalance", (address,), (address, "latest")),
         *_all("qp_getTransactionCount", (address, "latest"), (address, "pending")),
         *_all("qp_chooseKey", ("random",), ("recipient", scene.token), ("network",)),

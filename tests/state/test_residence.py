@@ -9,7 +9,7 @@ import pytest
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.entry import Entry
-from quarkparsec.state.residence import Residence
+from quarkparsec.state.visibility import Residence
 from quarkparsec.types import Nonce, Recipient, ShardKey, Wei, home_key
 from tests.state.words import CODES, FRAME_KEY, PLACE, at_home, away
 

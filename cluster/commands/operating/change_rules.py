@@ -35,6 +35,7 @@ _NAMES: Final = {
     "deployers": "who may deploy",
     "producer": "producer",
     "owner": "owner",
+    "spreadContracts": "new spread contracts",
 }
 
 _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
@@ -88,6 +89,11 @@ class _Number(click.ParamType[int]):
     help="Account whose key, kept offline, can appoint another producer.",
 )
 @click.option(
+    "--spread-contracts/--no-spread-contracts",
+    default=None,
+    help="Whether transactions can create spread contracts.",
+)
+@click.option(
     "--at-block",
     type=_Number(),
     help="First block with the new rules.",
@@ -102,10 +108,10 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
     A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
     """
-    if not any(options.values()):
+    if not any(options.values()) and options["spread_contracts"] is None:
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
-            "--producer or --owner, "
+            "--producer, --owner or --spread-contracts, "
             "or accounts to allow or revoke"
         )
     if options["producer"] is not None:
@@ -159,6 +165,7 @@ def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) ->
         "codeSizeLimit": options["code_size_limit"],
         "producer": options["producer"] and data(options["producer"]),
         "owner": options["owner"] and data(options["owner"]),
+        "spreadContracts": options["spread_contracts"],
         "atBlock": at_block,
     }
     for role in ("sender", "deployer"):
@@ -221,7 +228,9 @@ def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterato
             yield from (f"    - {_address(each)}" for each in sorted({*old} - {*new}))
 
 
-def _shown(name: str, value: str | list[str]) -> str:
+def _shown(name: str, value: str | bool | list[str]) -> str:
+    if isinstance(value, bool):
+        return "allowed" if value else "not allowed"
     if isinstance(value, list):
         return how_many(value)
     if name == "fork" or value == "none":

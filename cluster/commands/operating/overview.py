@@ -28,6 +28,7 @@ _RULES: Final = {
     "deployers": "{} may deploy",
     "producer": "producer {}",
     "owner": "owner {}",
+    "spreadContracts": "{} spread contracts",
 }
 
 
@@ -140,7 +141,9 @@ def _values(rules: Mapping[str, Any]) -> str:
     )
 
 
-def _value(name: str, value: str | list[str]) -> str | int:
+def _value(name: str, value: str | bool | list[str]) -> str | int:
+    if isinstance(value, bool):
+        return "with" if value else "without"
     if isinstance(value, list):
         return how_many(value)
     return int(value, 16) if name.endswith("Limit") else value

@@ -19,13 +19,14 @@ from quarkparsec.chain.genesis.values import (
     number_of,
     read_address,
     read_data,
+    read_flag,
     read_number,
     read_word,
 )
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.progress import Track, track_if_many, untracked
-from quarkparsec.state.account import delegate_of
+from quarkparsec.state.account import Spread, delegate_of
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import (
     ADDRESS_BYTES,
@@ -42,7 +43,7 @@ from quarkparsec.types import (
 Entries = Mapping[Recipient, GenesisEntry]
 """A user's further account under another shard key has all 24 bytes of its address in place of the recipient."""
 
-ACCOUNT_FIELDS: Final = ("balance", "nonce", "code", "storage", "shard_key")
+ACCOUNT_FIELDS: Final = ("balance", "nonce", "code", "storage", "shard_key", "spread")
 
 _read_nonce: Final = number_of(64)
 _read_key: Final = number_of(32)
@@ -98,7 +99,7 @@ def digest_of(entries: Entries, track: Track = untracked) -> Hash32:
 
 
 def _encode(recipient: Recipient, entry: GenesisEntry) -> bytes:
-    key, nonce, balance, code, storage = entry
+    key, nonce, balance, code, storage, spread = entry
     return rlp.encode_sequence(
         (
             rlp.encode_bytes(recipient),
@@ -107,6 +108,7 @@ def _encode(recipient: Recipient, entry: GenesisEntry) -> bytes:
             rlp.encode_scalar(balance),
             rlp.encode_bytes(code),
             _encode_storage(storage) if storage else _NO_STORAGE,
+            rlp.encode_scalar(spread) if spread else b"",
         )
     )
 
@@ -128,6 +130,10 @@ def read_alloc(alloc: Fields, track: Track) -> Entries:
         account = alloc.inner(text).only(ACCOUNT_FIELDS)
         entry = read_account(account, key)
         is_user = not entry.code or delegate_of(entry.code) is not None
+        if account.get("spread", read_flag, False):
+            if is_user:
+                raise account.error("spread", "only a contract can be spread")
+            entry = entry._replace(spread=Spread.STORAGE)
         if is_user and key != home_key(recipient):
             recipient = Recipient(Address(recipient, entry.shard_key).encode())
         if recipient in entries:

@@ -24,6 +24,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_GAS_MAX
 from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.spreading import by_part
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Epoch,
@@ -32,6 +33,7 @@ from quarkparsec.types import (
     Recipient,
     ShardId,
     ShardKey,
+    Slot,
     Wei,
     home_key,
     shard_of,
@@ -102,6 +104,8 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Whose key signs the first blocks."""
     owner: Recipient | None = None
     """Whose key can appoint another producer."""
+    spread_contracts: bool = False
+    """Whether transactions can create spread contracts."""
 
     @property
     def first_block(self) -> Epoch:
@@ -121,6 +125,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             *self.permissions,
             self.producer,
             self.owner,
+            spread_contracts=self.spread_contracts,
         )
 
     @property
@@ -151,7 +156,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             self.transaction_gas_limit,
             self.base_fee,
         )
-        is_usual = self.permissions == USUAL_PERMISSIONS and not self.producer
+        is_usual = self.permissions == USUAL_PERMISSIONS and not (
+            self.producer or self.spread_contracts
+        )
         choices = (self.fork, self.contract_calls, self.contract_key, self.shuffle)
         return keccak(
             rlp.encode(
@@ -179,16 +186,27 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
 
         It has the shard's own accounts, and references to the well-known contracts of other shards. It also has
         references to contracts that have their home here and live elsewhere, as if transactions had created them.
+        The storage of spread contracts is in their parts.
         """
         found: dict[Recipient, GenesisEntry] = {}
+        parts: dict[Recipient, dict[Slot, int]] = {}
         for recipient, entry in (*self.alloc.entries.items(), *self.well_known.items()):
+            if entry.spread:
+                parts |= by_part(recipient, entry.storage)
             if self._shard_of(entry.shard_key) == shard_id:
-                found[Recipient(recipient[:RECIPIENT_BYTES])] = entry
+                own = entry._replace(storage={}) if entry.spread else entry
+                found[Recipient(recipient[:RECIPIENT_BYTES])] = own
             elif recipient in self.well_known or (
                 recipient in self.alloc.summary.contracts
                 and self._shard_of(home_key(recipient)) == shard_id
             ):
-                found[recipient] = GenesisEntry(entry.shard_key, 1, 0, entry.code, {})
+                found[recipient] = GenesisEntry(
+                    entry.shard_key, 1, 0, entry.code, {}, entry.spread
+                )
+        for part, words in parts.items():
+            if self._shard_of(key := home_key(part)) == shard_id:
+                paid = found.get(part) or GenesisEntry(key, 0, 0, b"", {})
+                found[part] = paid._replace(storage=words)
         return found
 
     def _shard_of(self, key: ShardKey) -> ShardId:

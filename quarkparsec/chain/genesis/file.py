@@ -71,6 +71,7 @@ _FIELDS: Final = (
         "extra_data",
     ),
     *(*Permissions._fields, "producer", "owner", "alloc", "well_known", "development", "migrated"),
+    "spread_contracts",
 )
 _CONTRACT_FIELDS: Final = ("name", "code", "nonce", "has_storage", "balance", "storage")
 
@@ -115,6 +116,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         ),
         producer=file.get("producer", read_address, None),
         owner=file.get("owner", read_address, None),
+        spread_contracts=file.get("spread_contracts", read_flag, False),
         alloc=known or sum_up(read_alloc(file.inner("alloc"), track), track),
     )
     _check(genesis)

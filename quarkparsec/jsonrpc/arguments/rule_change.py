@@ -20,6 +20,7 @@ _VALUES: Final = (
     "deployers",
     "producer",
     "owner",
+    "spreadContracts",
 )
 _MEMBERS: Final = (*_VALUES, "atBlock", "dryRun")
 
@@ -47,6 +48,7 @@ def parse_rule_change(value: object) -> WantedChange:
         optional(members, "deployers", _parse_allowed),
         optional(members, "producer", parse_recipient),
         optional(members, "owner", parse_recipient),
+        optional(members, "spreadContracts", parse_bool),
     )
     if not change.values:
         raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")

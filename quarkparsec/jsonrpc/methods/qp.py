@@ -40,6 +40,7 @@ from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.queries.blocks import MinedTransaction, ReadBlock
+from quarkparsec.state.account import Spread
 from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
 
 
@@ -90,6 +91,12 @@ async def get_transaction_count(node: Node, address: Address, block: BlockRefere
 async def get_address(node: Node, recipient: Recipient) -> dict[str, str]:
     """The address where a recipient lives: a contract under its own key, a user at home."""
     return address_view(await node.address(recipient), node.head().shard_count)
+
+
+async def get_spreading(node: Node, recipient: Recipient) -> str:
+    """What an account spreads over the shards: "storage" for a contract, "creations" for a user, or "nothing"."""
+    account = await node.request(ReadAccount(recipient, node.head().number))
+    return (account.spread if account else Spread.NOTHING).name.lower()
 
 
 async def choose_key(
@@ -143,6 +150,9 @@ METHODS: Final = (
     Method("qp_getBalance", get_balance, (_ADDRESS, BLOCK), Cost.LOOKUP),
     Method("qp_getTransactionCount", get_transaction_count, (_ADDRESS, BLOCK), Cost.LOOKUP),
     Method("qp_getAddress", get_address, (Argument("recipient", parse_recipient),), Cost.LOOKUP),
+    Method(
+        "qp_getSpreading", get_spreading, (Argument("recipient", parse_recipient),), Cost.LOOKUP
+    ),
     Method("qp_getTicket", get_ticket, (Argument("transaction hash", parse_hash),), Cost.BLOCK),
     Method(
         "qp_chooseKey",

@@ -155,7 +155,14 @@ _PROOF: Final = record(
         "codeHash": HASH,
         "storageHash": HASH,
         "storageProof": list_of(
-            record({"key": any_of(QUANTITY, HASH), "value": QUANTITY, "proof": list_of(DATA)})
+            record(
+                {"key": any_of(QUANTITY, HASH), "value": QUANTITY, "proof": list_of(DATA)},
+                {
+                    "part": record(
+                        {"address": RECIPIENT, "accountProof": list_of(DATA), **_SHARD_STEPS}
+                    )
+                },
+            )
         ),
     },
     {

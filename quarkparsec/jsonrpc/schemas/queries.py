@@ -60,6 +60,7 @@ _VALUES: Final = {
     "codeSizeLimit": QUANTITY,
     "senders": list_of(RECIPIENT),
     "deployers": list_of(RECIPIENT),
+    "spreadContracts": BOOLEAN,
 }
 
 _KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}

@@ -54,6 +54,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     map_of,
     or_null,
     record,
+    word,
 )
 from quarkparsec.jsonrpc.schemas.queries import (
     ACCESSES,
@@ -165,6 +166,7 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "qp_getBalance": QUANTITY,
         "qp_getTransactionCount": QUANTITY,
         "qp_getAddress": PLACE,
+        "qp_getSpreading": word("nothing", "storage", "creations"),
         "qp_getTicket": or_null(TICKET),
         "qp_chooseKey": SHARD_KEY,
         "qp_sendRawTransaction": ACKNOWLEDGEMENT,

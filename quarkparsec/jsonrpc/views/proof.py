@@ -2,19 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import Any
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.jsonrpc.arguments.lists import ProofKey
 from quarkparsec.jsonrpc.proofs import Proven, RootTrie
-from quarkparsec.types import Recipient, ShardId, home_key, shard_of
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import Recipient, ShardId, Slot, home_key, shard_of
 
 
-def proof_view(recipient: Recipient, keys: Sequence[ProofKey], proven: Proven) -> dict[str, Any]:
-    """A proof of an account and some of its slots, or of their absence."""
-    proof, account = proven.proof, proven.proof.account
+def proof_view(
+    recipient: Recipient,
+    keys: Sequence[ProofKey],
+    proven: Proven,
+    parts: Mapping[Slot, Proven] = MappingProxyType({}),
+) -> dict[str, Any]:
+    """A proof of an account and some of its slots, or of their absence. `parts`: those of a spread contract."""
+    proof, account, trie = proven.proof, proven.proof.account, RootTrie(proven.block)
+
+    def slot_view(key: ProofKey, own: tuple[int, list[bytes]]) -> dict[str, Any]:
+        part = parts.get(key.slot)
+        word, nodes = own if part is None else part.proof.slots[0]
+        view = {"key": key.shown, "value": quantity(word), "proof": list(map(data, nodes))}
+        return view if part is None else view | {"part": part_view(key.slot, part)}
+
+    def part_view(slot: Slot, part: Proven) -> dict[str, Any]:
+        return {
+            "address": data(part_of(recipient, slot)),
+            "accountProof": list(map(data, part.proof.nodes)),
+            **_shard_view(part.block, trie, part.shard_id),
+        }
+
     return {
         "address": data(recipient),
         "accountProof": [data(node) for node in proof.nodes],
@@ -22,40 +44,30 @@ def proof_view(recipient: Recipient, keys: Sequence[ProofKey], proven: Proven) -
         "nonce": quantity(account.nonce if account else 0),
         "codeHash": data(account.code_hash if account else EMPTY_HASH),
         "storageHash": data(account.storage_root if account else EMPTY_TRIE_ROOT),
-        "storageProof": [
-            {
-                "key": key.shown,
-                "value": quantity(word),
-                "proof": [data(node) for node in nodes],
-            }
-            for key, (word, nodes) in zip(keys, proof.slots, strict=True)
-        ],
-        **_steps_view(recipient, proven),
+        "storageProof": [slot_view(*each) for each in zip(keys, proof.slots, strict=True)],
+        **(_steps_view(recipient, proven, trie) if trie.is_in_header else {}),
     }
 
 
-def _steps_view(recipient: Recipient, proven: Proven) -> dict[str, Any]:
+def _steps_view(recipient: Recipient, proven: Proven, trie: RootTrie) -> dict[str, Any]:
     """The way from the state root of the block to those of the account's shard and of its home."""
-    block, trie = proven.block, RootTrie(proven.block)
-    if not trie.is_in_header:
-        return {}
-
-    def shard_view(shard_id: ShardId) -> dict[str, Any]:
-        return {
-            "shardId": quantity(shard_id),
-            "shardProof": list(map(data, trie.prove(shard_id))),
-            "shardHeader": data(block.summaries[shard_id].header),
-        }
-
-    count, home = block.shard_count, None
+    block, count, home = proven.block, proven.block.shard_count, None
     if proven.home is not None:
-        home = shard_view(shard_of(home_key(recipient), count))
+        home = _shard_view(block, trie, shard_of(home_key(recipient), count))
         home["accountProof"] = list(map(data, proven.home.nodes))
     return {
         "blockNumber": quantity(block.number),
         "blockHash": data(block.hash),
         "shardCount": quantity(count),
         "shardCountProof": [list(map(data, trie.prove(each))) for each in (count - 1, count)],
-        **shard_view(proven.shard_id),
+        **_shard_view(block, trie, proven.shard_id),
         "home": home,
+    }
+
+
+def _shard_view(block: RootBlock, trie: RootTrie, shard_id: ShardId) -> dict[str, Any]:
+    return {
+        "shardId": quantity(shard_id),
+        "shardProof": list(map(data, trie.prove(shard_id))),
+        "shardHeader": data(block.summaries[shard_id].header),
     }

@@ -35,6 +35,7 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
         "deployers": _allowed_view(rules.deployers),
         "producer": rules.producer and data(rules.producer),
         "owner": rules.owner and data(rules.owner),
+        "spreadContracts": rules.spread_contracts,
     }
     return {name: value for name, value in view.items() if value is not None}
 

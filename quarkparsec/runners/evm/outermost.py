@@ -12,7 +12,9 @@ from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import VMError
+from quarkparsec.runners.transfer import is_switch
 from quarkparsec.state.account import delegate_of
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
 from quarkparsec.types import Recipient
 
 REFUND_QUOTIENT = 5
@@ -29,7 +31,8 @@ class Outermost(Struct, frozen=True):
 
 
 def make_warm(world: World, to: Recipient | None, access_list: AccessList) -> None:
-    """Make warm what is warm from the start (EIP-2929, EIP-2930, EIP-3651)."""
+    """Make warm what is warm from the start (EIP-2929, EIP-2930, EIP-3651), and note what the access list asks
+    for."""
     warm = world.journal.warm
     warm.update(PRECOMPILES[world.block.fork])
     warm.add(world.origin)
@@ -38,6 +41,7 @@ def make_warm(world: World, to: Recipient | None, access_list: AccessList) -> No
         warm.add(to)
     for recipient, slots in access_list:
         warm.update(warm_keys(recipient, slots))
+        world.spreads |= recipient == SPREAD_ADDRESS
 
 
 def run_outermost(
@@ -46,6 +50,8 @@ def run_outermost(
     """Run a call, or a creation if `to` is None. `gas` is what the intrinsic gas leaves."""
     if to is None:
         return _create(world, value, data, gas)
+    if is_switch(to, data, world.block):
+        world.journal.spread_creations(world.origin, is_on=data == SWITCH_ON)
     rules = world.rules
     precompile = rules.precompiles.get(to)
     code = b"" if precompile else visible_code(world, to)

@@ -56,6 +56,7 @@ class World:
         "rules",
         "run",
         "run_call",
+        "spreads",
         "stubs",
         "traces_transfers",
     )
@@ -84,6 +85,8 @@ class World:
         """Contracts to delete when the transaction ends (EIP-6780)."""
         self.stubs: list[Recipient] = []
         """Contracts with other shard keys for which it found a stub (contract_rule)."""
+        self.spreads = False
+        """Whether the access list asks for new contracts to be spread."""
         self.refund = 0
         self.burned = 0
         """Wei of contracts that destroyed themselves with themselves as beneficiary."""

@@ -89,4 +89,5 @@ def _context(
         cluster_gas_limit=Gas(0) if named is None else rules.block_gas_limit(shard_count),
         history_since=rules.history_since,
         permissions=rules.permissions,
+        spread_contracts=rules.spread_contracts,
     )

@@ -24,6 +24,7 @@ from quarkparsec.chain.transaction import (
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import REPLACEMENT_BUMP_PERCENT
 from quarkparsec.state.account import Account
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
 from quarkparsec.types import Gas, Recipient
 
 
@@ -42,6 +43,7 @@ class AdmissionRules(NamedTuple):
     permissions: Permissions = USUAL_PERMISSIONS
     takes_unprotected: bool = False
     """Only true blocks do, because older releases can't read such transactions."""
+    spread_contracts: bool = False
 
 
 def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
@@ -55,7 +57,15 @@ def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRule
         rules.coinbase,
         rules.permissions,
         named is not None,
+        rules.spread_contracts,
     )
+
+
+def _asks_to_spread(transaction: Transaction) -> bool:
+    """A block would take it for an ordinary transaction, and a contract can't be spread later."""
+    if transaction.to is None:
+        return any(recipient == SPREAD_ADDRESS for recipient, _ in transaction.access_list)
+    return transaction.to == SPREAD_ADDRESS and transaction.data == SWITCH_ON
 
 
 def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
@@ -63,6 +73,11 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
     if transaction.chain_id != rules.chain_id:
         _check_other_id(transaction, rules)
     check_permitted(transaction, rules.permissions)
+    if not rules.spread_contracts and _asks_to_spread(transaction):
+        raise Rejected(
+            "this chain has no spread contracts; its operator allows them with "
+            "`quarkparsec change-rules --spread-contracts`"
+        )
     if transaction.type == SET_CODE and rules.fork == "cancun":
         raise Rejected("transaction type not supported: set code before prague")
     if transaction.gas_limit > rules.gas_limit:

@@ -20,16 +20,18 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
 from quarkparsec.jsonrpc.limits import STORAGE_VALUES_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.proofs import prove_at, prove_latest
+from quarkparsec.jsonrpc.proofs import prove_at, prove_latest, prove_parts
 from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
 from quarkparsec.jsonrpc.views.proof import proof_view
 from quarkparsec.queries.accounts import (
+    Lend,
     ReadAccount,
     ReadCode,
     ReadPendingNonce,
     ReadStorage,
 )
-from quarkparsec.types import Recipient, Slot
+from quarkparsec.state.spreading import by_part
+from quarkparsec.types import Recipient, Slot, home_key
 
 _ADDRESS: Final = Argument("address", parse_recipient)
 
@@ -58,7 +60,8 @@ async def get_storage_at(
 ) -> str:
     """The 32-byte word in a storage slot."""
     epoch = await resolve_state(node, block)
-    (word,) = await node.request(ReadStorage(recipient, epoch, (slot,)))
+    query = ReadStorage(recipient, epoch, (slot,))
+    (word,) = await node.request(query) or await _spread_words(node, query)
     return data(word.to_bytes(32, "big"))
 
 
@@ -74,9 +77,21 @@ async def get_storage_values(
     epoch = await resolve_state(node, block)
     queries = [ReadStorage(each, epoch, tuple(slots)) for each, slots in wanted.items()]
     return {
-        data(recipient): [data(word.to_bytes(32, "big")) for word in words]
-        for recipient, words in zip(wanted, await node.request_all(queries), strict=True)
+        data(query.recipient): [
+            data(word.to_bytes(32, "big")) for word in words or await _spread_words(node, query)
+        ]
+        for query, words in zip(queries, await node.request_all(queries), strict=True)
     }
+
+
+async def _spread_words(node: Node, query: ReadStorage) -> list[int]:
+    """The same words from the parts of a spread contract."""
+    parts = by_part(query.recipient, dict.fromkeys(query.slots))
+    copies = await node.request_all(
+        [Lend(part, home_key(part), query.epoch, tuple(slots)) for part, slots in parts.items()]
+    )
+    words = {slot: word for copy in copies for slot, word in copy.slots}
+    return [int.from_bytes(words[slot], "big") for slot in query.slots]
 
 
 async def get_proof(
@@ -94,7 +109,8 @@ async def get_proof(
     else:
         (found,) = await node.root_blocks([await resolve_epoch(node, block)])
         proven = await prove_at(node, found, recipient, slots)
-    return await node.render_view(len(keys), lambda: proof_view(recipient, keys, proven))
+    parts = await prove_parts(node, proven, recipient, slots)
+    return await node.render_view(len(keys), lambda: proof_view(recipient, keys, proven, parts))
 
 
 METHODS: Final = (

@@ -23,7 +23,7 @@ from quarkparsec.runners.evm.interpreter import run_call
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.machines import machine_of
 from quarkparsec.runners.py_evm import Halt, VMError, WriteProtection
-from quarkparsec.state.account import RESERVED_BYTE
+from quarkparsec.state.account import RESERVED_BYTE, Spread
 from quarkparsec.types import Recipient, home_key
 
 CODE_DEPOSIT_GAS: Final = 200
@@ -67,7 +67,10 @@ def run_creation(frame: Frame) -> VMError | None:
         frame.gas = 0
         return VMError(faults.ADDRESS_COLLISION)
     checkpoint = world.checkpoint()
-    world.journal.create_contract(message.storage_address)
+    is_spread = world.block.spread_contracts and (
+        world.spreads or world.journal.entry(world.origin).spread is Spread.CREATIONS
+    )
+    world.journal.create_contract(message.storage_address, is_spread=is_spread)
     world.journal.set_nonce(message.storage_address, 1)
     fault = run_call(frame, None, pays=True)
     if fault is None:

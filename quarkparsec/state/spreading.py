@@ -1,0 +1,74 @@
+"""Spread contracts: their code runs in the caller's shard, and their storage is divided among all shards.
+
+Such a contract has no storage of its own. Each slot is in one of 256 *parts*, which are accounts without code:
+
+    prefix   the first 16 bytes of keccak256("spread" ‖ contract)
+    number   the last byte of keccak256(contract ‖ slot)
+    part     prefix ‖ the number in four bytes
+
+The last four bytes of an address are its home key, so part n lives in shard n mod shard count, and locks, loans,
+proofs and splits treat it like any other account. The prefix is a hash: nobody can have a part's private key, or
+create a contract there. A slot keeps its name within its part.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import Final, TypeVar
+
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    SHARD_KEY_BYTES,
+    Recipient,
+    ShardId,
+    Slot,
+    home_key,
+    shard_of,
+)
+
+SPREAD_ADDRESS: Final = Recipient((0x5350).to_bytes(RECIPIENT_BYTES, "big"))
+"""A transaction whose access list names it spreads the contracts that it creates."""
+
+SWITCH_OFF: Final = b"\x00"
+SWITCH_ON: Final = b"\x01"
+"""A call of that address with this data does the same for all later transactions of its sender."""
+
+PREFIX_BYTES: Final = RECIPIENT_BYTES - SHARD_KEY_BYTES
+
+_ENDINGS: Final = [each.to_bytes(SHARD_KEY_BYTES, "big") for each in range(256)]
+"""As many as a chain can have shards."""
+
+Word = TypeVar("Word")
+
+
+@lru_cache(maxsize=1_024)
+def prefix_of(contract: Recipient) -> bytes:
+    """The beginning that the addresses of a contract's parts have in common."""
+    return keccak(b"spread" + contract)[:PREFIX_BYTES]
+
+
+@lru_cache(maxsize=16_384)
+def part_of(contract: Recipient, slot: Slot) -> Recipient:
+    """The account that has a slot of a spread contract. Cached, because a transaction asks several times."""
+    return Recipient(prefix_of(contract) + _ENDINGS[keccak(contract + slot)[-1]])
+
+
+def gather(
+    contract: Recipient,
+    shard_count: int,
+    words_in: Callable[[ShardId, Recipient], Mapping[Slot, Word]],
+) -> dict[Slot, Word]:
+    """The whole storage of a spread contract. `words_in` reads that of a part in its shard."""
+    parts = (Recipient(prefix_of(contract) + ending) for ending in _ENDINGS)
+    found = (words_in(shard_of(home_key(part), shard_count), part) for part in parts)
+    return {slot: word for words in found for slot, word in words.items()}
+
+
+def by_part(contract: Recipient, words: Mapping[Slot, Word]) -> dict[Recipient, dict[Slot, Word]]:
+    """Some slots of a spread contract, by the accounts that have them."""
+    parts: dict[Recipient, dict[Slot, Word]] = {}
+    for slot, word in words.items():
+        parts.setdefault(part_of(contract, slot), {})[slot] = word
+    return parts
