@@ -31,6 +31,8 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/shard/checks/importing.py",  # a producer's block must never stop a follower's shard
     "cluster/driver.py",  # a broken machine stops alone
     "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
+    "cluster/development/host.py",  # a chain whose memory and disk may disagree stops
+    "cluster/testing/thread.py",  # the error of a start is raised in the thread that waits for it
 }
 
 DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}

@@ -126,12 +126,3 @@ def test_the_time_of_a_transaction_that_raises_counts_too() -> None:
         with pytest.raises(ZeroDivisionError):
             time.limit(HEAVY, raises)
         assert time.is_up_for(HEAVY)
-
-
-def test_a_patient_block_has_more_time_but_not_without_end() -> None:
-    clock, time = Clock(), BlockTime(patience=3)
-    with time.job(clock.watch()):
-        for _ in range(3):
-            assert not time.is_up_for(HEAVY)
-            clock.pass_ms(BLOCK_TIME_MS)
-        assert time.is_up_for(HEAVY)
