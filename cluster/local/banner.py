@@ -23,7 +23,7 @@ def banner(
     cluster: Mapping[str, Any],
     balances: Mapping[bytes, int | None],
     *,
-    in_memory: bool,
+    in_memory: bool = False,
 ) -> Iterator[str]:
     """The lines to print. Keys are never shortened or wrapped, so that they can be copied.
 
