@@ -2,13 +2,14 @@
 
 Such a contract has no storage of its own. Each slot is in one of 256 *parts*, which are accounts without code:
 
-    prefix   the first 16 bytes of keccak256("spread" ‖ contract)
+    prefix   the first 19 bytes of keccak256("spread" ‖ contract)
     number   the last byte of keccak256(contract ‖ slot)
-    part     prefix ‖ the number in four bytes
+    part     prefix ‖ number
 
-The last four bytes of an address are its home key, so part n lives in shard n mod shard count, and locks, loans,
+The last byte of an address decides its home shard, so part n lives in shard n mod shard count, and locks, loans,
 proofs and splits treat it like any other account. The prefix is a hash: nobody can have a part's private key, or
-create a contract there. A slot keeps its name within its part.
+create a contract there. It is as long as possible, because two contracts with one prefix could write each other's
+slots. A slot keeps its name within its part.
 """
 
 from __future__ import annotations
@@ -20,7 +21,6 @@ from typing import Final, TypeVar
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import (
     RECIPIENT_BYTES,
-    SHARD_KEY_BYTES,
     Recipient,
     ShardId,
     Slot,
@@ -35,9 +35,9 @@ SWITCH_OFF: Final = b"\x00"
 SWITCH_ON: Final = b"\x01"
 """A call of that address with this data does the same for all later transactions of its sender."""
 
-PREFIX_BYTES: Final = RECIPIENT_BYTES - SHARD_KEY_BYTES
+PREFIX_BYTES: Final = RECIPIENT_BYTES - 1
 
-_ENDINGS: Final = [each.to_bytes(SHARD_KEY_BYTES, "big") for each in range(256)]
+_ENDINGS: Final = [bytes((each,)) for each in range(256)]
 """As many as a chain can have shards."""
 
 Word = TypeVar("Word")

@@ -42,6 +42,46 @@ def test_malformed_rules_are_refused(index, value, words):
         ChainRules.from_item(fields)
 
 
+@pytest.mark.parametrize(
+    "others",
+    [
+        {},
+        {"senders": frozenset({OTHER})},
+        {"producer": OTHER},
+        {"owner": OTHER, "producer": OTHER},
+    ],
+)
+def test_spread_contracts_only_add_a_last_field(others):
+    for shares_gas in (False, "producer" not in others):  # a development chain has no producer
+        rules = CANCUN._replace(shares_gas=shares_gas, **others)
+        spread = rules._replace(spread_contracts=True)
+        assert rlp.decode(spread.encode()) == [*rlp.decode(rules.encode()), [b"spread", b"\1"]]
+        assert [decode_rules(each.encode()) for each in (rules, spread)] == [rules, spread]
+    for wanted in (None, False, True):
+        change = RuleChange(5, spread_contracts=wanted, **others)
+        assert RuleChange.from_item(rlp.decode(change.encode())) == change
+
+
+@pytest.mark.parametrize(
+    "last",
+    [[[b"spread", b"\2"]], [[b"spread"]], [[b"spread", b"\1"]] * 2, [[b"spread", b"\1"], b"\1"]],
+)
+def test_spread_contracts_have_only_one_encoding(last):
+    with pytest.raises(InvalidInput):
+        ChainRules.from_item([*rlp.decode(CANCUN.encode()), *last])
+    with pytest.raises(InvalidInput):
+        RuleChange.from_item([*rlp.decode(RuleChange(5, gas_limit=M).encode()), *last])
+
+
+def test_spread_contracts_are_allowed_and_forbidden_and_a_change_is_withdrawn():
+    on, off = (RuleChange(9, spread_contracts=each) for each in (True, False))
+    allowed = CANCUN.changed(on)
+    assert allowed.changed(RuleChange(10, "prague")).spread_contracts
+    assert with_change(allowed._replace(since=1), [], off) == (off,)
+    assert not allowed.changed(off).spread_contracts
+    assert with_change(CANCUN, [on], off) == ()
+
+
 def test_the_history_contract_begins_with_the_first_true_block_after_cancun():
     assert CANCUN.made_true(4).history_since == 0
     assert CANCUN._replace(fork="osaka").made_true(4).history_since == 4

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import InvalidInput
-from quarkparsec.state.account import DELEGATION_PREFIX, Account, delegate_of
+from quarkparsec.state.account import DELEGATION_PREFIX, Account, Spread, delegate_of, plain_user
 from quarkparsec.types import Hash32, Nonce, ShardKey, Wei
 from tests.state.words import new_account
 
@@ -21,12 +21,14 @@ ACCOUNTS = st.builds(
     HASHES,
     HASHES,
     st.integers(0, 2**32 - 1).map(ShardKey),
+    st.sampled_from(Spread),
 )
 
 
 @given(ACCOUNTS)
 def test_an_account_is_decoded_as_it_was_encoded_in_ordinary_rlp(account: Account) -> None:
-    assert account.encode() == rlp.encode(list(account))
+    sixth = [int(account.spread)] if account.spread else []
+    assert account.encode() == rlp.encode([*account[:5], *sixth])
     assert Account.decode(account.encode()) == account
 
 
@@ -48,6 +50,9 @@ def test_an_altered_account_is_invalid_or_another_canonical_one(
     [
         [0, 0, bytes(32), bytes(32)],
         [0, 0, bytes(32), bytes(32), 0, 0],
+        [0, 0, bytes(32), bytes(32), 0, 3],
+        [0, 0, bytes(32), bytes(32), 0, [1]],
+        [0, 0, bytes(32), bytes(32), 0, 1, 1],
         [2**64, 0, bytes(32), bytes(32), 0],
         [0, 2**256, bytes(32), bytes(32), 0],
         [0, 0, bytes(31), bytes(32), 0],
@@ -66,6 +71,12 @@ def test_a_new_account_only_has_a_balance() -> None:
     account = new_account(ShardKey(3), Wei(5))
     assert (account.nonce, account.balance, account.code_hash) == (0, 5, EMPTY_HASH)
     assert not account.has_code
+
+
+def test_a_user_who_spreads_is_not_taken_for_a_plain_one() -> None:
+    account = new_account(ShardKey(3), Wei(5))
+    assert plain_user(account.encode()) == (5, 3)
+    assert plain_user(account._replace(spread=Spread.CREATIONS).encode()) is None
 
 
 def test_only_a_delegation_has_a_delegate() -> None:
