@@ -10,13 +10,14 @@ from trie.exceptions import BadTrieProof
 
 from quarkparsec.chain.signer import Unsigned, sign_native
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
 from quarkparsec.types import home_key
 from tests.patience import PATIENCE_S
 from tests.processes.json_rpc import JsonRpc
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import ROOT
 from tests.processes.test_wallets import ETHER, FEES, GAS_PRICE, counter_code, send, word
-from tests.processes.wallet import recipient, rich, somebody, unspelled
+from tests.processes.wallet import recipient, rich, somebody, spelled, unspelled
 
 pytestmark = pytest.mark.processes
 
@@ -25,6 +26,7 @@ KEY = 0xABCDEF04
 SLOTS = [0, 9]
 MULTICALL = "0xca11bde05977b3631167028862be2a173976ca11"
 DEPLOYERS = [somebody("far", 1, 2), somebody("near", 3, 3), somebody("also near", 0, 0)]
+DEPLOYERS += [SPREADER := somebody("spreader", 2, 1)]
 VISITOR, NOBODY = somebody("visitor", 1), somebody("nobody", 2)
 
 
@@ -40,10 +42,12 @@ def verify():
 
 @pytest.fixture(scope="module")
 def history(cluster):
-    """Contracts at home and away from it, and blocks before, at and after a split."""
+    """Contracts at home, away from it and spread, and blocks before, at and after a split."""
     w3, operator, contracts = cluster.web3(), Operator(cluster), []
     for deployer in DEPLOYERS:
         send(w3, rich(), to=deployer.address, value=ETHER, **FEES)
+        if deployer is SPREADER:
+            send(w3, deployer, to=spelled(SPREAD_ADDRESS), data=SWITCH_ON, **FEES)
         contracts.append(send(w3, deployer, data=counter_code(), **FEES)["contractAddress"])
         send(w3, deployer, to=contracts[-1], data=word(42), **FEES)
     nonce = w3.eth.get_transaction_count(rich().address)
@@ -104,6 +108,19 @@ def test_the_url_of_a_key_proves_its_users_and_all_contracts(cluster, verify, hi
             assert verify(*proof(client, address, block)) == account(client, address, block)
         assert verify(*proof(client, VISITOR.address, block), KEY)[1] == 5
         assert verify(*proof(client, NOBODY.address, block), KEY) is None
+
+
+def test_no_other_account_can_answer_for_the_slot_of_a_spread_contract(
+    cluster, verify, history
+) -> None:
+    (*_, spread), blocks = history
+    for block in blocks[2:]:
+        *asked, answer = proof(JsonRpc(cluster.url), spread, block)
+        _, unused = answer["storageProof"]
+        assert verify(*asked, answer)[3] in ([42, 0], [44, 0])
+        for wrong in (unused, {"proof": []}, {"proof": [], "part": answer}):
+            with pytest.raises((ValueError, KeyError, BadTrieProof)):
+                verify(*asked, answer | {"storageProof": [wrong, unused]})
 
 
 def test_no_other_shard_can_answer_for_an_account(cluster, verify, history) -> None:

@@ -24,8 +24,9 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.network.batch import Batch
 from quarkparsec.network.producers import Producers
-from quarkparsec.state.account import Account
-from quarkparsec.types import Hash32, Recipient, home_key
+from quarkparsec.state.account import Account, Spread
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import Hash32, Recipient, Slot, home_key
 
 _Nodes = Annotated[list[str], msgspec.Meta(max_length=65)]
 _WRONG: Final = (
@@ -45,6 +46,7 @@ class _Home(msgspec.Struct, rename="camel"):
 
 class _Word(msgspec.Struct):
     proof: _Nodes
+    part: _Home | None = None
 
 
 class _Proof(_Home, rename="camel"):
@@ -98,23 +100,16 @@ class LightClient:
         """An account after a block, or None if it doesn't exist, and the words in some of its slots."""
         wanted = data(recipient), list(map(quantity, slots)), quantity(block.number)
         proof = await self._client.call(_Proof, "eth_getProof", *wanted)
-
-        def entry(key: int, nodes: list[str]) -> Account | None:
-            root = block.summaries[key % block.shard_count].shard_header().state_root
-            found = _look_up(root, recipient, nodes)
-            return Account.decode(found) if found else None
-
-        at_home = entry(home_key(recipient), (proof.home or proof).account_proof)
-        account = at_home and entry(at_home.shard_key, proof.account_proof)
+        at_home = _entry(block, recipient, home_key(recipient), proof.home or proof)
+        account = at_home and _entry(block, recipient, at_home.shard_key, proof)
         if at_home is None or account is None or account.shard_key != at_home.shard_key:
             return None, [0] * len(slots)
         if len(proof.storage_proof) != len(slots):
             raise InvalidInput("it left out the proof of a slot")
-        words = (
-            _look_up(account.storage_root, slot.to_bytes(32, "big"), each.proof)
+        return account, [
+            _word(block, recipient, account, Slot(slot.to_bytes(32, "big")), each)
             for slot, each in zip(slots, proof.storage_proof, strict=True)
-        )
-        return account, [int.from_bytes(rlp.decode(word), "big") if word else 0 for word in words]
+        ]
 
     async def receipt(self, transaction_hash: Hash32) -> ProvenReceipt:
         """The receipt of a transaction. Both lists of its block are hashed again."""
@@ -164,6 +159,27 @@ class LightClient:
         before = _fields(receipts[position - 1])[1] if position else b""
         gas_used = int.from_bytes(gas, "big") - int.from_bytes(before, "big")
         return ProvenReceipt(block, position, int.from_bytes(status, "big"), gas_used, logs)
+
+
+def _entry(block: RootBlock, recipient: Recipient, key: int, proof: _Home) -> Account | None:
+    """What the shard of a key has of a recipient."""
+    root = block.summaries[key % block.shard_count].shard_header().state_root
+    found = _look_up(root, recipient, proof.account_proof)
+    return Account.decode(found) if found else None
+
+
+def _word(
+    block: RootBlock, recipient: Recipient, account: Account, slot: Slot, proof: _Word
+) -> int:
+    """The word in a slot. That of a spread contract is in one of its parts."""
+    holder: Account | None = account
+    if account.spread is Spread.STORAGE:
+        if proof.part is None:
+            raise InvalidInput("it left out the part that has a slot of this spread contract")
+        part = part_of(recipient, slot)
+        holder = _entry(block, part, home_key(part), proof.part)
+    word = _look_up(holder.storage_root, slot, proof.proof) if holder else b""
+    return int.from_bytes(rlp.decode(word), "big") if word else 0
 
 
 def _look_up(root: bytes, key: bytes, nodes: list[str]) -> bytes:

@@ -1,0 +1,142 @@
+"""An existing chain gets spread contracts, and everything that an operator does to it keeps their answers."""
+
+import json
+
+import pytest
+from web3.exceptions import Web3RPCError
+
+from cluster.commands.loadtest import token
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.spreading import SPREAD_ADDRESS
+from tests.cluster.commands.backups.test_backup import restored
+from tests.followers.clusters import (
+    catch_up,
+    cluster_in,
+    devnet_with,
+    follower_of,
+    pay_at,
+    run_script,
+    succeeds,
+)
+from tests.followers.sources import changing, source
+from tests.patience import wait_for
+from tests.processes.crowd import ACCOUNTS
+from tests.processes.json_rpc import JsonRpc
+from tests.processes.operator import Operator
+from tests.processes.payers import ask_all
+from tests.processes.test_wallets import FEES, send, word
+from tests.processes.wallet import padded, recipient, spelled
+
+pytestmark = pytest.mark.processes
+
+ASKING = {"accessList": [{"address": spelled(SPREAD_ADDRESS), "storageKeys": []}], **FEES}
+HOLDERS = ACCOUNTS[:6]
+SLOTS = ["0x" + keccak(padded(each.address) + word(1)).hex() for each in HOLDERS]
+"""Of their balances."""
+
+
+class Coin:
+    """A spread token, and what its holders had after some blocks."""
+
+    def __init__(self, cluster):
+        self._w3 = cluster.web3()
+        self.address = self._send(HOLDERS[0], data=token.CREATION_CODE, **ASKING)[
+            "contractAddress"
+        ]
+        minting = token.mint_call(list(map(recipient, HOLDERS)), 100)
+        self._send(HOLDERS[0], to=self.address, data=minting, **FEES)
+        self.balances, self.history = [100] * len(HOLDERS), {}
+
+    def pass_around(self):
+        """Each holder pays the next one."""
+        for payer, holder in enumerate(HOLDERS):
+            payee, amount = (payer + 1) % len(HOLDERS), payer + 1
+            call = token.transfer_call(recipient(HOLDERS[payee]), amount)
+            receipt = self._send(holder, to=self.address, data=call, **FEES)
+            self.balances[payer] -= amount
+            self.balances[payee] += amount
+        self.history[hex(receipt["blockNumber"])] = [*self.balances]
+
+    def check(self, cluster, history=None):
+        """Slots, calls and proofs have the balances, at both kinds of URL."""
+        for block, balances in (history or self.history).items():
+            calls = [token.balance_call(recipient(each)) for each in HOLDERS]
+            queries = [("eth_getProof", [self.address, SLOTS, block])]
+            queries += [("eth_getStorageAt", [self.address, slot, block]) for slot in SLOTS]
+            queries += [
+                ("eth_call", [{"to": self.address, "data": "0x" + each.hex()}, block])
+                for each in calls
+            ]
+            for url in (cluster.url, f"{cluster.url}/key/00000003"):
+                proof, *words = ask_all(JsonRpc(url), queries)
+                words += [each["value"] for each in proof["storageProof"]]
+                assert [int(each, 16) for each in words] == 3 * balances
+
+    def _send(self, sender, **fields):
+        receipt = send(self._w3, sender, **fields)
+        assert receipt["status"] == 1
+        return receipt
+
+
+def check_light_client(producer, coin):
+    """It proves a slot in its part, and isn't content with the contract's own, empty storage."""
+
+    def verify(url):
+        genesis = producer.data_dir / "genesis.json"
+        asked = "--account", coin.address, "--slot", SLOTS[1]
+        return run_script("verify", "--url", url, "--genesis", genesis, *asked)
+
+    code, said = verify(producer.url)
+    assert (code, f"= {coin.balances[1]:#066x}" in said) == (0, True), said
+    nothing = {"storageProof": [{"key": SLOTS[1], "value": "0x0", "proof": []}]}
+    with source(changing(producer.url, eth_getProof=lambda found, _: found | nothing)) as url:
+        code, said = verify(url)
+    assert (code, "don't believe" in said) == (1, True), said
+
+
+def check_exports(producer, coin, folder):
+    for form, spreading in (("quarkparsec", "storage"), ("geth", "nothing")):
+        path = folder / f"{form}.json"
+        succeeds(producer, "export_genesis", "--format", form, "--output", str(path))
+        alloc = json.loads(path.read_text())["alloc"]
+        assert [at for at, each in alloc.items() if "storage" in each] == [coin.address.lower()]
+        with cluster_in(folder, form, "--genesis", str(path)) as again:
+            assert again.rpc("qp_getSpreading", coin.address) == spreading
+            coin.check(again, {"0x0": coin.balances})
+
+
+def test_a_spread_token_outlasts_whatever_an_operator_does(tmp_path):
+    flags = devnet_with(tmp_path, spread_contracts=None)
+    with cluster_in(tmp_path, "producer", *flags, "--slaves", "2") as producer:
+        operator = Operator(producer)
+        with pytest.raises(Web3RPCError, match="this chain has no spread contracts"):
+            Coin(producer)
+        assert "allowed" in succeeds(producer, "change_rules", "--spread-contracts", "--yes")
+        wait_for(
+            lambda: pay_at(producer) or producer.rpc("qp_getRules")["spreadContracts"],
+            "the change never holds",
+        )
+        coin = Coin(producer)
+        assert producer.rpc("qp_getSpreading", coin.address) == "storage"
+        coin.pass_around()
+        operator.reshard(4)
+        coin.pass_around()
+        coin.check(producer)
+        operator.wait_until_swept()
+        other = next(each for each in ("slave-0", "slave-1") if each != operator.holders()[1])
+        assert operator.move(1, other)["stage"] == "done"
+        with follower_of(producer, tmp_path, "--sync", "snap", name="snap") as follower:
+            catch_up(follower, producer)
+            coin.pass_around()
+            coin.check(follower, {hex(catch_up(follower, producer)): coin.balances})
+            succeeds(follower, "audit", "--all")
+        with follower_of(producer, tmp_path) as follower:
+            catch_up(follower, producer)
+            coin.check(follower)
+        coin.check(producer)
+        check_light_client(producer, coin)
+        check_exports(producer, coin, tmp_path)
+        succeeds(producer, "audit", "--all")
+        succeeds(producer, "backup", str(tmp_path / "backup"))
+    with restored(tmp_path / "backup", tmp_path / "restored") as cluster:
+        coin.check(cluster)
