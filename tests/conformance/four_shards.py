@@ -6,16 +6,13 @@ must give Ethereum's state root.
 
 from __future__ import annotations
 
-import rlp
-from trie import HexaryTrie
-
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import Address, Hash32, Recipient, Slot, home_key
-from tests.conformance.state_case import Result, StateCase, hash_logs
+from tests.conformance.state_case import Result, StateCase, hash_logs, plain_root
 from tests.reshard.shards import Shards
+from tests.runners.dict_state import DictState
 
 SHARD_COUNT = 4
 
@@ -44,14 +41,14 @@ def run_on_four_shards(case: StateCase) -> Result:
 
 def joined_root(shards: Shards, coinbase: Recipient) -> Hash32:
     """Ethereum's state root over the accounts of all shards. Without a tip, an empty coinbase is deleted, too."""
-    trie = HexaryTrie({})
+    joined = DictState()
     for shard_id, state in shards.states.items():
         for recipient, account in shards.entries(shard_id).items():
             is_empty = not (account.nonce or account.balance or account.has_code)
             if state.is_own(account) and not (is_empty and recipient == coinbase):
-                fields = [account.nonce, account.balance, account.storage_root, account.code_hash]
-                trie[keccak(recipient)] = rlp.encode(fields)
-    return Hash32(bytes(trie.root_hash))
+                joined.accounts[recipient] = account
+    joined.slots = {at.recipient: entry.storage for at, entry in shards.own().items()}
+    return plain_root(joined)
 
 
 def _entries(case: StateCase) -> dict[Address, GenesisEntry]:
@@ -61,6 +58,6 @@ def _entries(case: StateCase) -> dict[Address, GenesisEntry]:
         key, code = home_key(recipient), state.codes[account.code_hash]
         slots = {Slot(slot): word for slot, word in state.slots[recipient].items() if word}
         entries[Address(recipient, key)] = GenesisEntry(
-            key, account.nonce, account.balance, code, slots
+            key, account.nonce, account.balance, code, slots, account.spread
         )
     return entries

@@ -2,7 +2,7 @@
 
 Ethereum's accounts have four fields, and the coinbase is paid at once. The state here is therefore that of
 one shard. The tip is credited after the transaction, as in lane 4, and the reference trie computes the
-root over four fields.
+root over four fields. The slots of spread contracts are put together again for that.
 """
 
 from __future__ import annotations
@@ -15,16 +15,18 @@ import rlp
 
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.transaction import Transaction, decode_transaction
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.crypto.secp256k1 import signer_of
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
+from quarkparsec.state.account import Spread
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
-from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Wei
-from tests.runners.dict_state import DictState
+from quarkparsec.state.spreading import by_part, gather
+from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
+from tests.runners.dict_state import DictState, storage_root
 
 MAINNET = 1
 KEY = ShardKey(0)
@@ -45,6 +47,8 @@ class StateCase:
     name: str
     test: dict[str, Any]
     post: dict[str, Any]
+    is_spread: bool = False
+    """Whether all contracts are spread: those that exist, and those that the transaction creates."""
 
     @cached_property
     def raw(self) -> bytes:
@@ -70,6 +74,9 @@ class StateCase:
                 code=octets(account["code"]),
                 storage=storage,
             )
+        if self.is_spread:
+            secret = octets(self.test["transaction"]["secretKey"])
+            _spread_all(state, Recipient(keccak(public_key_of(secret))[12:]))
         return state
 
     def block(self) -> BlockContext:
@@ -86,6 +93,7 @@ class StateCase:
             "cancun",
             any_key=True,
             everywhere=frozenset(),
+            spread_contracts=self.is_spread,
         )
 
     def transaction(self) -> Transaction:
@@ -93,6 +101,36 @@ class StateCase:
         return decode_transaction(
             protected(self.raw, octets(self.test["transaction"]["secretKey"]))
         )
+
+
+def _spread_all(state: DictState, sender: Recipient) -> None:
+    for recipient, account in [*state.accounts.items()]:
+        if account.has_code:
+            words = {slot: word for slot, word in state.slots[recipient].items() if word}
+            for part, some in by_part(recipient, words).items():
+                state.put(part, storage={int.from_bytes(at): word for at, word in some.items()})
+            state.slots[recipient] = {}
+            spread = account._replace(storage_root=EMPTY_TRIE_ROOT, spread=Spread.STORAGE)
+            state.accounts[recipient] = spread
+        elif recipient == sender:
+            state.accounts[recipient] = account._replace(spread=Spread.CREATIONS)
+
+
+def plain_root(state: DictState) -> Hash32:
+    """Ethereum's state root. A part that belongs to no contract stays in it, and makes it wrong."""
+    accounts = dict(state.accounts)
+
+    def take_words(_: ShardId, part: Recipient) -> dict[Slot, int]:
+        if part in accounts and not accounts[part].balance:
+            del accounts[part]
+        return state.slots.get(part, {})
+
+    for recipient, account in state.accounts.items():
+        if account.spread is Spread.STORAGE:
+            assert account.storage_root == EMPTY_TRIE_ROOT
+            root = storage_root(gather(recipient, 1, take_words))
+            accounts[recipient] = account._replace(storage_root=root)
+    return DictState(accounts).ethereum_root()
 
 
 def protected(raw: bytes, secret: bytes) -> bytes:
@@ -123,12 +161,12 @@ def run(case: StateCase) -> Result:
         journal = Journal(state, Place(ShardId(0), 1))
         done = execute(journal, transaction, KEY, block)
     except (Rejected, InvalidInput) as error:
-        return Result(state.ethereum_root(), hash_logs(()), error)
+        return Result(plain_root(state), hash_logs(()), error)
     if not isinstance(done, Done):
-        return Result(state.ethereum_root(), hash_logs(()), Rejected(str(done)))
+        return Result(plain_root(state), hash_logs(()), Rejected(str(done)))
     credit_coinbase(journal, block.coinbase, done.tip)
     state.absorb(journal)
-    return Result(state.ethereum_root(), hash_logs(done.logs), None)
+    return Result(plain_root(state), hash_logs(done.logs), None)
 
 
 def credit_coinbase(journal: Journal, coinbase: Recipient, tip: int) -> None:

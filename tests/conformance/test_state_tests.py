@@ -1,4 +1,5 @@
-"""Ethereum's GeneralStateTests under Cancun: the same state root and the same logs, on one shard and on four.
+"""Ethereum's GeneralStateTests under Cancun: the same state root and the same logs, on one shard and on four,
+and also if every contract is spread.
 
 A sample runs by default, every case with QUARKPARSEC_CONFORMANCE=all.
 """
@@ -6,6 +7,7 @@ A sample runs by default, every case with QUARKPARSEC_CONFORMANCE=all.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 import pytest
 
@@ -34,7 +36,14 @@ SLOW = [case for case in CASES if "loopMul.json" in case.name]
 """Loops with millions of multiplications. Each takes minutes in the plain interpreter."""
 LONG_POWERS = [case for case in CASES if "randomStatetest650.json" in case.name]
 """They call MODEXP with a number of more than 1,024 bytes. EIP-7823 forbids that; Cancun doesn't."""
-CHOSEN = spread([case for case in CASES if case not in SLOW + LONG_POWERS], one_in=7)
+USUAL = [case for case in CASES if case not in SLOW + LONG_POWERS]
+CHOSEN = [
+    *spread(USUAL, one_in=7),
+    *(
+        replace(case, name=f"{case.name}:spread", is_spread=True)
+        for case in spread(USUAL, one_in=97)
+    ),
+]
 
 
 def run_in_both(case: StateCase) -> Result:

@@ -117,7 +117,7 @@ class Shards:
         limit = chain.gas_limit
         self._rules: Final = AdmissionRules(
             chain.chain_id, chain.fork, limit, limit, chain.coinbase
-        )
+        )._replace(spread_contracts=chain.spread_contracts)
         self._waiting: Candidate | None = None
         """What the last round has learned about its transaction, if that has to wait for another one."""
         self.epoch = 0
@@ -132,7 +132,7 @@ class Shards:
                 if shard_of(address.shard_key, count) == shard_id
             }
             here |= {
-                recipient: GenesisEntry(key, 1, 0, entry.code, {})
+                recipient: GenesisEntry(key, 1, 0, entry.code, {}, entry.spread)
                 for (recipient, key), entry in entries.items()
                 if entry.code
                 and shard_of(home_key(recipient), count) == shard_id != shard_of(key, count)
@@ -255,6 +255,7 @@ class Shards:
         raw, sender, key = transaction.raw, transaction.sender, candidate.frame_key
         query = DryRunTransaction(origin, self.count, raw, sender, key, environment, "")
         rules = ChainRules(0, context.fork, context.gas_limit, context.gas_limit, context.coinbase)
+        rules = rules._replace(spread_contracts=context.spread_contracts)
         chain = ChainParameters(context.chain_id, rules, context.any_key, context.everywhere)
         answer = dry_run(chain, self.stores[origin], self._lend, query, lambda: False)
         return replace(candidate, needs=answer.needs, dry_run=DryRun.DONE)
