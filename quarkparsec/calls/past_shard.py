@@ -34,16 +34,17 @@ class PastShards:
         self._shard_count: Final = shard_count
         self._ask: Final = ask
         self._shards: Final[dict[ShardId, PastShard]] = {}
-        self.own: Final = self._shard(ShardKey(here.place.shard_id))
+        self.own: Final = self.shard(ShardKey(here.place.shard_id))
         """The shard of which `here` is a successor."""
 
     def lend(self, query: Lend) -> EntryCopy:
         """What the shard with the query's key would have answered."""
         if self._shard_count == self._here.place.shard_count:
             return self._ask(query)
-        return query.lent_by(self._shard(query.shard_key))
+        return query.lent_by(self.shard(query.shard_key))
 
-    def _shard(self, key: ShardKey) -> PastShard:
+    def shard(self, key: ShardKey) -> PastShard:
+        """The shard that had a key."""
         shard_id = shard_of(key, self._shard_count)
         if shard_id not in self._shards:
             place = Place(shard_id, self._shard_count)
@@ -88,6 +89,10 @@ class PastShard:
             return self._here.storage(recipient, slot)
         ((_, word),) = self._ask(Lend(recipient, account.shard_key, self._epoch, (slot,))).slots
         return int.from_bytes(word, "big")
+
+    def knows_code(self, code_hash: Hash32) -> bool:
+        """Whether an account with this code has been read."""
+        return code_hash in self._contracts
 
     def code(self, code_hash: Hash32) -> bytes:
         """The code of an account that has been read before. Every successor has it, because code is never deleted."""

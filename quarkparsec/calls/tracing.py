@@ -7,7 +7,8 @@ result as in its receipt. If the shard has been split since, the other half has 
 
 Only a transfer to another shard leaves something open: the block doesn't know the recipient, because the money
 arrived there later. A tracer that shows accounts gets it from `transfer_parties`. For the others, and in a block that
-isn't a true one, its home is asked what it was before the block.
+isn't a true one, its home is asked what it was before the block. Nor does a block have the accounts of contracts that
+were used through references (`referred_accounts`).
 
 A call is traced as if it were a transaction with the next nonce.
 """
@@ -22,6 +23,7 @@ from msgspec.structs import replace
 from quarkparsec.calls.execution import block_of, scene_of, view_of
 from quarkparsec.calls.messages import ChainParameters, environment_in
 from quarkparsec.calls.past_shard import AskAny, PastShards
+from quarkparsec.calls.referred_accounts import ReferredAccounts
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced
 from quarkparsec.calls.transfer_parties import TransferParties
@@ -31,6 +33,7 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
 from quarkparsec.queries.accounts import Lend
+from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
 from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.evm.world import OutOfTime
@@ -141,16 +144,22 @@ class _Replay:
         self._shards: Final = PastShards(here, self._before, query.environment.shard_count, ask)
         view = self._shards.own
         view.expect(_parties(block, query.position))
-        environment = environment_in(block, query.environment.shard_count)
-        context = block_of(chain, reader, environment)
+
+        def context_of(block: ShardBlock) -> BlockContext:
+            return block_of(chain, reader, environment_in(block, query.environment.shard_count))
+
+        context = context_of(block)
         self._draft: Final = BlockDraft(Journal(view, view.place), context)
         self._reader: Final = reader
         self._after: PastShards | None = None
         """The shards after the block, if the tracer shows accounts."""
         self._parties: TransferParties | None = None
+        self._referred: ReferredAccounts | None = None
         if tracer_for(query.options).shows_accounts:
             here = view_of(reader, query, epoch)
             self._after = PastShards(here, epoch, query.environment.shard_count, ask)
+            shards = self._shards, self._after
+            self._referred = ReferredAccounts(block, shards, ask, context_of, out_of_time)
             if block.rules and block.transfers:
                 self._parties = TransferParties(block, context.fork, self._after, ask)
 
@@ -176,6 +185,8 @@ class _Replay:
         outcome = run_again(journal, transaction, context, terms, trial, tracer)
         if not (isinstance(outcome, Done) and _agree(outcome, self._receipts[position])):
             raise Corrupt(f"the transaction has another result than in its receipt: {outcome}")
+        if self._referred:
+            self._referred.complete(journal, position)
         tracer.see_after(journal)
         journal.rollback(0)
         environment = self._query.environment

@@ -108,7 +108,7 @@ class Journal(VisibleAccounts):
         for address in named:
             self._admit_named(address)
         for copy in borrowed or ():
-            self._borrow(copy)
+            self.borrow(copy)
 
     def end_transaction(self) -> None:
         """Delete the accounts that the transaction left empty (EIP-161)."""

@@ -200,7 +200,7 @@ class VisibleAccounts:
         """Borrow an account, or a reference to it, if the lender has one that the transaction hasn't seen yet."""
         copy = None if self.lender is None else self.lender.account(recipient, shard_key)
         if copy is not None:
-            self._borrow(copy)
+            self.borrow(copy)
         return copy is not None
 
     def _known(self, recipient: Recipient) -> Entry:
@@ -213,6 +213,12 @@ class VisibleAccounts:
             return row
         is_taken = recipient not in self.entries and self._take(recipient, None)
         return self._known(recipient) if is_taken else self._find(recipient)
+
+    def referred(self, recipient: Recipient) -> Address | None:
+        """Where a contract lives, if the transaction sees no more of it than a reference."""
+        row = self._borrowed.references.get(recipient) or self._row(recipient)
+        is_referred = recipient not in self.entries and self._is_reference(row)
+        return Address(recipient, row.shard_key) if is_referred else None
 
     def _is_reference(self, row: Entry) -> bool:
         is_borrowed = row.exists and row.recipient in self._borrowed.references
@@ -328,7 +334,8 @@ class VisibleAccounts:
             self._borrowed.named[recipient] = shard_key
             self._borrowed.admit(row)
 
-    def _borrow(self, copy: EntryCopy) -> None:
+    def borrow(self, copy: EntryCopy) -> None:
+        """Let the running transaction see what another shard has lent."""
         self._borrowed.bring_code(copy.code)
         recipient, row = copy.recipient, self._row(copy.recipient)
         if recipient in self.entries and recipient not in self._borrowed.named:

@@ -7,12 +7,13 @@ from itertools import product
 
 import pytest
 
+from quarkparsec.state.spreading import SPREAD_ADDRESS
 from tests.processes.json_rpc import JsonRpc
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_wallets import ETHER, FEES
 from tests.processes.wallet import somebody
-from tests.runners.assembler import assemble
+from tests.runners.assembler import assemble, deploying
 
 pytestmark = pytest.mark.processes
 
@@ -117,3 +118,28 @@ def test_a_contract_is_shown_with_its_code_although_only_its_balance_was_borrowe
     sent = cluster.rpc("eth_sendTransaction", {"data": "0x" + assemble(f"{far} BALANCE").hex()})
     trace = cluster.rpc("debug_traceTransaction", sent, {"tracer": "prestateTracer"})
     assert trace[far]["code"] == code
+
+
+def test_a_spread_contract_is_shown_with_the_ether_that_it_had_at_that_place(cluster) -> None:
+    """A call without value doesn't borrow the contract's account, so its block doesn't have the balance."""
+    code = deploying(assemble("CALLER SLOAD 1 ADD CALLER SSTORE"))
+    listed = [{"address": "0x" + SPREAD_ADDRESS.hex(), "storageKeys": []}]
+    fields = {"data": "0x" + code.hex(), "value": "0x7", "accessList": listed}
+    created = cluster.rpc("eth_sendTransaction", fields)
+    contract = cluster.rpc("eth_getTransactionReceipt", created)["contractAddress"]
+    senders, balance = cluster.rpc("eth_accounts")[:6], 7
+    options = {"tracer": "prestateTracer", "tracerConfig": {"includeEmpty": True}}
+    for values in ((0,), (0, 5, 0)):
+        cluster.rpc("evm_setAutomine", False)
+        for value, sender in product(values, senders):
+            call = {"from": sender, "to": contract, "value": hex(value), "gas": hex(90_000)}
+            cluster.rpc("eth_sendTransaction", call)
+        cluster.rpc("evm_mine")
+        cluster.rpc("evm_setAutomine", True)
+        block = cluster.rpc("eth_getBlockByNumber", "latest", True)
+        traces = cluster.rpc("debug_traceBlockByNumber", block["number"], options)
+        assert len(traces) == len(values) * len(senders)
+        for sent, trace in zip(block["transactions"], traces, strict=True):
+            assert trace["result"].keys() == {sent["from"], contract}
+            assert int(trace["result"][contract]["balance"], 16) == balance
+            balance += int(sent["value"], 16)

@@ -69,8 +69,9 @@ class Prestate(Tracer):
             self._accesses.asked.update({call.sender: None, call.to: None})
 
     def see_after(self, journal: Journal) -> None:
+        parts = {key[:RECIPIENT_BYTES] for key in journal.spread_slots}
         # A transaction that was given up has made no call, but its sender has paid.
-        self._accesses.asked.update(dict.fromkeys(sorted(journal.touched)))
+        self._accesses.asked.update(dict.fromkeys(sorted(journal.touched - parts)))
         journal.warm = set(self._accesses)
         self._after = self._seen(journal)
 
