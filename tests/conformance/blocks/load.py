@@ -130,9 +130,7 @@ class Load:
 
     def send(self, count, *, delegations=False):
         """Send random transactions, and don't wait for them. `delegations`: whether the fork has EIP-7702."""
-        kinds = {self._payment: 4, self._relayed: 5, self._own_relay: 2, self._direct: 2}
-        kinds |= {self._swap: 3, self._token_transfer: 2, self._creation: 1}
-        kinds |= {self._delegation: 2 if delegations else 0}
+        kinds = self._kinds() | {self._delegation: 2 if delegations else 0}
         drawn = self._dice.choices(list(kinds), list(kinds.values()), k=count)
         self._send([kind(self._dice.choice(self._senders)) for kind in drawn])
 
@@ -170,6 +168,11 @@ class Load:
         ]
 
     # --- kinds of transactions
+
+    def _kinds(self):
+        """With their weights."""
+        kinds = {self._payment: 4, self._relayed: 5, self._own_relay: 2, self._direct: 2}
+        return kinds | {self._swap: 3, self._token_transfer: 2, self._creation: 1}
 
     def _payment(self, sender):
         to = self._dice.choice(self._users[:4])
@@ -231,10 +234,13 @@ class Load:
             parity, r, s = sender.signature(rlp.encode([*fields, self._chain_id, 0, 0]))
             return rlp.encode([*fields, 2 * self._chain_id + 35 + parity, r, s])
         listed = [[to, [bytes(32)]]] if kind == 1 and to and gas > 21_000 else []
-        listed += [[sender.address, []]] if at_home else []
+        listed += [[each, []] for each in self._named_at_home(sender)] if at_home else []
         fields = [self._chain_id, *fields, listed, *([authorizations] if authorizations else [])]
         prefix = bytes((kind,))
         return prefix + rlp.encode([*fields, *sender.signature(prefix + rlp.encode(fields))])
+
+    def _named_at_home(self, creator):
+        return [creator.address]
 
     def _send(self, raws):
         ask_all(self.rpc, [("eth_sendRawTransaction", ["0x" + raw.hex()]) for raw in raws])

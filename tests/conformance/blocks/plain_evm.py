@@ -41,7 +41,7 @@ class PlainEvm:
             if (
                 HISTORY not in state
             ):  # on Ethereum, a transaction has created it; here, the rules do
-                history = self._read({HISTORY: ()}, shown.number)
+                history = self._read({HISTORY: ()}, shown.number - 1)
                 state = state | (history if history[HISTORY].code else {})
             hashes = [each.block["hash"] for each in blocks[: shown.number]]
             rules = rules_of(shown.number)
@@ -87,6 +87,21 @@ class PlainEvm:
             words = {slot: right.storage.get(slot, 0) for slot in holding.storage}
             shown.expect(f"the state of {address.hex()}", holding, right._replace(storage=words))
 
+    def check_prestates(self, step):
+        """Each transaction's trace must show the state that the traces before it have left."""
+        shown, state = step.shown, dict(step.before)
+        number = hex(shown.number)
+        traces = ask(self._rpc, "debug_traceBlockByNumber", number, {"tracer": "prestateTracer"})
+        replays = ask(self._rpc, "trace_replayBlockTransactions", number, ["stateDiff"])
+        for index, (trace, replay) in enumerate(zip(traces, replays, strict=True)):
+            for at, account in trace["result"].items():
+                if octets(at) not in (HISTORY, octets(shown.block["miner"])):
+                    seen, was = _holding(account), state.get(octets(at), Holding())
+                    right = was._replace(storage={n: was.storage.get(n, 0) for n in seen.storage})
+                    shown.expect(f"{at} before {index}", seen, right)
+            for at, difference in replay["stateDiff"].items():
+                state[octets(at)] = _changed(state.get(octets(at), Holding()), difference)
+
     def _tips_wait(self, step):
         """A known difference: the coinbase is paid later if its shard has no part in a block, as after a split."""
         block = step.shown.block
@@ -110,6 +125,30 @@ class PlainEvm:
             )
             for address, wanted in slots.items()
         }
+
+
+def _holding(account):
+    """What prestateTracer shows."""
+    words = {int(slot, 16): int(word, 16) for slot, word in account.get("storage", {}).items()}
+    balance, code = int(account["balance"], 16), octets(account.get("code"))
+    return Holding(account.get("nonce", 0), balance, code, words)
+
+
+def _changed(was, difference):
+    """An account after a member of stateDiff."""
+
+    def now(delta, old, read=lambda text: int(text, 16)):
+        return old if delta == "=" else read(delta["*"]["to"] if "*" in delta else delta["+"])
+
+    if "-" in difference["nonce"]:
+        return Holding()
+    words = {int(slot, 16): now(delta, 0) for slot, delta in difference["storage"].items()}
+    return Holding(
+        now(difference["nonce"], was.nonce),
+        now(difference["balance"], was.balance),
+        now(difference["code"], was.code, octets),
+        {**was.storage, **words},
+    )
 
 
 def _environment(step):

@@ -1,8 +1,8 @@
 """A block is an Ethereum block: one plain EVM runs its list, and gets the receipts, the roots and the state.
 
-A cluster grows from 1 to 8 shards under load, and changes its rules on the way. Only JSON-RPC is used. A seed gives
-the transactions, but not the blocks that they end up in. QUARKPARSEC_BLOCK_SEEDS sets the number of chains, and
-QUARKPARSEC_BLOCK_ROUNDS the rounds of load between two events.
+A cluster grows from 1 to 8 shards under load, and changes its rules on the way. Some of its contracts are spread.
+Only JSON-RPC is used. A seed gives the transactions, but not the blocks that they end up in. QUARKPARSEC_BLOCK_SEEDS
+sets the number of chains, and QUARKPARSEC_BLOCK_ROUNDS the rounds of load between two events.
 """
 
 import json
@@ -10,10 +10,11 @@ import re
 
 import pytest
 
+from tests.clients.toolbox import node_needed
 from tests.conformance.blocks import readers
-from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.plain_evm import PlainEvm
 from tests.conformance.blocks.shown import Shown
+from tests.conformance.blocks.spread_load import SpreadLoad, compile_libraries
 from tests.conformance.specification import Specification, needed
 from tests.patience import wait_for
 from tests.plants import Symptom, expect
@@ -25,10 +26,10 @@ from tests.processes.wallet import recipient, rich
 from tests.serializability.violation import Violation
 from tests.settings import amount
 
-pytestmark = [pytest.mark.processes, needed]
+pytestmark = [pytest.mark.processes, needed, node_needed]
 
 ROUNDS = amount("BLOCK_ROUNDS", 1)
-TRANSACTIONS = 24
+TRANSACTIONS = 32
 """Those that are sent at once."""
 
 FIRST_RULES = {"fork": "cancun", "gasLimit": hex(30_000_000), "coinbase": "0x" + "c0" * 20}
@@ -45,9 +46,9 @@ EVENTS = (
 class Story:
     """Loads a cluster, lets the events happen, and remembers from which block each holds."""
 
-    def __init__(self, cluster, seed):
+    def __init__(self, cluster, seed, codes):
         self._operator = Operator(cluster)
-        self.load = Load(cluster.url, seed)
+        self.load = SpreadLoad(cluster.url, seed, codes)
         self._changes = [(0, FIRST_RULES | {"shards": 1})]
         self._last = 0
 
@@ -137,11 +138,16 @@ def poll(rpc, filter_id, collected, count):
     return len(collected) >= count
 
 
+@pytest.fixture(scope="module")
+def codes(tmp_path_factory):
+    return compile_libraries(tmp_path_factory.mktemp("libraries"))
+
+
 @pytest.mark.parametrize("seed", range(amount("BLOCK_SEEDS", 1)))
-def test_a_plain_evm_gets_what_every_block_shows(seed, tmp_path):
+def test_a_plain_evm_gets_what_every_block_shows(seed, codes, tmp_path):
     genesis = write_genesis(tmp_path / "genesis.json", seed)
     with RunningCluster(tmp_path / "data", "--genesis", genesis) as cluster:
-        rpc, story = JsonRpc(cluster.url), Story(cluster, seed)
+        rpc, story = JsonRpc(cluster.url), Story(cluster, seed, codes)
         with listening(cluster.url) as listener:
             (heard,) = listener.subscribe(("eth_subscribe", ["logs", {}]))
             filter_id, polled = rpc.request("eth_newFilter", {}), []
@@ -170,3 +176,5 @@ def test_a_plain_evm_gets_what_every_block_shows(seed, tmp_path):
             evm = PlainEvm(specification, rpc)
             steps = evm.follow(blocks, story.rules, [recipient(rich())])
             check_that_faults_are_found(evm, steps)
+            for step in steps:
+                evm.check_prestates(step)

@@ -1,0 +1,172 @@
+"""The same load with spread contracts among the others.
+
+Every other deployer asks for spread contracts in its access lists, and every other user for all its creations. So
+half of the relays, programs and exchanges are spread. OpenZeppelin's contracts and Uniswap join them, from npm.
+"""
+
+import json
+import posixpath
+import re
+import shutil
+import subprocess
+import tarfile
+from itertools import cycle
+
+from benchmarks.npm import run_npm
+from benchmarks.workloads.uniswap_code import creation_code, install_uniswap
+
+from quarkparsec.chain.creation import create_address
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
+from tests.clients.toolbox import HERE, installed_packages
+from tests.conformance.blocks.load import Load
+from tests.processes.payers import ask
+from tests.processes.running_cluster import ROOT
+
+OPEN_ZEPPELIN = "@openzeppelin/contracts@5.4.0"
+SOURCE = ROOT / "tests" / "conformance" / "blocks" / "libraries.sol"
+NEVER = 2**64
+GAS = 300_000
+
+
+def compile_libraries(folder):
+    """The creation codes of `libraries.sol`, by name."""
+    run_npm("pack", OPEN_ZEPPELIN, f"--pack-destination={folder}", without_npm="needs npm")
+    (path,) = folder.glob("openzeppelin-*.tgz")
+    with tarfile.open(path) as archive:
+        files = {
+            each.name: archive.extractfile(each).read().decode()
+            for each in archive
+            if each.name.endswith(".sol")
+        }
+    sources, wanted = {}, [(SOURCE.name, SOURCE.read_text())]
+    for name, text in wanted:  # only those that are imported, because the compiler is slow
+        if name not in sources:
+            sources[name] = {"content": text}
+            found = re.findall(r'^import [^"]*"(.*)";', text, re.MULTILINE)
+            paths = (
+                posixpath.normpath(posixpath.join(posixpath.dirname(name), at)) for at in found
+            )
+            wanted += [(at, files[at]) for at in paths]
+    settings = {"outputSelection": {SOURCE.name: {"*": ["evm.bytecode.object"]}}}
+    asked = {
+        "language": "Solidity",
+        "sources": sources,
+        "settings": settings | {"evmVersion": "cancun"},
+    }
+    done = subprocess.run(
+        [shutil.which("node"), HERE / "programs" / "solc.cjs"],
+        input=json.dumps(asked).encode(),
+        env={"NODE_PATH": str(installed_packages())},
+        capture_output=True,
+        check=True,
+    )
+    answer = json.loads(done.stdout)
+    assert answer.get("contracts"), answer
+    compiled = answer["contracts"][SOURCE.name].items()
+    return {name: bytes.fromhex(each["evm"]["bytecode"]["object"]) for name, each in compiled}
+
+
+class SpreadLoad(Load):
+    """`codes`: what `compile_libraries` returns."""
+
+    def __init__(self, url, seed, codes):
+        super().__init__(url, seed)
+        self._codes = codes
+        self._spreaders = self._users[seed % 2 :: 2]
+        self._unspread = self._deployers[seed % 2 :: 2]
+        self._creators = cycle(self._users)
+        self._coins, self._vault, self._deed, self._router = [], None, None, None
+
+    def set_up(self):
+        receipts = super().set_up()
+        install_uniswap()
+        self._send([self._sign(one, SPREAD_ADDRESS, SWITCH_ON, 30_000) for one in self._spreaders])
+        code, own = self._create(self._codes["Coin"]), self._create(self._codes["Coin"])
+        self._deed = self._create(self._codes["Deed"])
+        factory = self._create(creation_code("v2-core", "UniswapV2Factory"), 0)
+        receipts += self._succeed()
+        self._coins = [self._create(self._codes["CoinProxy"], code), own]
+        self._router = self._create(
+            creation_code("v2-periphery", "UniswapV2Router02"), factory, own
+        )
+        receipts += self._succeed()
+        self._vault = self._create(self._codes["Vault"], self._coins[0])
+        founder = self._spreaders[0]  # so that the pair is spread, too
+        raws = [
+            self._call(
+                founder, coin, "mint(address,uint256)", one.address, 10**7 * (1 + (one is founder))
+            )
+            for coin in self._coins
+            for one in self._senders
+        ]
+        adding = "addLiquidity(address,address,uint256,uint256,uint256,uint256,address,uint256)"
+        terms = *self._coins, 10**7, 10**7, 0, 0, founder.address, NEVER
+        self._send([*raws, self._call(founder, self._router, adding, *terms, gas=4_000_000)])
+        receipts += self._succeed()
+        pair = bytes.fromhex(receipts[-1]["logs"][-1]["address"][2:])
+        spread = [*self._coins, self._vault, self._deed, pair, *self._relays]
+        found = [ask(self.rpc, "qp_getSpreading", "0x" + each.hex()) for each in spread]
+        assert (found[:5], sorted(found[5:])) == (
+            ["storage"] * 5,
+            ["nothing"] * 4 + ["storage"] * 4,
+        )
+        return receipts
+
+    def _named_at_home(self, creator):
+        return [creator.address] + [SPREAD_ADDRESS] * (creator not in self._unspread)
+
+    def _kinds(self):
+        kinds = {self._coin_transfer: 3, self._vault_call: 3, self._claim: 2, self._uniswap: 2}
+        return super()._kinds() | kinds
+
+    # --- kinds of transactions
+
+    def _coin_transfer(self, sender):
+        coin, to = self._dice.choice(self._coins), self._dice.choice(self._senders).address
+        amount = self._dice.choice((0, 10**7, self._dice.randint(1, 10**7)))
+        return self._call(sender, coin, "transfer(address,uint256)", to, amount)
+
+    def _vault_call(self, sender):
+        """A gift to the vault changes the price of a share."""
+        amount, own = self._dice.randint(1, 10**6), sender.address
+        calls = (
+            (self._vault, "deposit(uint256,address)", amount, own),
+            (self._vault, "redeem(uint256,address,address)", amount // 10, own, own),
+            (self._coins[0], "mint(address,uint256)", self._vault, amount // 10**4),
+        )
+        return self._call(sender, *self._dice.choices(calls, (3, 2, 1))[0])
+
+    def _claim(self, sender):
+        return self._call(sender, self._deed, "claim(uint256)", self._dice.randrange(3))
+
+    def _uniswap(self, sender):
+        swap = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
+        terms = self._dice.randint(10**3, 10**5), 1, 5 * 32, sender.address, NEVER
+        return self._call(
+            sender, self._router, swap, *terms, 2, *self._dice.sample(self._coins, 2)
+        )
+
+    # --- internals
+
+    def _create(self, code, *arguments):
+        """Send a creation that asks for a spread contract in its access list. Returns the address."""
+        creator = next(self._creators)
+        address = create_address(creator.address, creator.nonce)
+        data = code + _words(arguments)
+        self._send([self._sign(creator, b"", data, 6_000_000, at_home=True)])
+        return address
+
+    def _call(self, sender, to, signature, *arguments, gas=GAS):
+        return self._sign(sender, to, keccak(signature.encode())[:4] + _words(arguments), gas)
+
+    def _succeed(self):
+        receipts = self.settle()
+        assert {receipt["status"] for receipt in receipts} == {"0x1"}
+        return receipts
+
+
+def _words(values):
+    return b"".join(
+        each.to_bytes(32) if isinstance(each, int) else each.rjust(32, b"\0") for each in values
+    )
