@@ -63,9 +63,10 @@ def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRule
 
 def _asks_to_spread(transaction: Transaction) -> bool:
     """A block would take it for an ordinary transaction, and a contract can't be spread later."""
-    if transaction.to is None:
-        return any(recipient == SPREAD_ADDRESS for recipient, _ in transaction.access_list)
-    return transaction.to == SPREAD_ADDRESS and transaction.data == SWITCH_ON
+    if transaction.to == SPREAD_ADDRESS and transaction.data == SWITCH_ON:
+        return True
+    listed = transaction.access_list
+    return bool(listed) and any(recipient == SPREAD_ADDRESS for recipient, _ in listed)
 
 
 def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:

@@ -190,6 +190,7 @@ def test_a_genesis_file_can_spread_a_contract_and_forbid_others(tmp_path):
         assert chain.request("eth_call", {"to": "0x" + "c1" * 20, "data": word(1)}) == word(7)
         for asked in (
             {"data": deploying(READER), "names": SPREAD},
+            {"data": bytes(32) + deploying(READER), "to": DEPLOYER, "names": SPREAD},
             {"data": b"\x01", "to": SPREAD},
         ):
             with pytest.raises(RequestFailed, match="this chain has no spread contracts"):
