@@ -1,4 +1,5 @@
-"""Sharding can't be told from one node: random programs give the same results on any number of shards."""
+"""Sharding can't be told from one node: random programs give the same results on any number of shards,
+whether or not their contracts are spread."""
 
 from __future__ import annotations
 
@@ -10,11 +11,12 @@ from hypothesis import strategies as st
 
 from quarkparsec.runners import trial
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
+from quarkparsec.state.account import Spread
 from quarkparsec.types import Recipient
 from tests.plants import Symptom, expect
 from tests.reshard import programs
 from tests.reshard.scenery import CONTRACTS, KEYS, RICH, VAULT, entries
-from tests.reshard.shards import Shards
+from tests.reshard.shards import CHAIN, Shards
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
 from tests.serializability.violation import require
@@ -27,6 +29,8 @@ ROUNDS = amount("RESHARD_ROUNDS", 60)
 UNREHEARSED_RUNS_MAX = 8 * ABANDONED_RUNS_MAX
 """Without dry runs, a deep program may need more runs than usual. But each run must find something new."""
 
+SPREADABLE = (*CONTRACTS, VAULT, *RICH)
+
 FAR_CALL = (
     [Wish(RICH[0], CONTRACTS[0])],
     4,
@@ -35,6 +39,7 @@ FAR_CALL = (
     assemble("0 SLOAD 1 SLOAD"),
     1,
     False,
+    set(),
 )
 """The caller, the home of the vault and the vault are in three shards."""
 
@@ -47,10 +52,22 @@ def compare(
     vault: bytes,
     shift: int,
     dry_runs: bool,
+    spread: set[Recipient],
 ) -> None:
-    """Send the transactions to one shard and to many. Raises Violation if a result differs."""
+    """Send the transactions to one shard and to many. Raises Violation if a result differs.
+
+    `spread`: contracts that are, and users whose creations are. The results must be those without that.
+    """
     genesis = entries(codes, vault, has_abroad=False, shift=shift)
-    one, many = Shards(1, genesis), Shards(count, genesis)
+    unspread = Shards(1, genesis)
+    genesis |= {
+        address: entry._replace(spread=Spread.STORAGE if entry.code else Spread.CREATIONS)
+        for address, entry in genesis.items()
+        if address.recipient in spread
+    }
+    one, many = (
+        Shards(each, genesis, CHAIN._replace(spread_contracts=True)) for each in (1, count)
+    )
     many.dry_runs = dry_runs
     runs_max = ABANDONED_RUNS_MAX if dry_runs else UNREHEARSED_RUNS_MAX
     for index, wish in enumerate(wanted):
@@ -60,6 +77,7 @@ def compare(
         with patch.object(trial, "ABANDONED_RUNS_MAX", runs_max):
             ours, plain = many.send(transaction, wish), one.send(transaction, wish)
         require(ours == plain, f"{wish}: one shard says {plain}, and many say {ours}")
+        assert not spread or unspread.send(transaction, wish) == plain, (index, wish)
         assert many.own() == one.own(), (index, wish)
 
 
@@ -73,11 +91,14 @@ def compare(
         programs.programs(),
         st.integers(0, len(KEYS) - 1),
         st.booleans(),
+        st.sets(st.sampled_from(SPREADABLE)) | st.just(set(SPREADABLE)),
     )
 )
 @example(FAR_CALL)
 def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
-    case: tuple[list[Wish], int, int | None, dict[Recipient, bytes], bytes, int, bool],
+    case: tuple[
+        list[Wish], int, int | None, dict[Recipient, bytes], bytes, int, bool, set[Recipient]
+    ],
 ) -> None:
     compare(*case)
 
