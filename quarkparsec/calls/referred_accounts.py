@@ -12,6 +12,7 @@ from itertools import takewhile
 from typing import Final
 
 from quarkparsec.calls.past_shard import AskAny, PastShard, PastShards
+from quarkparsec.calls.tracers.prestate import SeenKeys
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import Call, TicketLeg
 from quarkparsec.queries.accounts import Lend
@@ -55,9 +56,9 @@ class ReferredAccounts:
         self._changes: Final[dict[Address, list[_Change]]] = {}
 
     def complete(self, journal: Journal, position: int) -> None:
-        """Let the transaction at a position, which has just run, see the accounts behind its references."""
+        """Let the transaction at a position, which a tracer has just watched, see the accounts that it refers to."""
         turn = self._turn(position)
-        for key in sorted(journal.accessed | journal.warm):
+        for key in journal.warm.asked if isinstance(journal.warm, SeenKeys) else ():
             address = journal.referred(Recipient(key)) if len(key) == RECIPIENT_BYTES else None
             if address is None:
                 continue

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections import Counter
 from itertools import product
 
@@ -143,3 +144,19 @@ def test_a_spread_contract_is_shown_with_the_ether_that_it_had_at_that_place(clu
             assert trace["result"].keys() == {sent["from"], contract}
             assert int(trace["result"][contract]["balance"], 16) == balance
             balance += int(sent["value"], 16)
+
+
+def test_a_slot_whose_read_ran_out_of_gas_is_not_shown_as_zero(cluster) -> None:
+    code = assemble("7 0 SSTORE") + assemble("0x5f54 0 MSTORE 2 30 RETURN")
+    listed = [{"address": "0x" + SPREAD_ADDRESS.hex(), "storageKeys": []}]
+    created = cluster.rpc("eth_sendTransaction", {"data": "0x" + code.hex(), "accessList": listed})
+    contract, shown = cluster.rpc("eth_getTransactionReceipt", created)["contractAddress"], set()
+    for sender in cluster.rpc("eth_accounts")[:6]:
+        with contextlib.suppress(RuntimeError):  # a development chain reports the failure
+            cluster.rpc(
+                "eth_sendTransaction", {"from": sender, "to": contract, "gas": hex(22_000)}
+            )
+        (trace,) = cluster.rpc("debug_traceBlockByNumber", "latest", {"tracer": "prestateTracer"})
+        assert sender in trace["result"]
+        shown |= {int(word, 16) for word in trace["result"][contract].get("storage", {}).values()}
+    assert shown <= {7}

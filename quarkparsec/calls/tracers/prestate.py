@@ -73,7 +73,16 @@ class Prestate(Tracer):
         # A transaction that was given up has made no call, but its sender has paid.
         self._accesses.asked.update(dict.fromkeys(sorted(journal.touched - parts)))
         journal.warm = set(self._accesses)
+        self._forget_unread(journal)
         self._after = self._seen(journal)
+
+    def _forget_unread(self, journal: Journal) -> None:
+        """A read that ran out of gas has asked about its slot, but hasn't borrowed it. So its word isn't known."""
+        for key in [key for key in self._accesses.asked if len(key) > RECIPIENT_BYTES]:
+            _tolerate_missing(journal)
+            journal.storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:]))
+            if journal.missing:
+                del self._accesses.asked[key]
 
     def result(self, traced: Traced, before: Journal) -> Any:
         pre = self._seen(before)
