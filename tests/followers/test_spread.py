@@ -59,7 +59,7 @@ class Coin:
 
     def check(self, cluster, history=None):
         """Slots, calls and proofs have the balances, at both kinds of URL."""
-        for block, balances in (history or self.history).items():
+        for block, balances in ((history or self.history) | {"latest": self.balances}).items():
             calls = [token.balance_call(recipient(each)) for each in HOLDERS]
             queries = [("eth_getProof", [self.address, SLOTS, block])]
             queries += [("eth_getStorageAt", [self.address, slot, block]) for slot in SLOTS]

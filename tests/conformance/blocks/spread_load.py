@@ -17,7 +17,7 @@ from benchmarks.workloads.uniswap_code import creation_code, install_uniswap
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON, part_of
 from tests.clients.toolbox import HERE, installed_packages
 from tests.conformance.blocks.load import Load
 from tests.processes.payers import ask
@@ -75,6 +75,8 @@ class SpreadLoad(Load):
         self._codes = codes
         self._spreaders = self._users[seed % 2 :: 2]
         self._unspread = self._deployers[seed % 2 :: 2]
+        # To Ethereum, these are accounts like any other. They get money while their slots are in use.
+        self._targets += [part_of(each, bytes(32)) for each in self._relays[:4]]
         self._creators = cycle(self._users)
         self._coins, self._vault, self._deed, self._router = [], None, None, None
 
