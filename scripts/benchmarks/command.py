@@ -29,6 +29,7 @@ COMMANDS: Final = {
     "reshard": "reshard.command:reshard",
     "rpc": "rpc:rpc",
     "scale": "scale.command:scale",
+    "spread": "scale.spread:spread",
     "standings": "standings:standings",
     "store": "store.command:store",
 }

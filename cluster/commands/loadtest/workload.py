@@ -50,6 +50,8 @@ class Contract(NamedTuple):
     gas_limit: int
     calls: tuple[tuple[bytes, int], ...] = ()
     """Call data, and gas limit."""
+    listed: tuple[Recipient, ...] = ()
+    """The accounts in the access list of its creation."""
 
 
 class Population(NamedTuple):

@@ -11,7 +11,7 @@ from typing import Final
 
 from cluster.commands.compile_lua import LUA_EXAMPLES
 from cluster.commands.loadtest import token
-from cluster.commands.loadtest.payments import TOKENS, others_than
+from cluster.commands.loadtest.payments import TOKENS, issue, others_than
 from cluster.commands.loadtest.workload import (
     VALUE,
     Action,
@@ -20,9 +20,11 @@ from cluster.commands.loadtest.workload import (
     Population,
     Script,
     Workload,
+    spread_senders,
 )
 from quarkparsec.runners.lua import deployable
-from quarkparsec.types import Recipient, ShardId
+from quarkparsec.state.spreading import SPREAD_ADDRESS
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
 
 PAYMENT_GAS: Final = 100_000
 """In Lua, a payment to a new holder takes more gas than in Solidity."""
@@ -41,6 +43,7 @@ class Payee(StrEnum):
     NEIGHBOUR = "within a shard"
     STRANGER = "to another shard"
     SAME = "all to one account"
+    ANYBODY = "to random accounts"
 
 
 @dataclass(frozen=True)
@@ -56,6 +59,9 @@ class OneToken(Workload):
     def name(self) -> str:
         return f"one token, {self.payee}"
 
+    def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
+        return spread_senders(count, shards, 1 if self.payee is Payee.ANYBODY else 2)
+
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         is_there = shard_id == min(senders)
         return self.issue(list(chain.from_iterable(senders.values()))) if is_there else None
@@ -65,7 +71,10 @@ class OneToken(Workload):
         payees = self._payees(shard_id, population)
 
         def pay(_: int, source: random.Random) -> Action:
-            call = token.transfer_call(source.choice(payees), VALUE)
+            payee = (
+                source.choice(payees) if payees else Recipient(source.randbytes(RECIPIENT_BYTES))
+            )
+            call = token.transfer_call(payee, VALUE)
             return Action(contract, PAYMENT_GAS, call=call)
 
         return pay
@@ -83,6 +92,13 @@ class OneToken(Workload):
                 )
             case Payee.SAME:
                 return receivers[min(receivers)][:1]
+            case Payee.ANYBODY:
+                return ()
+
+
+def issue_spread(holders: Sequence[Recipient]) -> Contract:
+    """The token in Solidity, spread over all shards."""
+    return issue(holders)._replace(listed=(SPREAD_ADDRESS,))
 
 
 def issue_lua(holders: Sequence[Recipient], source: bytes = SOURCE) -> Contract:
