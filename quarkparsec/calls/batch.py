@@ -15,7 +15,6 @@ from typing import Final
 from quarkparsec.calls.cluster_state import AskShard, ClusterState
 from quarkparsec.calls.execution import EVERYWHERE, block_of, view_of
 from quarkparsec.calls.messages import ChainParameters
-from quarkparsec.calls.prediction import predictor
 from quarkparsec.calls.remote_reader import RemoteReader
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
@@ -26,6 +25,7 @@ from quarkparsec.limits import (
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult, call
 from quarkparsec.runners.evm.world import OutOfTime
+from quarkparsec.runners.prediction import predictor
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Epoch
 from quarkparsec.wire.borrowing import is_slot

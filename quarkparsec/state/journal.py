@@ -71,7 +71,7 @@ class Journal(VisibleAccounts):
         self.accessed: set[bytes] = set()
         """Everything that this transaction made warm, even if it was rolled back: locks must cover that, too."""
         self.hashed: dict[int, bytes] | None = None
-        """If somebody sets it: the pairs of words that are hashed, by their hashes (calls/prediction.py)."""
+        """If somebody sets it: the pairs of words that are hashed, by their hashes (runners/prediction.py)."""
         self.newborn: list[Entry] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
         self._new_codes: list[Hash32] = []
@@ -390,6 +390,15 @@ class Journal(VisibleAccounts):
             found[key] = found[key[:RECIPIENT_BYTES]] = LockType.READ
         written = *self.originals, *self.touched, *self.row_credits
         return found | dict.fromkeys(written, LockType.WRITE)
+
+    def spread_touches(self) -> dict[bytes, LockType]:
+        """The same for the slots of spread contracts alone, as contract ‖ slot."""
+        return {
+            contract + key[RECIPIENT_BYTES:]: LockType.WRITE
+            if key in self.originals
+            else LockType.READ
+            for key, contract in self.spread_slots.items()
+        }
 
     # --- between shards
 

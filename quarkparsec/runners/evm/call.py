@@ -145,8 +145,7 @@ def _begin(
 ) -> World:
     journal.begin_transaction(call.frame_key)
     world = World(journal, block, rules_in(block), call.sender, terms.gas_price, out_of_time)
-    if journal.hashed is not None:  # machine code doesn't tell what it hashes
-        world.run = interpreter.run
+    interpreter.watch_hashes(world)
     return world
 
 

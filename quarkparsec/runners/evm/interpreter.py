@@ -23,6 +23,12 @@ from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Recipient
 
 
+def watch_hashes(world: World) -> None:
+    """Use this interpreter if the journal remembers what is hashed: machine code doesn't tell."""
+    if world.journal.hashed is not None:
+        world.run = run
+
+
 def run(frame: Frame) -> None:
     """Execute the frame's code until it halts. Raises VMError."""
     instructions = frame.state.rules.instructions

@@ -16,6 +16,7 @@ from __future__ import annotations
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import InvariantBroken, QuarkparsecError
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import rules_in
@@ -90,6 +91,7 @@ def _run_once(
 ) -> Outcome:
     sender = transaction.sender
     world = World(journal, block, rules, sender, terms.gas_price, trial.out_of_time)
+    interpreter.watch_hashes(world)
     try:
         outermost, gas_used = _run(world, transaction, terms, trial.abandoned_gas)
         end(world)

@@ -25,11 +25,12 @@ from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
 from quarkparsec.chain.transaction import Transaction, decode_transaction
-from quarkparsec.runners.outcome import Done, Failed, Outcome
+from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.runners.trial import OutOfTime, Trial
+from quarkparsec.shard.candidate import Kind, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.hints import Hints, function_of
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import include_call, run_call
 from quarkparsec.shard.lanes.loan import Loan
@@ -127,6 +128,7 @@ class Decider:
         self._time: Final = time
         self._hints: Final = hints
         self._take_number: Final = take_number
+        self._has_explained = False
 
     def has_room_for(self, task: Task) -> bool:
         """Whether the block has the gas and the time, so that locking for a transaction is worthwhile."""
@@ -172,10 +174,25 @@ class Decider:
         call = Call(0, 0, () if sender is None else (sender,))
         trial = Trial(Gas(task.abandoned_gas), out_of_time)
         journal.lender = loan
+        hashed = journal.hashed = {} if self._is_to_explain(transaction) else None
         try:
-            return run_call(self._draft, call, transaction, task.submitted.frame_key, trial)
+            outcome = run_call(self._draft, call, transaction, task.submitted.frame_key, trial)
         finally:
-            journal.lender = None
+            journal.lender = journal.hashed = None
+        if hashed is not None:
+            self._has_explained = True
+            self._hints.explain(transaction, journal.spread_touches(), hashed)
+        elif journal.spread_slots and isinstance(outcome, NeedKeys):
+            self._hints.unexplained.put(function_of(transaction), True)
+        return outcome
+
+    def _is_to_explain(self, transaction: Transaction) -> bool:
+        """Such a run is slow. So there is one in a round, and never one that could run out of time."""
+        return (
+            not self._has_explained
+            and self._hints.unexplained.get(function_of(transaction)) is not None
+            and kind_of(transaction) is not Kind.HEAVY
+        )
 
     def _lacking(self, done: Done, loan: Loan) -> Needs:
         """What a run that has found everything still lacks: locks for writing, or the shards of its row credits."""
@@ -223,10 +240,13 @@ class Decider:
     ) -> None:
         """Correct the hint for the sender's next call, unless it has just been good enough."""
         transaction = task.transaction
+        parts = {key[:RECIPIENT_BYTES] for key in self._draft.journal.spread_slots}
         has_borrowed = any(copy.recipient != transaction.sender for copy in call.borrowed)
-        if task.misses or has_borrowed != bool(self._hints.of(transaction)):
+        if task.misses or (not parts and has_borrowed != bool(self._hints.of(transaction))):
             needs = [
-                need for need in loan.used(accessed) if self._will_be_needed(need, transaction)
+                need
+                for need in loan.used(accessed)
+                if need.recipient not in parts and self._will_be_needed(need, transaction)
             ]
             self._hints.learn(transaction, tuple(needs))
 

@@ -3,15 +3,23 @@
 Wallets and bots call the same functions again and again, and then need the same entries of other shards. If those are
 locked from the start, one run is enough. A wrong hint does no harm: what is missing is found as usual, and a needless
 lock is held for a moment.
+
+With a spread contract, each call needs other slots. But they follow from its sender and its arguments, by the same
+formulas for all calls of a function (`runners.prediction`).
 """
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Callable, Mapping
+from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.prediction import Called, predictor
 from quarkparsec.state.missing import StaleCopies
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import RECIPIENT_BYTES, Hash32, LockType, Recipient, Slot, home_key
+from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import Needs
 
 HINTS_MAX: Final = 4_096
@@ -20,7 +28,19 @@ HINTS_MAX: Final = 4_096
 HINT_NEEDS_MAX: Final = 64
 """A call that needs more gets no hint."""
 
+FUNCTIONS_MAX: Final = 64
+"""Functions of spread contracts for which a shard has formulas."""
+
 _SELECTOR_BYTES: Final = 4
+
+
+class _Formulas(NamedTuple):
+    """The slots of spread contracts that a function uses."""
+
+    keys_of: Callable[[Called], list[bytes]]
+    lock_types: list[LockType]
+    predicted: Cache[Hash32, Needs]
+    """By transaction, because each lane asks again."""
 
 
 class Hints:
@@ -30,11 +50,28 @@ class Hints:
         self.stale: Final = StaleCopies()
         self._hints: Final[Cache[bytes, tuple[Needs, Needs]]] = Cache(HINTS_MAX)
         """What the last call needed, and that together with what the one before needed: buying and selling differ."""
+        self._formulas: Final[Cache[bytes, _Formulas]] = Cache(FUNCTIONS_MAX)
+        self.unexplained: Final[Cache[bytes, bool]] = Cache(FUNCTIONS_MAX)
+        """Functions whose formulas are missing, or have been wrong."""
 
     def of(self, transaction: Transaction) -> Needs:
-        """What the sender's last calls of the same function have needed of other shards."""
+        """What the sender's last calls of the same function have needed of other shards, and what its formulas
+        say."""
         found = self._hints.get(_call(transaction))
-        return () if found is None else found[1]
+        formulas = self._formulas.get(function_of(transaction))
+        last = () if found is None else found[1]
+        return last if formulas is None else last + _predict(formulas, transaction)
+
+    def explain(
+        self, transaction: Transaction, used: Mapping[bytes, LockType], hashed: Mapping[int, bytes]
+    ) -> None:
+        """Find a function's formulas, from the slots (contract ‖ slot) that a call has used and what it has
+        hashed."""
+        function = function_of(transaction)
+        self.unexplained.pop(function)
+        if 0 < len(used) <= HINT_NEEDS_MAX:
+            keys_of = predictor(transaction, list(used), hashed)
+            self._formulas.put(function, _Formulas(keys_of, list(used.values()), Cache(HINTS_MAX)))
 
     def learn(self, transaction: Transaction, needs: Needs) -> None:
         """Remember what a call has needed, apart from its sender's account."""
@@ -44,5 +81,24 @@ class Hints:
             self._hints.put(call, (needs, tuple(dict.fromkeys(needs + before))))
 
 
+def function_of(transaction: Transaction) -> bytes:
+    """The contract and the selector."""
+    return (transaction.to or b"") + transaction.data[:_SELECTOR_BYTES]
+
+
 def _call(transaction: Transaction) -> bytes:
-    return transaction.sender + (transaction.to or b"") + transaction.data[:_SELECTOR_BYTES]
+    return transaction.sender + function_of(transaction)
+
+
+def _predict(formulas: _Formulas, transaction: Transaction) -> Needs:
+    needs = formulas.predicted.get(transaction.hash)
+    if needs is None:
+        needs = tuple(map(_need, formulas.keys_of(transaction), formulas.lock_types))
+        formulas.predicted.put(transaction.hash, needs)
+    return needs
+
+
+def _need(key: bytes, lock_type: LockType) -> Need:
+    slot = Slot(key[RECIPIENT_BYTES:])
+    part = part_of(Recipient(key[:RECIPIENT_BYTES]), slot)
+    return Need(part + slot, home_key(part), lock_type)

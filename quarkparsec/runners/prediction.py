@@ -13,12 +13,11 @@ are such formulas, too.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.chain.rows import row_account
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.types import RECIPIENT_BYTES
+from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 _SELECTOR_BYTES: Final = 4
 _ARGUMENTS_MAX: Final = 16
@@ -27,6 +26,16 @@ _STRUCT_WORDS: Final = 8
 """How many words after a hash may belong to the same value."""
 _SMALL: Final = 2**64
 """Smaller words are positions of variables rather than accounts."""
+
+
+class Called(Protocol):
+    """A transaction, or an unsigned call."""
+
+    @property
+    def sender(self) -> Recipient: ...
+
+    @property
+    def data(self) -> bytes: ...
 
 
 class _Given(NamedTuple):
@@ -60,8 +69,8 @@ _Formula = _Given | _Fixed | _Hashed | _OfRows
 
 
 def predictor(
-    call: CallMessage, keys: Sequence[bytes], hashed: Mapping[int, bytes]
-) -> Callable[[CallMessage], list[bytes]]:
+    call: Called, keys: Sequence[bytes], hashed: Mapping[int, bytes]
+) -> Callable[[Called], list[bytes]]:
     """A function that gives the keys (recipient ‖ slot) of another call.
 
     `hashed`: the pairs of words that this one has hashed, by their hashes.
@@ -69,7 +78,7 @@ def predictor(
     finder = _Finder(_words(call), hashed)
     patterns = [finder.pattern(key) for key in keys]
 
-    def keys_of(other: CallMessage) -> list[bytes]:
+    def keys_of(other: Called) -> list[bytes]:
         words = _words(other)
         return [
             _value(at, words)[-RECIPIENT_BYTES:] + _value(slot, words) for at, slot in patterns
@@ -125,7 +134,7 @@ def _value(formula: _Formula, words: Sequence[bytes]) -> bytes:
             return _padded(row_account(_value(seed, words), _value(owner, words)))
 
 
-def _words(call: CallMessage) -> list[bytes]:
+def _words(call: Called) -> list[bytes]:
     """The sender and the first arguments."""
     data = call.data[_SELECTOR_BYTES : _SELECTOR_BYTES + 32 * _ARGUMENTS_MAX]
     arguments = [data[start : start + 32].ljust(32, b"\0") for start in range(0, len(data), 32)]

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.calls.prediction import predictor
 from quarkparsec.chain.rows import row_of
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.prediction import predictor
 from quarkparsec.types import Recipient, home_key
 from tests.shard.neighbours import contract_at
 
