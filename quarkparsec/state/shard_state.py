@@ -73,6 +73,9 @@ from quarkparsec.types import (
 )
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
+ABSENT_CACHE_MAX: Final = 8_192
+"""Recipients of which a shard remembers that it has no entry. It asks about all that it borrows, in every epoch."""
+
 ACCOUNT_CACHE_MAX: Final = 200_000
 """Accounts that a shard caches: about 60 MB."""
 
@@ -122,6 +125,7 @@ class ShardState:
         self._nodes: Final = NodeCache()
         self._sharers = 1
         self._accounts = Cache[Recipient, Account](ACCOUNT_CACHE_MAX)
+        self._absent = Cache[Recipient, bool](ABSENT_CACHE_MAX)
         """In their visible form."""
         self._words = Cache[bytes, int](WORD_CACHE_MAX)
         """By their keys in the database. Garbage never gets here: only entries with visible storage are asked for."""
@@ -154,6 +158,7 @@ class ShardState:
     def _forget(self) -> None:
         """Empty the caches of what can change without an epoch."""
         self._accounts = Cache(share_of_room(ACCOUNT_CACHE_MAX, self._sharers))
+        self._absent = Cache(ABSENT_CACHE_MAX)
         self._words = Cache(share_of_room(WORD_CACHE_MAX, self._sharers))
 
     def share_memory(self, sharers: int) -> None:
@@ -170,8 +175,9 @@ class ShardState:
         """An account as this shard sees it (`visibility`)."""
         account = self._accounts.get(recipient)
         if account is None:
-            encoded = self._store.get(account_key(recipient))
+            encoded = None if self._absent.get(recipient) else self._store.get(account_key(recipient))
             if encoded is None:
+                self._absent.put(recipient, True)
                 return None
             account = seen_in(self.place, decode_account(encoded), self._stored_code)
             if account is not None:
@@ -234,6 +240,7 @@ class ShardState:
                 self._accounts.pop(recipient)
             else:
                 self._accounts.put(recipient, account)
+                self._absent.pop(recipient)
         for key, word in sealed.words.items():
             self._words.put(key, word)
 

@@ -68,6 +68,8 @@ class _Batch:
     """The senders whose next transaction wasn't executed."""
     executed: int = 0
     missed_again: int = 0
+    is_cut_short: bool = False
+    """Whether the block's time or gas was used up before all had run."""
 
 
 class Batcher:
@@ -95,7 +97,8 @@ class Batcher:
         self._agent: Agent | None = None
         """The one with the ticket under which nothing has been executed yet."""
         self._batch: _Batch | None = None
-        self._size = BATCH_MAX
+        self._size = hints.batch_size or BATCH_MAX
+        self._is_first = True
         self._overdue: Task | None = None
         self._last_missed: Task | None = None
 
@@ -204,6 +207,7 @@ class Batcher:
                         submission.commits.append(agent)
                 else:
                     batch.held_back.add(sender)
+                    batch.is_cut_short |= not self._decider.has_room_for(task)
                     if decision is Decision.MISSED:
                         batch.missed_again += has_missed
                         self._last_missed = task
@@ -221,6 +225,12 @@ class Batcher:
     def _commit(self, now_ms: int, batch: _Batch, agent: Agent) -> list[Outgoing]:
         size = batch.executed + batch.missed_again if batch.members else self._size
         self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
+        # Locks for transactions that the lane has no time for would slow down the others in every round.
+        if batch.is_cut_short and self._is_first:
+            self._hints.batch_size = max(BATCH_MIN, min(BATCH_MAX, batch.executed * 5 // 4))
+        elif self._is_first and batch.executed:
+            self._hints.batch_size = self._size
+        self._is_first &= not batch.executed
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None

@@ -50,6 +50,8 @@ class Hints:
         self.stale: Final = StaleCopies()
         self._hints: Final[Cache[bytes, tuple[Needs, Needs]]] = Cache(HINTS_MAX)
         """What the last call needed, and that together with what the one before needed: buying and selling differ."""
+        self.batch_size: int | None = None
+        """How many transactions the last batch could run, if its time was up before all had."""
         self._formulas: Final[Cache[bytes, _Formulas]] = Cache(FUNCTIONS_MAX)
         self.unexplained: Final[Cache[bytes, bool]] = Cache(FUNCTIONS_MAX)
         """Functions whose formulas are missing, or have been wrong."""
