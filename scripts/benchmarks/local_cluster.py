@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import random
 import secrets
 import subprocess
@@ -49,6 +50,9 @@ REST_LOOKS_MAX: Final = 200
 LOG_LINES: Final = 20
 """Of a node's output, when it fails."""
 ETHER: Final = 10**18
+FAKETIME: Final = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+SPARE_CORES: Final = 2
+"""For the master with its gateway, and for the load's generator."""
 
 
 class Node:
@@ -134,16 +138,19 @@ def running_cluster(
     data_dir: Path | None = None,
     url: str | None = None,
     at_rest: bool = True,
+    slowdown: float = 1,
 ) -> Iterator[LocalCluster]:
     """Run a cluster with its own ports and folder. Raises Unavailable if it does not start.
 
     Its genesis file is that of `write_genesis`; without `shards`, the launcher's own. It can also run in a given
-    `data_dir`. `url` then chooses one of the gateways that have been added there.
+    `data_dir`. `url` then chooses one of the gateways that have been added there. Its clocks run `slowdown` times
+    as slowly as this machine's.
     """
     port = free_port()
     with scratch_folder() as folder:
         data_dir = data_dir or folder / "data"
         command = [
+            *_with_slow_clocks(slowdown),
             sys.executable,
             LAUNCHER,
             "--data-dir",
@@ -161,6 +168,24 @@ def running_cluster(
             if at_rest:
                 local.wait_until_at_rest()
             yield local
+
+
+def slowdown_for(slaves: int) -> float:
+    """With clocks that much slower, each slave gets a whole core's time in one of their seconds.
+
+    The lanes have time limits, so slaves that share cores would make much smaller blocks otherwise.
+    """
+    if FAKETIME is None:
+        console.print("Without libfaketime, slaves that share cores cost more.", style="yellow")
+        return 1
+    return max(1, (slaves + SPARE_CORES) / (os.cpu_count() or 1))
+
+
+def _with_slow_clocks(slowdown: float) -> list[str]:
+    """The words before a command. Clocks of CPU time aren't affected."""
+    if slowdown == 1:
+        return []
+    return ["env", f"LD_PRELOAD={FAKETIME}", f"FAKETIME=+0 x{1 / slowdown:f}"]
 
 
 @contextmanager

@@ -65,7 +65,11 @@ def scale(results: Results, **given: Any) -> None:
     world = AssumedWorld(*(given[name] for name in AssumedWorld._fields))
     console.print("The rest is a model. No such cluster has run. It assumes:", style="bold")
     console.print("".join(f"- {each}\n" for each in assumptions(world)), soft_wrap=True)
-    predicted = {use: predict(use, costs, world) for use in TokenUse}
+    predicted = {
+        use: predict(use, costs, world)
+        for use in TokenUse
+        if costs.spread or use is not TokenUse.SPREAD
+    }
     for use, by_hosts in predicted.items():
         _show_model(results, use, by_hosts)
     console.print(
@@ -107,6 +111,7 @@ def _show_transfers(results: Results, costs: MeasuredCosts) -> None:
         "token's shard executes": costs.across,
         "token's shard lends": costs.lent,
         "Lua, to another shard": costs.lua,
+        **({"spread, to random accounts": costs.spread} if costs.spread else {}),
     }
     rows = [
         (

@@ -47,3 +47,5 @@ class MeasuredCosts(msgspec.Struct, frozen=True):
     across: TransferCosts
     lent: TransferCosts
     lua: TransferCosts
+    spread: TransferCosts | None = None
+    """Files of earlier releases lack it."""

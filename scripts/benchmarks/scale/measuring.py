@@ -1,4 +1,4 @@
-"""Measures the costs on two real clusters: one with a slave for each of two shards, and one with more shards.
+"""Measures the costs on real clusters: one with a slave for each of two shards, and two with more shards.
 
 Most costs are differences between two measurements. If noise makes one negative, it counts as nothing.
 """
@@ -7,10 +7,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from benchmarks.local_cluster import LocalCluster
+from msgspec.structs import replace
+
+from benchmarks.cpu_time import US_PER_S, cpu_us
+from benchmarks.local_cluster import LocalCluster, running_cluster, slowdown_for
 from benchmarks.results import console
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts, PerEpoch, TransferCosts
 from benchmarks.scale.epochs import SERVING, SLAVES, EpochSample, sample_epochs, watched_cluster
+from benchmarks.scale.spread import flood
 from benchmarks.workloads.far_token import FarToken
 from benchmarks.workloads.one_token import OneToken, Payee, issue_lua
 from cluster.commands.loadtest.payments import TokenTransfers
@@ -18,6 +22,7 @@ from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.workload import Workload
 
 FEW: Final = len(SLAVES)
+SPREAD_SLAVES: Final = 8
 
 
 def measure_costs(shards: int, rounds: int, transactions: int) -> MeasuredCosts:
@@ -41,13 +46,23 @@ def measure_costs(shards: int, rounds: int, transactions: int) -> MeasuredCosts:
             def costs(workload: Workload, lanes: int) -> TransferCosts:
                 return _transfer(local, workload, transactions, epoch, lanes)
 
-            return MeasuredCosts(
+            found = MeasuredCosts(
                 epoch,
                 in_shard=costs(TokenTransfers(), lanes=0),
                 across=costs(FarToken(lends=False), lanes=2),
                 lent=costs(FarToken(lends=True), lanes=2),
                 lua=costs(OneToken(issue_lua, Payee.STRANGER), lanes=1),
             )
+        return replace(found, spread=_spread(min(shards, SPREAD_SLAVES), transactions, epoch))
+
+
+def _spread(slaves: int, transactions: int, epoch: EpochCosts) -> TransferCosts:
+    """With so many slaves, nearly all slots are borrowed. The cost includes the messages for that."""
+    with running_cluster(slaves, slaves, slowdown=slowdown_for(slaves)) as local:
+        report = flood(local, "spread", slaves, max(2, transactions // 2))
+        fixed_s = report.blocks * slaves * (epoch.shard + epoch.lane_shard) / report.transactions
+        home_s = max(0.0, cpu_us(report, "slave") / US_PER_S - fixed_s)
+        return TransferCosts(_last_gas(local), cpu_us(report, "master") / US_PER_S, home_s, 0.0)
 
 
 def _exchange(local: LocalCluster, shards: int, rounds: int, crossing: EpochSample) -> float:

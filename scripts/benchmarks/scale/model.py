@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from bisect import bisect
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from statistics import fmean
@@ -19,6 +20,9 @@ EPOCHS: Final = 200
 GAS_TARGET: Final = BLOCK_GAS_MAX // 2
 """Above this, the base fee rises without end."""
 
+TICKET_TRIPS: Final = 3
+"""Lock, prepare and commit."""
+
 JITTER: Final = 0.1
 STRAGGLER_FACTOR: Final = 2
 PARSEC_HOSTS: Final = 128
@@ -31,6 +35,7 @@ class TokenUse(StrEnum):
 
     PER_SHARD = "a token per shard"
     LUA = "one Lua token"
+    SPREAD = "one spread Solidity token"
     SOLIDITY = "one Solidity token"
 
 
@@ -85,6 +90,8 @@ def assumptions(world: AssumedWorld) -> list[str]:
         "The master handles one message at a time. Telling a gateway of a block costs it a message.",
         "With the Lua token, payees are anywhere: each shard sends credits to all others in lane 3.",
         "With one Solidity token, each shard sends calls to the token's shard in lane 2, without conflicts.",
+        "With the spread token, each batch locks, prepares and commits in every shard that has one of its slots, "
+        "without conflicts. That is counted on top of the measured messages.",
         f"A message travels {world.latency_ms:g} ms. A sync takes {world.sync_ms:g} ms.",
         f"A shard's work varies by {JITTER:.0%}. In {world.straggler_percent:g}% of its steps, "
         f"it takes {STRAGGLER_FACTOR} times as long.",
@@ -147,6 +154,8 @@ def _full_epoch(
 ) -> _FullEpoch:
     if use is TokenUse.SOLIDITY and shards > 1:
         return _epoch_of_one_token(shards, costs, world)
+    if use is TokenUse.SPREAD and costs.spread is not None:
+        return _epoch_of_spread_token(shards, costs.epoch, costs.spread, world)
     fixed, each = costs.epoch, costs.lua if use is TokenUse.LUA else costs.in_shard
     count = _fitting(GAS_TARGET / each.gas, each.home, BLOCK_TIME_MS)
     lanes = []
@@ -173,6 +182,25 @@ def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: AssumedWorld) 
     ]
     barriers = _barriers([count * near.home, *[0.0] * others], lanes, fixed, world)
     return _FullEpoch(count * shards, far.gateway, barriers)
+
+
+def _epoch_of_spread_token(
+    shards: int, fixed: EpochCosts, each: TransferCosts, world: AssumedWorld
+) -> _FullEpoch:
+    """Every shard executes its senders' calls in lane 2, and lends slots to all others."""
+
+    def lane_s(count: int) -> float:
+        batches = -(-count // BATCH_MAX)
+        reached = (shards - 1) * (1 - (1 - 1 / shards) ** (2 * count / batches))
+        return count * each.home + TICKET_TRIPS * batches * reached * fixed.exchange
+
+    counts = range(1, int(GAS_TARGET / each.gas) + 1)
+    count = max(1, bisect(counts, LATER_LANE_TIME_MS / 1_000, key=lane_s))
+    waiting_ms = 2 * TICKET_TRIPS * -(-count // BATCH_MAX) * world.latency_ms
+    lane = _Barrier(fixed.lane_master, [fixed.lane_shard + lane_s(count)] * shards, waiting_ms)
+    return _FullEpoch(
+        count * shards, each.gateway, _barriers([0.0] * shards, [lane], fixed, world)
+    )
 
 
 def _fitting(count: float, each_s: float, budget_ms: int) -> float:

@@ -8,10 +8,15 @@ from typing import Final
 
 from matplotlib.ticker import LogLocator
 
-from benchmarks.charts import BLUE, GREEN, GRID, INK, ORANGE, new_chart, save_chart
+from benchmarks.charts import BLUE, GREEN, GRID, INK, ORANGE, PURPLE, new_chart, save_chart
 from benchmarks.scale.model import CORES, HOSTS, PARSEC_HOSTS, PARSEC_PER_S, Prediction, TokenUse
 
-COLOURS: Final = {TokenUse.PER_SHARD: BLUE, TokenUse.LUA: GREEN, TokenUse.SOLIDITY: ORANGE}
+COLOURS: Final = {
+    TokenUse.PER_SHARD: BLUE,
+    TokenUse.LUA: GREEN,
+    TokenUse.SPREAD: PURPLE,
+    TokenUse.SOLIDITY: ORANGE,
+}
 
 
 def plot(results: Mapping[TokenUse, Mapping[int, Prediction]], path: Path) -> None:

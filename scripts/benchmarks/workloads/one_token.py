@@ -22,12 +22,16 @@ from cluster.commands.loadtest.workload import (
     Workload,
     spread_senders,
 )
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.lua import deployable
-from quarkparsec.state.spreading import SPREAD_ADDRESS
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
+from quarkparsec.state.spreading import SPREAD_ADDRESS, part_of
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot, home_key, shard_of
 
 PAYMENT_GAS: Final = 100_000
 """In Lua, a payment to a new holder takes more gas than in Solidity."""
+
+BALANCES: Final = (1).to_bytes(32, "big")
+"""The position of the mapping in the Solidity token."""
 
 SOURCE: Final = (LUA_EXAMPLES / "token.lua").read_bytes()
 
@@ -44,6 +48,7 @@ class Payee(StrEnum):
     STRANGER = "to another shard"
     SAME = "all to one account"
     ANYBODY = "to random accounts"
+    AT_HAND = "to random accounts whose balances a spread token has in the sender's shard"
 
 
 @dataclass(frozen=True)
@@ -60,7 +65,9 @@ class OneToken(Workload):
         return f"one token, {self.payee}"
 
     def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
-        return spread_senders(count, shards, 1 if self.payee is Payee.ANYBODY else 2)
+        return spread_senders(
+            count, shards, 1 if self.payee in (Payee.ANYBODY, Payee.AT_HAND) else 2
+        )
 
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         is_there = shard_id == min(senders)
@@ -70,10 +77,16 @@ class OneToken(Workload):
         (contract,) = population.contracts.values()
         payees = self._payees(shard_id, population)
 
+        def anybody(source: random.Random) -> Recipient:
+            while True:
+                payee = Recipient(source.randbytes(RECIPIENT_BYTES))
+                part = part_of(contract, Slot(keccak(payee.rjust(32, b"\0") + BALANCES)))
+                is_at_hand = shard_of(home_key(part), len(population.senders)) == shard_id
+                if is_at_hand or self.payee is Payee.ANYBODY:
+                    return payee
+
         def pay(_: int, source: random.Random) -> Action:
-            payee = (
-                source.choice(payees) if payees else Recipient(source.randbytes(RECIPIENT_BYTES))
-            )
+            payee = source.choice(payees) if payees else anybody(source)
             call = token.transfer_call(payee, VALUE)
             return Action(contract, PAYMENT_GAS, call=call)
 
@@ -92,7 +105,7 @@ class OneToken(Workload):
                 )
             case Payee.SAME:
                 return receivers[min(receivers)][:1]
-            case Payee.ANYBODY:
+            case Payee.ANYBODY | Payee.AT_HAND:
                 return ()
 
 
