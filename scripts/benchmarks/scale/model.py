@@ -9,7 +9,7 @@ from enum import StrEnum
 from statistics import fmean
 from typing import Final, NamedTuple
 
-from benchmarks.scale.costs import EpochCosts, MeasuredCosts
+from benchmarks.scale.costs import EpochCosts, MeasuredCosts, TransferCosts
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX, BLOCK_GAS_MAX, BLOCK_TIME_MS, SHARDS_MAX
 from quarkparsec.shard.lanes.batcher import BATCH_MAX
 from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
