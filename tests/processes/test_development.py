@@ -239,6 +239,7 @@ def test_a_chain_in_memory_prints_on_the_console_and_leaves_nothing_behind(tmp_p
         JsonRpc(url).request("eth_sendTransaction", {"data": "0x" + PRINTS_42.hex()})
         wait_for(lambda: "console.log: 42\n" in log.read_text(), "nothing was printed")
         assert list(folder.rglob("CURRENT")) == [], "there is no database"
+        assert "holds no chain" in run(audit, "--data-dir", next(folder.iterdir()), status=2)
     finally:
         launcher.terminate()
         status = launcher.wait(PATIENCE_S)

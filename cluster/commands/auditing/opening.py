@@ -52,6 +52,8 @@ def opened(data_dir: Path, track: Track = untracked) -> Iterator[Databases]:
     """
     check_is_current(data_dir)
     identity = load_identity(data_dir / "cluster.json", track)
+    if not DataDirectory(data_dir).chains:
+        raise InvalidInput(f"{data_dir} holds no chain yet")
     where = data_dir if os.access(data_dir, os.W_OK) else None
     with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as open_ones:
         copies = _copy_all(data_dir, Path(folder), open_ones)

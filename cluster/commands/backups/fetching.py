@@ -35,11 +35,10 @@ from cluster.disk.workspace import new_databases, put
 from cluster.identity import Identity
 from cluster.limits import BACKUP_SNAPSHOTS_MAX, FOLLOW_INTERVAL_MS
 from cluster.local.hosts import names_here
-from cluster.local.layout import DataDirectory
 from quarkparsec.audit.auditor import Databases
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
+from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
@@ -81,8 +80,6 @@ def fetched(identity: Identity, folder: Path, track: Track) -> AbstractContextMa
 
 @contextmanager
 def _from_folders(data_dir: Path) -> Iterator[Fetched]:
-    if not DataDirectory(data_dir).chains:
-        raise InvalidInput(f"{data_dir} holds no chain yet")
     with opened(data_dir) as databases:
         shards = {each: _complete_replica(databases, each) for each in databases.shards}
         yield Fetched(databases.master, shards)
