@@ -95,6 +95,12 @@ class Host:
     def head(self) -> RootBlock:
         return self._chain.head
 
+    @property
+    def is_untouched(self) -> bool:
+        """Whether the accounts, the blocks and the pools are those of a new chain."""
+        chain = self._chain
+        return not (chain.head.number or any(chain.amended_rows) or chain.pools)
+
     def follow(self, follower: Follower) -> None:
         """Tell a gateway how things are, and from now on what changes."""
         self.followers.append(follower)

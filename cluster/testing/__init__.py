@@ -62,7 +62,10 @@ class Chain:
 
     @contextmanager
     def isolated(self) -> Iterator[Chain]:
-        """At the end, take back everything: blocks, accounts, waiting transactions, time and settings."""
+        """At the end, take back everything: blocks, accounts, waiting transactions, time and settings.
+
+        Raises `quarkparsec.errors.Rejected` if a reset or a revert has gone back further, unless the chain was new.
+        """
         with self._thread.snapshot():
             yield self
 

@@ -23,7 +23,9 @@ from cluster.identity import Identity
 from cluster.limits import THREAD_STACK_BYTES
 from cluster.local.chosen_chain import new_chain
 from quarkparsec.crypto.checksum import with_checksum
+from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.methods.development.signing import keys
+from quarkparsec.limits import SNAPSHOTS_MAX
 from quarkparsec.progress import untracked
 from quarkparsec.types import Recipient
 from quarkparsec.wire import development as wire
@@ -72,15 +74,18 @@ class ChainThread:
 
     @contextmanager
     def snapshot(self) -> Iterator[None]:
-        """Go back at the end. If the snapshot is gone by then, to block 0."""
-        then, number = (
-            self._ask(wire.ReadSettings(), wire.Settings),
-            self._order(wire.TakeSnapshot()),
-        )
+        """Go back at the end. Raises Rejected if that has become impossible."""
+        then = self._ask(wire.ReadSettings(), wire.Settings)
+        number, was_untouched = self._order(wire.TakeSnapshot()), self._host.is_untouched
         try:
             yield
         finally:
             if not self._order(wire.Rewind(number)):
+                if not was_untouched:
+                    raise Rejected(
+                        "the chain can't go back to where the isolation began: it was reset, or reverted "
+                        f"to an earlier snapshot, or {SNAPSHOTS_MAX:,} further snapshots were taken"
+                    )
                 self._order(wire.Restart())
             now = self._ask(wire.ReadSettings(), wire.Settings)
             for each in now.impersonated ^ then.impersonated:

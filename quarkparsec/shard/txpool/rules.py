@@ -66,7 +66,9 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
     if transaction.type == SET_CODE and rules.fork == "cancun":
         raise Rejected("transaction type not supported: set code before prague")
     if transaction.gas_limit > rules.gas_limit:
-        raise Rejected("exceeds block gas limit")
+        raise Rejected(
+            f"exceeds block gas limit: a transaction may have {rules.transaction_gas_limit} gas"
+        )
     if transaction.gas_limit > rules.transaction_gas_limit:
         raise Rejected(
             f"transaction gas limit too high (cap: {rules.transaction_gas_limit}, "

@@ -13,7 +13,7 @@ from web3 import HTTPProvider, Web3
 
 from cluster.testing import RequestFailed, start_chain
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, Rejected
 from tests.patience import PATIENCE_S
 from tests.processes.running_cluster import ROOT
 
@@ -68,6 +68,15 @@ def test_isolation_takes_back_settings_and_the_pool_even_after_a_reset():
             assert chain.request("txpool_status")["pending"] == "0x0"
             with pytest.raises(RequestFailed, match="unknown account"):
                 chain.request("eth_sendTransaction", {"from": stranger, "to": stranger})
+
+
+def test_isolation_says_when_it_cannot_go_back():
+    with start_chain() as chain:
+        chain.request("hardhat_setBalance", "0x" + "5a" * 20, "0x5")
+        earlier = chain.request("evm_snapshot")
+        with pytest.raises(Rejected, match="earlier snapshot"), chain.isolated():
+            chain.request("evm_revert", earlier)
+        assert chain.request("eth_getBalance", "0x" + "5a" * 20) == "0x5"
 
 
 def test_a_lua_token_pays_across_shards():

@@ -47,6 +47,8 @@ async def set_prevrandao(dev_api: DevApi, seed: int) -> bool:
 
 async def set_gas_price_min(dev_api: DevApi, wei: Wei) -> bool:
     """Mine no transaction that pays less for its gas."""
+    if wei >= BASE_FEE_MAX:
+        raise Rejected("a minimum gas price must be below 2^128 wei")
     await dev_api.order(SetGasPriceMin(to_amount(wei)))
     return True
 
