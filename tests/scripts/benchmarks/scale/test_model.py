@@ -27,7 +27,7 @@ def predicted(
 ) -> dict[int, Prediction]:
     near, far = TransferCosts(50_000, gateway, MS, 0), TransferCosts(50_000, gateway, MS, MS)
     epoch = EpochCosts(PerEpoch(0, master), PerEpoch(0, 0), 0, 0, 0, exchange)
-    return predict(use, MeasuredCosts(epoch, near, far, far, near), AssumedWorld(0, 0, stragglers))
+    return predict(use, MeasuredCosts(epoch, near, far, far, near, near), AssumedWorld(0, 0, stragglers))
 
 
 def test_free_epochs_scale_until_the_shards_run_out() -> None:
@@ -39,6 +39,12 @@ def test_free_epochs_scale_until_the_shards_run_out() -> None:
 
 def test_one_solidity_token_has_the_speed_of_one_slave() -> None:
     assert {round(each.per_s) for each in predicted(TokenUse.SOLIDITY).values()} == {1_000}
+
+
+def test_a_spread_token_grows_until_its_messages_fill_the_lane() -> None:
+    assert round(predicted(TokenUse.SPREAD)[128].per_s) == SHARDS_MAX * 1_000
+    rates = [each.per_s for each in predicted(TokenUse.SPREAD, exchange=MS).values()]
+    assert rates[0] < rates[2] < rates[-1] < 0.2 * SHARDS_MAX * 1_000
 
 
 def test_an_expensive_master_or_gateway_is_the_limit() -> None:
