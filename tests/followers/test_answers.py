@@ -39,7 +39,7 @@ def chain(tmp_path_factory):
         near = running.enter_context(follower_of(producer, folder, "--slaves", "2"))
         flags = *devnet_with(folder), "--follow", near.url.replace("http", "ws")
         far = running.enter_context(cluster_in(folder, "far", *flags))
-        load = Load(far.url, 0)
+        load = Load(far.url, 0, spreads=True)
         receipts = load.set_up()
         load.send(40, delegations=True)
         Operator(producer).reshard(4)

@@ -34,7 +34,7 @@ pytestmark = pytest.mark.processes
 def test_snap_sync_joins_a_pruned_chain_despite_a_wrong_state_and_an_interruption(tmp_path):
     flags = devnet_with(tmp_path)
     with cluster_in(tmp_path, "producer", *flags, "--keep-blocks", "40") as producer:
-        load = Load(producer.url, 0)
+        load = Load(producer.url, 0, spreads=True)
         created = [each["contractAddress"] for each in load.set_up() if each["contractAddress"]]
         Operator(producer).reshard(4)
         load.send(40)

@@ -17,6 +17,7 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.runners.py_evm import opcode_values as op
+from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import home_key, shard_of
 from tests.conformance.blocks.shown import Shown
 from tests.conformance.random_programs import Generator
@@ -77,9 +78,12 @@ class Wallet:
 
 
 class Load:
-    """Sends transactions to a URL. It repeats a request while a shard is unavailable."""
+    """Sends transactions to a URL. It repeats a request while a shard is unavailable.
 
-    def __init__(self, url, seed):
+    `spreads`: whether every other deployer asks for spread contracts.
+    """
+
+    def __init__(self, url, seed, *, spreads=False):
         self.rpc = JsonRpc(url)
         self._dice = random.Random(f"load {seed}")
         self._chain_id = int(self.rpc.request("eth_chainId"), 16)
@@ -88,6 +92,8 @@ class Load:
             for role in ("deployer", "user", "delegator")
         )
         self._senders = self._deployers + self._users
+        self._asking = self._deployers[seed % 2 :: 2] if spreads else []
+        """Those who name the address of spread contracts in their creations."""
         self._relays, self._programs, self._thirds = (
             [create_address(one.address, nonce) for one in self._deployers] for nonce in range(3)
         )
@@ -234,13 +240,11 @@ class Load:
             parity, r, s = sender.signature(rlp.encode([*fields, self._chain_id, 0, 0]))
             return rlp.encode([*fields, 2 * self._chain_id + 35 + parity, r, s])
         listed = [[to, [bytes(32)]]] if kind == 1 and to and gas > 21_000 else []
-        listed += [[each, []] for each in self._named_at_home(sender)] if at_home else []
+        listed += [[sender.address, []]] if at_home else []
+        listed += [[SPREAD_ADDRESS, []]] if at_home and sender in self._asking else []
         fields = [self._chain_id, *fields, listed, *([authorizations] if authorizations else [])]
         prefix = bytes((kind,))
         return prefix + rlp.encode([*fields, *sender.signature(prefix + rlp.encode(fields))])
-
-    def _named_at_home(self, creator):
-        return [creator.address]
 
     def _send(self, raws):
         ask_all(self.rpc, [("eth_sendRawTransaction", ["0x" + raw.hex()]) for raw in raws])

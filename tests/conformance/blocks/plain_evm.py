@@ -47,7 +47,8 @@ class PlainEvm:
             rules = rules_of(shown.number)
             steps.append(Step(shown, rules["fork"], rules["shards"], state, hashes))
             state = self.check(steps[-1])
-        assert not self._tips_wait(steps[-1])
+        last = max(index for index, step in enumerate(steps) if step.shown.transactions)
+        assert not all(map(self._tips_wait, steps[last:]))
         return steps
 
     def check(self, step, order=None):

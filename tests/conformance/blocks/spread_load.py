@@ -71,10 +71,10 @@ class SpreadLoad(Load):
     """`codes`: what `compile_libraries` returns."""
 
     def __init__(self, url, seed, codes):
-        super().__init__(url, seed)
+        super().__init__(url, seed, spreads=True)
         self._codes = codes
         self._spreaders = self._users[seed % 2 :: 2]
-        self._unspread = self._deployers[seed % 2 :: 2]
+        self._asking += self._users
         # To Ethereum, these are accounts like any other. They get money while their slots are in use.
         self._targets += [part_of(each, bytes(32)) for each in self._relays[:4]]
         self._creators = cycle(self._users)
@@ -114,9 +114,6 @@ class SpreadLoad(Load):
             ["nothing"] * 4 + ["storage"] * 4,
         )
         return receipts
-
-    def _named_at_home(self, creator):
-        return [creator.address] + [SPREAD_ADDRESS] * (creator not in self._unspread)
 
     def _kinds(self):
         kinds = {self._coin_transfer: 3, self._vault_call: 3, self._claim: 2, self._uniswap: 2}

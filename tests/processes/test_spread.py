@@ -5,19 +5,17 @@ import json
 import pytest
 from web3.exceptions import Web3RPCError
 
+from cluster.commands.auditing.command import main as audit
+from cluster.commands.backups.backup import main as backup
+from cluster.commands.export_genesis import main as export_genesis
 from cluster.commands.loadtest import token
+from cluster.commands.network.verify import main as verify
+from cluster.commands.operating.change_rules import main as change_rules
+from cluster.testing import start_chain
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.spreading import SPREAD_ADDRESS
-from tests.cluster.commands.backups.test_backup import restored
-from tests.followers.clusters import (
-    catch_up,
-    cluster_in,
-    devnet_with,
-    follower_of,
-    pay_at,
-    run_script,
-    succeeds,
-)
+from tests.cluster.commands.backups.test_backup import restored, run
+from tests.followers.clusters import cluster_in, devnet_with, pay_at
 from tests.followers.sources import changing, source
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
@@ -81,37 +79,37 @@ class Coin:
 def check_light_client(producer, coin):
     """It proves a slot in its part, and isn't content with the contract's own, empty storage."""
 
-    def verify(url):
+    def said_at(url, status):
         genesis = producer.data_dir / "genesis.json"
         asked = "--account", coin.address, "--slot", SLOTS[1]
-        return run_script("verify", "--url", url, "--genesis", genesis, *asked)
+        return " ".join(
+            run(verify, "--url", url, "--genesis", genesis, *asked, status=status).split()
+        )
 
-    code, said = verify(producer.url)
-    assert (code, f"= {coin.balances[1]:#066x}" in said) == (0, True), said
+    assert f"= {coin.balances[1]:#066x}" in said_at(producer.url, 0)
     nothing = {"storageProof": [{"key": SLOTS[1], "value": "0x0", "proof": []}]}
     with source(changing(producer.url, eth_getProof=lambda found, _: found | nothing)) as url:
-        code, said = verify(url)
-    assert (code, "don't believe" in said) == (1, True), said
+        assert "don't believe" in said_at(url, 1)
 
 
 def check_exports(producer, coin, folder):
     for form, spreading in (("quarkparsec", "storage"), ("geth", "nothing")):
         path = folder / f"{form}.json"
-        succeeds(producer, "export_genesis", "--format", form, "--output", str(path))
+        run(export_genesis, "--data-dir", producer.data_dir, "--format", form, "--output", path)
         alloc = json.loads(path.read_text())["alloc"]
         assert [at for at, each in alloc.items() if "storage" in each] == [coin.address.lower()]
-        with cluster_in(folder, form, "--genesis", str(path)) as again:
-            assert again.rpc("qp_getSpreading", coin.address) == spreading
+        with start_chain(genesis=path) as again:
+            assert again.request("qp_getSpreading", coin.address) == spreading
             coin.check(again, {"0x0": coin.balances})
 
 
 def test_a_spread_token_outlasts_whatever_an_operator_does(tmp_path):
     flags = devnet_with(tmp_path, spread_contracts=None)
     with cluster_in(tmp_path, "producer", *flags, "--slaves", "2") as producer:
-        operator = Operator(producer)
+        operator, here = Operator(producer), ("--data-dir", producer.data_dir)
         with pytest.raises(Web3RPCError, match="this chain has no spread contracts"):
             Coin(producer)
-        assert "allowed" in succeeds(producer, "change_rules", "--spread-contracts", "--yes")
+        assert "allowed" in run(change_rules, *here, "--spread-contracts", "--yes")
         wait_for(
             lambda: pay_at(producer) or producer.rpc("qp_getRules")["spreadContracts"],
             "the change never holds",
@@ -125,18 +123,11 @@ def test_a_spread_token_outlasts_whatever_an_operator_does(tmp_path):
         operator.wait_until_swept()
         other = next(each for each in ("slave-0", "slave-1") if each != operator.holders()[1])
         assert operator.move(1, other)["stage"] == "done"
-        with follower_of(producer, tmp_path, "--sync", "snap", name="snap") as follower:
-            catch_up(follower, producer)
-            coin.pass_around()
-            coin.check(follower, {hex(catch_up(follower, producer)): coin.balances})
-            succeeds(follower, "audit", "--all")
-        with follower_of(producer, tmp_path) as follower:
-            catch_up(follower, producer)
-            coin.check(follower)
+        coin.pass_around()
         coin.check(producer)
         check_light_client(producer, coin)
         check_exports(producer, coin, tmp_path)
-        succeeds(producer, "audit", "--all")
-        succeeds(producer, "backup", str(tmp_path / "backup"))
+        run(audit, *here, "--all")
+        run(backup, *here, tmp_path / "backup")
     with restored(tmp_path / "backup", tmp_path / "restored") as cluster:
         coin.check(cluster)
