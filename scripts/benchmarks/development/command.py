@@ -110,7 +110,9 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
         costs = results.saved["development"] = {}
         for name, step in STEPS.items():
             with console.status(name):
-                turns = [[_cpu_ms(node, step, steps) for node in nodes.values()] for _ in range(rounds)]
+                turns = [
+                    [_cpu_ms(node, step, steps) for node in nodes.values()] for _ in range(rounds)
+                ]
             costs[name] = dict(zip(nodes, map(median, zip(*turns, strict=True)), strict=True))
     rows = [[name, *(f"{ms:.1f}" for ms in each.values())] for name, each in costs.items()]
     results.show(f"a development chain with {shards} shards", ("CPU, ms", *nodes), rows)

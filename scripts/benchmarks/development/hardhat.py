@@ -35,4 +35,11 @@ def hardhat_command() -> list[object]:
         install(f"{engine['name']}-{system}-gnu@{engine['version']}")
         config.write_text("export default {};")
     # hardhat runs only within its project.
-    return ["env", "-C", folder, modules / f"node-{system}/bin/node", modules / "hardhat/dist/src/cli.js", "node"]
+    return [
+        "env",
+        "-C",
+        folder,
+        modules / f"node-{system}/bin/node",
+        modules / "hardhat/dist/src/cli.js",
+        "node",
+    ]
