@@ -2,7 +2,8 @@
 
 The comparison covers each transaction's status, gas, logs and output. After each epoch, it also covers the balance,
 nonce, code and storage of every account that was accessed. The balance is that of the home account or of the
-contract's own shard. The coinbase's balance includes what the cluster still owes it.
+contract's own shard. The coinbase's balance includes what the cluster still owes it. The storage of a
+spread contract is that of its parts.
 """
 
 from __future__ import annotations
@@ -81,5 +82,8 @@ class Comparison:
         require(plain.nonce(recipient) == account.nonce, f"the nonce of {name} is another")
         code = replica.state.code(account.code_hash) if account.has_code else b""
         require(plain.code(recipient) == code, f"the code of {name} is another")
-        for slot, word in replica.storage(recipient).items():
-            require(plain.word(recipient, slot) == word, f"the storage of {name} is another")
+        words = replica.storage(recipient)
+        require(not (words and account.spread), f"{name} is spread, but has words of its own")
+        owner = self._replicas.owner_of(recipient) if words and not code else recipient
+        for slot, word in words.items():
+            require(plain.word(owner, slot) == word, f"the storage of {name} is another")

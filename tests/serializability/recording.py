@@ -11,6 +11,7 @@ from typing import NamedTuple
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -43,12 +44,16 @@ class RecordingJournal(Journal):
         return super().entry(recipient)
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        self._reads.add(recipient + slot)
-        return super().storage(recipient, slot)
+        word = super().storage(recipient, slot)
+        holder = self._holder_of(recipient, slot)
+        self._reads.add(holder + slot)
+        if holder != recipient:
+            self._reads.add(holder)
+        return word
 
     def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
-        self._writes.add(recipient + slot)
         super().set_storage(recipient, slot, value)
+        self._writes.add(self._holder_of(recipient, slot) + slot)
 
     def pay(self, sender: Recipient, cost: int, recipient: Recipient, value: int) -> None:
         self._writes |= {sender, recipient}
@@ -60,6 +65,11 @@ class RecordingJournal(Journal):
         self._writes.update(copy.recipient + slot for slot, _ in copy.slots)
         if self._row(copy.recipient).to_account() != before:
             self._writes.add(copy.recipient)
+
+    def _holder_of(self, recipient: Recipient, slot: Slot) -> Recipient:
+        """The account that has a slot which was just used: a part, if the contract is spread."""
+        is_spread = self.spread_slots and part_of(recipient, slot) + slot in self.spread_slots
+        return part_of(recipient, slot) if is_spread else recipient
 
     def _known(self, recipient: Recipient) -> Entry:
         self._reads.add(recipient)

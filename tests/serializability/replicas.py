@@ -13,7 +13,8 @@ from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.shard.lanes.opening import BlockHash, open_block_again
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import Account, Spread
+from quarkparsec.state.spreading import prefix_of
 from quarkparsec.state.tables import ACCOUNT, storage_prefix
 from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import (
@@ -150,13 +151,23 @@ class Replicas:
         )
 
     def sum_of_rows(self) -> int:
-        """The sum of all numbers in rows (`quarkparsec.chain.rows`), modulo 2^256."""
+        """The sum of all numbers in rows (`quarkparsec.chain.rows`) and in spread contracts, modulo 2^256."""
         return sum(
             sum(replica.storage(recipient).values())
             for replica in self.shards.values()
             for recipient, account in replica.own_entries()
             if not (account.nonce or account.has_code)
         ) % (WORD_MAX + 1)
+
+    def owner_of(self, account: Recipient) -> Recipient:
+        """The contract whose words an account without code has: a spread one if it is a part, or else itself."""
+        owners = (
+            recipient
+            for replica in self.shards.values()
+            for recipient, entry in replica.own_entries()
+            if entry.spread is Spread.STORAGE and account.startswith(prefix_of(recipient))
+        )
+        return next(owners, account)
 
     def check_places(self) -> None:
         """User accounts with money are in their home shard, and a contract is in only one shard."""

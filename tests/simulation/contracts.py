@@ -122,3 +122,9 @@ TILL_CODE: Final = labelled(
 )
 """(amount): adds the call's value to the caller's deposit, then pays `amount` back. Everybody uses the same one, like
 the EntryPoint."""
+
+TALLY: Final = Recipient(b"\x7a" * 16 + bytes(4))
+TALLY_CODE: Final = assemble(
+    "0 SLOAD 1 ADD DUP1 0 SSTORE DUP1 0 SUB 1 SSTORE 0 MSTORE 32 0 LOG0 32 0 RETURN"
+)
+"""Counts its calls in slot 0, and logs the count. Slot 1 has the negative, so that its words add up to 0."""

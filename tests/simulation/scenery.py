@@ -9,6 +9,7 @@ from quarkparsec.chain.genesis import Genesis, Shuffle, sum_up
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Gas, Recipient, ShardId, ShardKey, Wei, home_key
@@ -18,6 +19,8 @@ from tests.simulation.contracts import (
     FACTORY,
     LEDGER,
     RELAY,
+    TALLY,
+    TALLY_CODE,
     TILL,
     TILL_CODE,
 )
@@ -55,12 +58,13 @@ def genesis_of(
     *,
     is_free: bool = False,
     has_hogs: bool = False,
+    spreads: bool = False,
     keys: tuple[Recipient, ...] = (),
 ) -> Genesis:
     """A genesis with one group per shard: a few rich accounts, a ledger, a relay and a factory.
 
     With `groups`, there is a group for each shard that will exist after the splits. `keys`: the producer and the
-    owner.
+    owner. With `spreads`, contracts can be spread, and a counter is.
     """
     groups = groups or shard_count
     alloc = {
@@ -76,6 +80,8 @@ def genesis_of(
             code = restless(oracle_of((group + 1) % groups))
             alloc[restless_of(group)] = GenesisEntry(ShardKey(group), 1, 0, code, {})
             alloc[oracle_of(group)] = GenesisEntry(ShardKey(group), 1, 0, ORACLE, ORACLE_STORAGE)
+    if spreads:
+        alloc[TALLY] = GenesisEntry(ShardKey(1), 1, 0, TALLY_CODE, {}, Spread.STORAGE)
     return Genesis(
         chain_id=CHAIN_ID,
         fork="prague",
@@ -99,6 +105,7 @@ def genesis_of(
             TILL: GenesisEntry(home_key(TILL), 1, 0, TILL_CODE, {}),
         },
         everywhere=frozenset({DEPLOYER}),
+        spread_contracts=spreads,
         **dict(zip(("producer", "owner"), keys, strict=False)),
     )
 
@@ -111,11 +118,20 @@ def contents_of(
     *,
     is_free: bool = False,
     has_hogs: bool = False,
+    spreads: bool = False,
     keys: tuple[Recipient, ...] = (),
 ) -> tuple[MemoryStore, tuple[MemoryStore, ...]]:
     """New disks for the master and each shard."""
     genesis = genesis_of(
-        shard_count, 0, 0, groups, shuffle, is_free=is_free, has_hogs=has_hogs, keys=keys
+        shard_count,
+        0,
+        0,
+        groups,
+        shuffle,
+        is_free=is_free,
+        has_hogs=has_hogs,
+        spreads=spreads,
+        keys=keys,
     )
     master = MemoryStore()
     master.write(first_batch(genesis, SLAVES), sync=True)

@@ -53,6 +53,8 @@ class Traffic(NamedTuple):
     """How often the number of shards doubles."""
     has_hogs: bool = False
     """Whether some clients use more than they pay for, and jobs seem to take long."""
+    spreads: bool = False
+    """Whether the chain has spread contracts."""
 
     @property
     def groups(self) -> int:

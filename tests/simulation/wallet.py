@@ -45,15 +45,16 @@ class Wallet:
         tip: int = TIP,
         chain_id: int = CHAIN_ID,
         authorizations: tuple[rlp.Item, ...] = (),
+        listed: tuple[Recipient, ...] = (),
     ) -> Transaction:
-        """A signed and decoded transaction."""
+        """A signed and decoded transaction. `listed`: the accounts of its access list."""
         scalars = map(rlp.scalar_bytes, (chain_id, nonce, tip, fee_cap, gas_limit))
         fields: list[rlp.Item] = [
             *scalars,
             to or b"",
             rlp.scalar_bytes(value),
             data,
-            [],
+            [[each, []] for each in listed],
         ]
         if authorizations:
             fields.append([*authorizations])

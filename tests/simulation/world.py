@@ -145,6 +145,7 @@ class World:
             shuffle or SHUFFLES[seed % 2],
             is_free=is_free,
             has_hogs=traffic.has_hogs,
+            spreads=traffic.spreads,
             keys=self.keys,
         )
         self._greed: Final = greed if traffic.has_hogs else None
@@ -171,6 +172,7 @@ class World:
             genesis.shuffle,
             is_free=not genesis.base_fee,
             has_hogs=traffic.has_hogs,
+            spreads=traffic.spreads,
             keys=self.keys,
         )
         self.master = Process(
