@@ -34,6 +34,7 @@ from quarkparsec.state.account import Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.state.spreading import part_of
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import (
     Epoch,
@@ -218,6 +219,11 @@ class Neighbours:
         slot = Slot(number.to_bytes(32, "big"))
         return self.states[ShardId(shard)].storage(at, slot)
 
+    def spread_word(self, at: Recipient, slot: bytes) -> int:
+        """A word of a spread contract."""
+        part = part_of(at, Slot(slot))
+        return self.states[home_of(part)].storage(part, Slot(slot))
+
     def code(self, at: Recipient, shard_id: int) -> bytes:
         account = self.account(at, shard_id)
         if account is None or account.code_hash == EMPTY_HASH:
@@ -350,6 +356,7 @@ class Neighbours:
             fork=RULES.fork,
             any_key=self.any_key,
             everywhere=self.everywhere,
+            spread_contracts=True,
         )
 
 

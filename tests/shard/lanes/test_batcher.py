@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from random import Random
-from typing import Any
 
 import pytest
 
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.runners import dispatch
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.shard.lanes.batcher import BATCH_MAX
 from quarkparsec.types import Recipient, home_key
@@ -175,25 +173,6 @@ def test_a_batch_has_a_limit() -> None:
 
 
 # --- runs
-
-
-@pytest.fixture
-def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
-    """How often the EVM has run each transaction, by its hash. Replays don't count."""
-    counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), Neighbours.check_replay
-
-    def run(journal: Any, transaction: Transaction, *rest: Any) -> Any:
-        counted[transaction.hash] += 1
-        return evm(journal, transaction, *rest)
-
-    def replay(*arguments: Any) -> None:
-        before = counted.copy()
-        check_replay(*arguments)
-        counted.subtract(counted - before)
-
-    monkeypatch.setattr(dispatch, "the_evm", lambda: run)
-    monkeypatch.setattr(Neighbours, "check_replay", replay)
-    return counted
 
 
 def pair_of(token: Recipient) -> bytes:

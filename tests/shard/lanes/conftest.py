@@ -1,0 +1,31 @@
+"""Fixtures for tests of the lanes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+import pytest
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners import dispatch
+from tests.shard.neighbours import Neighbours
+
+
+@pytest.fixture
+def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
+    """How often the EVM has run each transaction, by its hash. Replays don't count."""
+    counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), Neighbours.check_replay
+
+    def run(journal: Any, transaction: Transaction, *rest: Any) -> Any:
+        counted[transaction.hash] += 1
+        return evm(journal, transaction, *rest)
+
+    def replay(*arguments: Any) -> None:
+        before = counted.copy()
+        check_replay(*arguments)
+        counted.subtract(counted - before)
+
+    monkeypatch.setattr(dispatch, "the_evm", lambda: run)
+    monkeypatch.setattr(Neighbours, "check_replay", replay)
+    return counted
