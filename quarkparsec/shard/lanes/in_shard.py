@@ -50,7 +50,7 @@ from quarkparsec.runners.trial import FIRST_TRIAL, OutOfTime, Trial
 from quarkparsec.shard.candidate import Candidate, DryRun
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.hints import Hints, function_of
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -189,6 +189,9 @@ class Turns:
             draft.journal.rollback(0)
             needs = tuple([credit.need for credit in outcome.row_credits])
             outcome = NeedKeys(needs, outcome.gas_used)
+        elif draft.journal.spread_slots:
+            # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
+            self._hints.unexplained.put(function_of(transaction), True)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs)
         draft.learn(candidate)
         if not self._lane_router.can_reach(outcome.needs):

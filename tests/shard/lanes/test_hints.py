@@ -1,0 +1,94 @@
+"""Once a shard has the formulas of a spread token's function, a call runs once, whoever its sender and payee are."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import count
+
+import pytest
+
+from cluster.commands.loadtest import token as erc20
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
+from tests.shard.lanes.test_batcher import CROWD, crowded
+from tests.shard.lanes.test_tickets_progress import statuses
+from tests.shard.lanes.test_tickets_spread import OWNER, call, spread
+from tests.shard.neighbours import SHARDS, Neighbours, home_of, sign
+from tests.simulation.contracts import words
+
+LEARNERS = 4
+"""Senders whose calls come first, each in an epoch of its own."""
+SENDERS = 24
+BALANCES = 1
+"""Their position in the token's storage."""
+
+
+def payee_of(payer: Recipient) -> Recipient:
+    return Recipient(keccak(payer)[:RECIPIENT_BYTES])
+
+
+def funded(home: ShardId) -> tuple[Neighbours, Recipient]:
+    """A token in Solidity. The senders of one shard have some, and so do their payees: all these parts exist."""
+    shards = crowded({})
+    token = spread(shards, erc20.CREATION_CODE)
+    holders = [each.recipient for each in CROWD[home][-SENDERS:]]
+    for nonce, some in enumerate((holders, [*map(payee_of, holders)]), 1):
+        assert statuses(shards, [sign(OWNER, nonce, token, data=erc20.mint_call(some, 100))]) == [
+            1
+        ]
+    return shards, token
+
+
+def payments(shards: Neighbours, token: Recipient, home: ShardId) -> list[Transaction]:
+    """Each sender pays another payee."""
+    return [
+        call(shards, each, token, erc20.transfer_call(payee_of(each.recipient), 1))
+        for each in CROWD[home][-SENDERS:]
+    ]
+
+
+@pytest.mark.parametrize("home", SHARDS)
+def test_a_call_with_formulas_runs_once(runs: Counter[bytes], home: ShardId) -> None:
+    shards, token = funded(home)
+    sent = payments(shards, token, home)
+    first, later = sent[:LEARNERS], sent[LEARNERS:]
+    for each in first:
+        assert statuses(shards, [each]) == [1]
+    assert statuses(shards, later) == [1] * len(later)
+    assert runs[first[0].hash] > 1
+    assert [runs[each.hash] for each in later] == [1] * len(later)
+
+
+@pytest.mark.parametrize("home", SHARDS)
+def test_a_restarted_shard_finds_the_formulas_again(runs: Counter[bytes], home: ShardId) -> None:
+    """It has the token's code already."""
+    shards, token = funded(home)
+    assert all(statuses(shards, payments(shards, token, home)))
+    shards.hints[home] = Hints()
+    assert all(statuses(shards, payments(shards, token, home)))
+    later = payments(shards, token, home)
+    assert all(statuses(shards, later))
+    assert [runs[each.hash] for each in later] == [1] * len(later)
+
+
+def test_the_first_word_of_a_part_takes_one_more_run(runs: Counter[bytes]) -> None:
+    """Only the first run shows that the part is missing, and must be locked for writing."""
+    home = SHARDS[1]
+    shards, token = funded(home)
+    assert all(statuses(shards, payments(shards, token, home)))
+    strangers = (Recipient(words(number)[-RECIPIENT_BYTES:]) for number in count(2**100))
+    parts = ((each, part_of(token, Slot(keccak(words(each, BALANCES))))) for each in strangers)
+    stranger = next(
+        each
+        for each, part in parts
+        if home_of(part) != home and shards.account(part, home_of(part)) is None
+    )
+    counted = []
+    for payer in CROWD[home][-2:]:
+        payment = call(shards, payer, token, erc20.transfer_call(stranger, 1))
+        assert statuses(shards, [payment]) == [1]
+        counted.append(runs[payment.hash])
+    assert counted == [2, 1]
