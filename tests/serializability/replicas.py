@@ -179,3 +179,14 @@ class Replicas:
                 is_user = not account.has_code and not account.nonce
                 is_at_home = account.shard_key == home_key(recipient)
                 require(is_at_home or not is_user, f"0x{recipient.hex()} has money abroad")
+                if account.spread is Spread.STORAGE:
+                    self._check_references(recipient)
+
+    def _check_references(self, contract: Recipient) -> None:
+        """All references to a spread contract say so. Otherwise, shards send its calls back and forth."""
+        for shard_id, replica in self.shards.items():
+            seen = replica.state.account(contract)
+            require(
+                seen is None or not seen.has_code or seen.spread is Spread.STORAGE,
+                f"shard {shard_id} doesn't know that 0x{contract.hex()} is spread",
+            )

@@ -113,6 +113,24 @@ ROW_SYMPTOMS: Final = {
 }
 """For the bugs in `sabotage_rows`."""
 
+WRONG_WORD: Final = Symptom(
+    rf"{OTHER_RESULT.words}|the storage of \w+ is another|tokens are lost or made"
+)
+"""Which of these comes first depends on whether a call reads the word in the same epoch."""
+LOST_FLAG: Final = Symptom(r"doesn't know that \w+ is spread")
+
+SPREAD_SYMPTOMS: Final = {
+    "omits slots of parts": Symptom(
+        "|".join(each.words for each in (STALE_COPY, INCOMPLETE_LEG, OTHER_REPLAY))
+    ),
+    "keeps references without the flag": LOST_FLAG,
+    "sweeps the flag": LOST_FLAG,
+    "returns no cleared slots": WRONG_WORD,
+    "finds no originals": OTHER_RESULT,
+    "deletes touched parts": WRONG_WORD,
+}
+"""For the bugs in `sabotage_spreading`."""
+
 REPLICA_SYMPTOMS: Final = {
     "a master reads the head before it owns the leader key": Symptom(
         "but the root chain ends at block", Corrupt

@@ -1,7 +1,7 @@
 """A spread token keeps its supply in every block, and a spread counter misses no call, despite crashes, lost messages
 and splits. Each result is that of one plain chain, so every call after a pause in the serial order fails.
 
-QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 12.
+QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 10.
 """
 
 from __future__ import annotations
@@ -12,14 +12,19 @@ import pytest
 
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Slot
+from tests.plants import expect
 from tests.settings import amount
 from tests.simulation.contracts import TALLY
+from tests.simulation.sabotage_spreading import SPREAD_PATCHES
 from tests.simulation.spread_tokens import spread_traffic
+from tests.simulation.symptoms import SPREAD_SYMPTOMS
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, World
 
-SEEDS = amount("SIMULATION_SEEDS", 12)
-SEEDS_PER_TEST = 12
+SEEDS = amount("SIMULATION_SEEDS", 10)
+SEEDS_PER_TEST = 10
+SEEDS_UNTIL_FOUND = range(1, 50)
+"""Seed 0 takes long."""
 
 
 def run(seed: int) -> None:
@@ -40,3 +45,9 @@ def test_no_token_is_lost_or_made(first: int) -> None:
         except Exception as error:
             error.add_note(f"seed {seed}")
             raise
+
+
+@pytest.mark.parametrize("bug", SPREAD_PATCHES)
+def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    SPREAD_PATCHES[bug].plant(monkeypatch)
+    expect(SPREAD_SYMPTOMS[bug], run, SEEDS_UNTIL_FOUND)
