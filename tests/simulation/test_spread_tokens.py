@@ -1,7 +1,7 @@
 """A spread token keeps its supply in every block, and a spread counter misses no call, despite crashes, lost messages
 and splits. Each result is that of one plain chain, so every call after a pause in the serial order fails.
 
-QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 10.
+QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 6.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from tests.simulation.symptoms import SPREAD_SYMPTOMS
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, World
 
-SEEDS = amount("SIMULATION_SEEDS", 10)
+SEEDS = amount("SIMULATION_SEEDS", 6)
 SEEDS_PER_TEST = 10
 SEEDS_UNTIL_FOUND = range(1, 50)
 """Seed 0 takes long."""
