@@ -191,7 +191,7 @@ def _epoch_of_spread_token(
 
     def lane_s(count: int) -> float:
         batches = -(-count // BATCH_MAX)
-        reached = (shards - 1) * (1 - (1 - 1 / shards) ** (2 * count / batches))
+        reached: float = (shards - 1) * (1 - (1 - 1 / shards) ** (2 * count / batches))
         return count * each.home + TICKET_TRIPS * batches * reached * fixed.exchange
 
     counts = range(1, int(GAS_TARGET / each.gas) + 1)
