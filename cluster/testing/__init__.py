@@ -10,6 +10,7 @@ With pytest, the fixture `quarkparsec_chain` is such a chain (`plugin`). docs/de
 
 from __future__ import annotations
 
+import gc
 import json
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -79,7 +80,15 @@ def start_chain(
     `genesis` is a genesis file of any known format, by default the included devnet. `shards` replaces its number of
     shards.
     """
-    from cluster.testing.thread import ChainThread
+    # The first start imports the EVM. That leaves no garbage, and looking for some would take a sixth of the time.
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        from cluster.testing.thread import ChainThread
 
-    with closing(ChainThread(shards, None if genesis is None else Path(genesis))) as thread:
+        thread = ChainThread(shards, None if genesis is None else Path(genesis))
+    finally:
+        if was_collecting:
+            gc.enable()
+    with closing(thread):
         yield Chain(thread)

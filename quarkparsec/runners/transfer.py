@@ -29,8 +29,10 @@ def is_transfer(
 
 
 def is_switch(to: Recipient, data: bytes, block: BlockContext) -> bool:
-    """Whether a transaction chooses if its sender's later contracts are spread."""
-    return to == SPREAD_ADDRESS and block.spread_contracts and data in (SWITCH_OFF, SWITCH_ON)
+    """Whether a transaction chooses if its sender's later contracts are spread. It can always say no."""
+    return to == SPREAD_ADDRESS and (
+        data == SWITCH_OFF or (data == SWITCH_ON and block.spread_contracts)
+    )
 
 
 def transfer(

@@ -24,7 +24,7 @@ from quarkparsec.chain.transaction import (
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import REPLACEMENT_BUMP_PERCENT
 from quarkparsec.state.account import Account
-from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
+from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
 from quarkparsec.types import Gas, Recipient
 
 
@@ -69,6 +69,12 @@ def _asks_to_spread(transaction: Transaction) -> bool:
     return bool(listed) and any(recipient == SPREAD_ADDRESS for recipient, _ in listed)
 
 
+def _check_switch(transaction: Transaction) -> None:
+    """A block would take anything else for a payment to an account without a key."""
+    if transaction.value or transaction.data not in (SWITCH_OFF, SWITCH_ON):
+        raise Rejected("the switch for spread contracts takes the data 0x01 or 0x00, and no ether")
+
+
 def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
     """Raise Rejected if no block with these rules can include the transaction, whatever the state."""
     if transaction.chain_id != rules.chain_id:
@@ -79,6 +85,8 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
             "this chain has no spread contracts; its operator allows them with "
             "`quarkparsec change-rules --spread-contracts`"
         )
+    if rules.spread_contracts and transaction.to == SPREAD_ADDRESS:
+        _check_switch(transaction)
     if transaction.type == SET_CODE and rules.fork == "cancun":
         raise Rejected("transaction type not supported: set code before prague")
     if transaction.gas_limit > rules.gas_limit:

@@ -170,6 +170,14 @@ def test_a_sender_can_ask_for_all_its_contracts(chain):
     assert found == ["creations", "storage", "nothing", "nothing"]
 
 
+@pytest.mark.parametrize(
+    "wrong", [{}, {"data": "0x02"}, {"data": word(1)}, {"data": "0x01", "value": "0x1"}]
+)
+def test_a_mistaken_switch_is_refused(chain, wrong):
+    with pytest.raises(RequestFailed, match="takes the data 0x01 or 0x00, and no ether"):
+        chain.request("eth_sendTransaction", {"to": SPREAD, **wrong})
+
+
 def test_a_contract_that_destroys_itself_at_its_creation_leaves_no_words(chain):
     code = assemble("1 SLOAD 1 ADD DUP1 1 SSTORE 0 MSTORE 32 0 LOG0 0 SELFDESTRUCT")
     receipts = [send(chain, bytes(32) + code, DEPLOYER, names=SPREAD) for _ in range(2)]
