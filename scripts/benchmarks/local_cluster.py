@@ -55,6 +55,9 @@ SPARE_CORES: Final = 2
 """For the master with its gateway, and for the load's generator."""
 
 
+_given_out: Final[set[int]] = set()
+
+
 class Node:
     """Any Ethereum node on this machine, and the accounts that pay for loads on it."""
 
@@ -265,6 +268,8 @@ def scratch_folder() -> Iterator[Path]:
 
 
 def free_port() -> int:
-    """A port whose neighbour is free, too."""
+    """A port whose neighbour is free, too. Neither has been given out before."""
     with PortReservations() as ports:
-        return ports.next_row(HOST, secrets.choice(PORTS), 2, ()).start
+        row = ports.next_row(HOST, secrets.choice(PORTS), 2, _given_out)
+    _given_out.update(row)
+    return row.start
