@@ -80,6 +80,7 @@ class ChainThread:
         try:
             yield
         finally:
+            self._order(wire.SetMining(None, 0))  # or a block might come right after the way back
             if not self._order(wire.Rewind(number)):
                 if not was_untouched:
                     raise Rejected(

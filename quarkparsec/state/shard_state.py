@@ -175,7 +175,9 @@ class ShardState:
         """An account as this shard sees it (`visibility`)."""
         account = self._accounts.get(recipient)
         if account is None:
-            encoded = None if self._absent.get(recipient) else self._store.get(account_key(recipient))
+            encoded = (
+                None if self._absent.get(recipient) else self._store.get(account_key(recipient))
+            )
             if encoded is None:
                 self._absent.put(recipient, True)
                 return None

@@ -77,7 +77,7 @@ def imported(file, **files):
 
 
 def accounts(genesis):
-    return {f"0x{name.hex()}": tuple(entry[1:]) for name, entry in genesis.alloc.entries.items()}
+    return {f"0x{name.hex()}": tuple(entry[1:5]) for name, entry in genesis.alloc.entries.items()}
 
 
 def test_a_file_of_geth():
@@ -156,7 +156,7 @@ def test_the_files_own_state_wins_at_a_well_known_address(account, well_known, i
     system = {HISTORY_ADDRESS.hex(): {"code": "0x33", "nonce": 1}}
     genesis, _ = imported(GETH | {"alloc": {WELL_KNOWN: account, **system}})
     entry = genesis.well_known.get(bytes.fromhex(WELL_KNOWN[2:]))
-    assert (entry and entry[1:], list(accounts(genesis))) == (well_known, [WELL_KNOWN] * in_alloc)
+    assert (entry and entry[1:5], list(accounts(genesis))) == (well_known, [WELL_KNOWN] * in_alloc)
     assert genesis.supply == account.get("balance", 0)
 
 

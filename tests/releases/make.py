@@ -3,7 +3,7 @@ answers.
 
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
-The chain has blocks whose shards interleave, a split, a change of rules that holds, and one that is still to come.
+The chain has blocks whose shards interleave, spread contracts, a split, and changes of rules, also one to come.
 """
 
 import json
@@ -23,8 +23,8 @@ from tests.processes.wallet import rich, somebody
 from tests.releases.stored import FOLDER
 from tests.releases.test_reopen import script
 
-PORT = 19_420
-"""The ports between the processes follow from it, and are stored. No other test uses those."""
+PORT = 19_460
+"""The ports between the processes follow from it, and are stored. No other test or stored chain uses those."""
 TRANSACTIONS = 30
 HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
 UPCOMING = {"gasLimit": hex(25_000_000), "coinbase": "0x" + "c6" * 20}

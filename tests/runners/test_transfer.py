@@ -9,9 +9,10 @@ from hypothesis import strategies as st
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.evm.runner import run_in_evm
 from quarkparsec.runners.outcome import NeedKeys
-from quarkparsec.runners.transfer import is_transfer, transfer
+from quarkparsec.runners.transfer import is_switch, is_transfer, transfer
 from quarkparsec.runners.validity import check
 from quarkparsec.state.account import DELEGATION_PREFIX
+from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient, home_key
 from tests.runners.scene import BASE_FEE, ETHER, KEY, OTHER_KEY, SENDER, Scene, recipient
 
@@ -87,3 +88,8 @@ def test_a_payment_to_a_delegating_account_is_not_a_transfer() -> None:
     stage = scene()
     stage.state.put(RICH, 1, code=DELEGATION_PREFIX + EMPTY)
     assert not is_transfer(stage.journal, stage.transaction(RICH), RICH, stage.block)
+
+
+def test_the_switch_for_spread_contracts_can_be_turned_off_without_the_rule() -> None:
+    block = scene().block
+    assert [is_switch(SPREAD_ADDRESS, each, block) for each in (b"\0", b"\1")] == [True, False]

@@ -180,6 +180,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "codeSizeLimit": hex(24_576),
         "senders": [],
         "deployers": [],
+        "spreadContracts": False,
         "upcoming": [],
     }
     assert door.request("qp_getRules", "0x2") == old

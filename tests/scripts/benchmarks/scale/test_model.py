@@ -27,7 +27,9 @@ def predicted(
 ) -> dict[int, Prediction]:
     near, far = TransferCosts(50_000, gateway, MS, 0), TransferCosts(50_000, gateway, MS, MS)
     epoch = EpochCosts(PerEpoch(0, master), PerEpoch(0, 0), 0, 0, 0, exchange)
-    return predict(use, MeasuredCosts(epoch, near, far, far, near, near), AssumedWorld(0, 0, stragglers))
+    return predict(
+        use, MeasuredCosts(epoch, near, far, far, near, near), AssumedWorld(0, 0, stragglers)
+    )
 
 
 def test_free_epochs_scale_until_the_shards_run_out() -> None:
