@@ -49,7 +49,7 @@ def write_genesis(path):
 
 def live(cluster):
     """Let the chain have its history. Returns the change that is still to come."""
-    operator, load = Operator(cluster), Load(cluster.url, 0)
+    operator, load = Operator(cluster), Load(cluster.url, 0, spreads=True)
     load.set_up()
     for event in (("admin_reshard", 4), ("admin_changeRules", HOLDING)):
         load.send(TRANSACTIONS, delegations=True)
