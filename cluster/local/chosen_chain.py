@@ -107,6 +107,7 @@ def _earlier_versions(included: Genesis) -> list[Genesis]:
         well_known=contracts,
         everywhere=included.everywhere - ADDED_CONTRACTS,
         producer=None,
+        spread_contracts=False,
     )
     return [fewer, *(replace(fewer, **rules) for rules in EARLIER_RULES)]
 
