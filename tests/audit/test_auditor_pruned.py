@@ -125,7 +125,7 @@ def test_an_export_has_every_account(name):
     for shard_id, store in made.shards.items():
         owns, expected = read_place(store).owns, {}
         for key, row in rows(store, ACCOUNT):
-            nonce, balance, _, code_hash, shard_key = account = decode_account(row)
+            nonce, balance, _, code_hash, shard_key, spread = account = decode_account(row)
             words = {
                 slot[21:]: int.from_bytes(word) for slot, word in rows(store, STORAGE + key[1:])
             }
@@ -136,6 +136,7 @@ def test_an_export_has_every_account(name):
                     balance,
                     read_code(store, code_hash) if account.has_code else b"",
                     words,
+                    spread,
                 )
         assert {
             name: each for name, each in genesis.accounts(shard_id).items() if owns(each.shard_key)

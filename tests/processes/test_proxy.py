@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import io
 import re
 import shutil
 import socket
 import ssl
 import subprocess
-from collections.abc import Iterator
+import warnings
+from collections.abc import Coroutine, Iterator
 from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -91,6 +93,13 @@ def running_nginx(program: str, folder: Path, port: int) -> Iterator[None]:
             nginx.terminate()
 
 
+def run(scene: Coroutine[Any, Any, None]) -> None:
+    """The loop may end before nginx has answered the end of TLS. That socket mustn't fail a later test."""
+    with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+        asyncio.run(scene)
+        gc.collect()
+
+
 def test_a_user_who_takes_its_share_of_subscriptions_leaves_some_for_others(site: Site) -> None:
     async def subscribe(user: aiohttp.ClientSession, stack: AsyncExitStack, count: int) -> int:
         """How many subscriptions another WebSocket gets."""
@@ -118,7 +127,7 @@ def test_a_user_who_takes_its_share_of_subscriptions_leaves_some_for_others(site
             assert await subscribe(disguised, stack, 1) == 0
             assert await subscribe(other, stack, 1) == 1
 
-    asyncio.run(scene())
+    run(scene())
 
 
 def test_the_largest_body_and_the_page_pass_but_not_the_metrics(site: Site) -> None:
@@ -135,4 +144,4 @@ def test_the_largest_body_and_the_page_pass_but_not_the_metrics(site: Site) -> N
                 async with user.get(path) as response:
                     assert response.status == status
 
-    asyncio.run(scene())
+    run(scene())

@@ -21,7 +21,8 @@ from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Damaged
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
-FEW_KEYS: Final = [b"a", b"aa", b"ab", b"b", b"c"]
+FEW_KEYS: Final = [b"1", b"11", b"12", b"2", b"3"]
+"""Of no table whose rows are shortened: those can't have any value."""
 BATCHES: Final = st.dictionaries(st.sampled_from(FEW_KEYS), st.none() | st.binary(max_size=3))
 
 
