@@ -267,7 +267,9 @@ def test_settings_that_were_changed_in_the_file_hold_from_the_next_start(tmp_pat
 def test_the_devnet_goes_on_without_the_contracts_that_it_has_got_since(tmp_path):
     contracts = dict(list(json.loads(DEVNET.read_bytes())["well_known"].items())[:-2])
     directory = DataDirectory(tmp_path / "data")
-    directory.prepare(own_file(tmp_path, well_known=contracts, producer=None))
+    directory.prepare(
+        own_file(tmp_path, well_known=contracts, producer=None, spread_contracts=False)
+    )
     directory.prepare(ORDINARY._replace(genesis=DEVNET))
     assert len(load_identity(directory.config).genesis.well_known) == len(contracts)
 
