@@ -121,7 +121,7 @@ def test_the_chain_goes_on_and_loses_nothing_when_the_network_is_cut(
             hosts.until_whole()
         rounds.go_on()
         rounds.check(hosts.data(), hosts.stop)
-        check_replicas(hosts.data(), shard_count=4)
+        check_replicas(hosts.data(), shard_count=4, stopped_together=False)
 
 
 def commit_more(crowd: Crowd) -> None:

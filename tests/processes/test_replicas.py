@@ -127,13 +127,16 @@ def folder(cluster: RunningCluster, slave: str, shard_id: int) -> Path:
     return cluster.data_dir / slave / f"shard-{ShardId(shard_id):04}"
 
 
-def check_replicas(data_dir: Path, shard_count: int) -> None:
-    """All replicas of a shard have the same rows. One may have been stopped just before the last block."""
+def check_replicas(data_dir: Path, shard_count: int, *, stopped_together: bool = True) -> None:
+    """All replicas of a shard have the same rows. One may have been stopped just before the last block.
+
+    Hosts stop one by one, and a majority makes blocks until the second one has stopped.
+    """
     for shard_id in range(shard_count):
         found = [contents(folder) for folder in data_dir.glob(f"slave-*/shard-{shard_id:04}")]
         assert len(found) == REPLICAS
         epochs = {epoch for epoch, _ in found}
-        assert max(epochs) - min(epochs) <= 1
+        assert max(epochs) - min(epochs) <= 1 or not stopped_together
         assert len(set(found)) == len(epochs), f"the replicas of shard {shard_id} differ"
 
 
