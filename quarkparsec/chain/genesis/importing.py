@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import zlib
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
@@ -19,13 +18,13 @@ from quarkparsec.chain.genesis.file import (
 )
 from quarkparsec.chain.genesis.translation import Translation, gas_limit_max, lowered_gas
 from quarkparsec.chain.genesis.values import Fields, load_object, one_of, read_number, read_text
+from quarkparsec.codec.compressed import unpacked
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput
 
 UNPACKED_BYTES_MAX: Final = 512 * 2**20
 """A compressed file. This is enough for five million accounts."""
 
-_GZIP: Final = b"\x1f\x8b"
 _GZIP_IN_HEX: Final = re.compile(rb'\s*"?0x(1f8b(?:[0-9a-f]{2})*+)"?\s*')
 """What anvil_dumpState returns."""
 
@@ -106,13 +105,9 @@ def _opened(text: bytes) -> tuple[bytes, set[str]]:
 def _unpacked(text: bytes) -> bytes:
     if found := _GZIP_IN_HEX.fullmatch(text):
         text = bytes.fromhex(found[1].decode())
-    if not text.startswith(_GZIP):
-        return text
-    inflater = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
-    with suppress(zlib.error):
-        text = inflater.decompress(text, UNPACKED_BYTES_MAX)
-    if not inflater.eof:
+    contents = unpacked(text, UNPACKED_BYTES_MAX)
+    if contents is None:
         raise InvalidInput(
             f"genesis: the compressed file is damaged, or holds more than {UNPACKED_BYTES_MAX // 2**20} MB"
         )
-    return text
+    return contents

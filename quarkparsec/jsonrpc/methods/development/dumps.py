@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import zlib
-from contextlib import suppress
 from typing import Final
 
 from quarkparsec.chain.genesis.values import (
@@ -15,6 +13,7 @@ from quarkparsec.chain.genesis.values import (
     read_number,
     read_word,
 )
+from quarkparsec.codec.compressed import unpacked
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, Rejected
@@ -25,8 +24,6 @@ from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.limits import CHOSEN_TIME_S_MAX, STATE_DUMP_BYTES_MAX
 from quarkparsec.types import Slot, home_key
 from quarkparsec.wire.development import AccountChange, LoadState
-
-_GZIP: Final = b"\x1f\x8b"
 
 
 async def dump_state(dev_api: DevApi, with_history: bool) -> str:
@@ -63,12 +60,8 @@ def parse_dump(value: object) -> LoadState:
 
 
 def _inflated(packed: bytes) -> bytes:
-    if not packed.startswith(_GZIP):
-        return packed
-    inflater, text = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16), b""
-    with suppress(zlib.error):
-        text = inflater.decompress(packed, STATE_DUMP_BYTES_MAX)
-    if not inflater.eof:
+    text = unpacked(packed, STATE_DUMP_BYTES_MAX)
+    if text is None:
         raise InvalidInput(
             f"the state is damaged, or has more than {STATE_DUMP_BYTES_MAX // 2**20} MB"
         )
