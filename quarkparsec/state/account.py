@@ -84,9 +84,9 @@ class Account(NamedTuple):
     def decode(cls, encoded: bytes) -> Account:
         """The inverse of `encode`. Raises InvalidInput."""
         fields = rlp.decode_list(encoded)
+        spread = Spread.NOTHING
         if len(fields) == 6 and fields[5] in (b"\1", b"\2"):
-            usual = cls.decode(rlp.encode(fields[:5]))
-            return usual._replace(spread=Spread(rlp.scalar(fields[5])))
+            fields, spread = fields[:5], Spread(rlp.scalar(fields[5]))
         if len(fields) != 5:
             raise InvalidInput(
                 "an account has five fields, and perhaps one that says what it spreads"
@@ -102,6 +102,7 @@ class Account(NamedTuple):
             Hash32(storage_root),
             Hash32(code_hash),
             ShardKey(rlp.scalar(shard_key, bits=32)),
+            spread,
         )
 
 

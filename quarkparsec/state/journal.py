@@ -294,10 +294,10 @@ class Journal(VisibleAccounts):
 
     def original_storage(self, recipient: Recipient, slot: Slot) -> int:
         """The word in a slot when the transaction began (EIP-2200)."""
-        current = self.storage(recipient, slot)
         may_be_spread = self.spread_slots and recipient != HISTORY_ADDRESS
         holder = self._holder(recipient, slot).recipient if may_be_spread else recipient
-        return self.originals.get(holder + slot, current)
+        original = self.originals.get(holder + slot)
+        return self.storage(recipient, slot) if original is None else original
 
     def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
         old = self.storage(recipient, slot)

@@ -29,7 +29,7 @@ from quarkparsec.state.missing import Missing, StaleCopies
 from quarkparsec.state.place import Place
 from quarkparsec.state.spreading import part_of
 from quarkparsec.state.visibility import Residence
-from quarkparsec.types import Address, Hash32, Recipient, ShardKey, Slot, home_key
+from quarkparsec.types import RECIPIENT_BYTES, Address, Hash32, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 
 
@@ -146,6 +146,10 @@ class VisibleAccounts:
             entry = self._holder(recipient, slot)
         value = entry.storage.get(slot)
         return self._first_word(entry, slot) if value is None else value
+
+    def used_parts(self) -> set[bytes]:
+        """The accounts in which the running transaction has used slots of spread contracts."""
+        return {key[:RECIPIENT_BYTES] for key in self.spread_slots}
 
     def _holder(self, recipient: Recipient, slot: Slot) -> Entry:
         """The entry that has a slot of an account: its own, or a part. Raises KeysNeeded."""

@@ -69,7 +69,7 @@ class Prestate(Tracer):
             self._accesses.asked.update({call.sender: None, call.to: None})
 
     def see_after(self, journal: Journal) -> None:
-        parts = {key[:RECIPIENT_BYTES] for key in journal.spread_slots}
+        parts = journal.used_parts()
         # A transaction that was given up has made no call, but its sender has paid.
         self._accesses.asked.update(dict.fromkeys(sorted(journal.touched - parts)))
         journal.warm = set(self._accesses)

@@ -240,7 +240,7 @@ class Decider:
     ) -> None:
         """Correct the hint for the sender's next call, unless it has just been good enough."""
         transaction = task.transaction
-        parts = {key[:RECIPIENT_BYTES] for key in self._draft.journal.spread_slots}
+        parts = self._draft.journal.used_parts()
         has_borrowed = any(copy.recipient != transaction.sender for copy in call.borrowed)
         if task.misses or (not parts and has_borrowed != bool(self._hints.of(transaction))):
             needs = [
