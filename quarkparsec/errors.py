@@ -8,6 +8,7 @@
     ├── Unavailable          not now: a shard is away, a queue is full, a deadline has passed; a retry may help
     │   ├── PrunedHistory    a state so old is no longer kept, and won't come back
     │   ├── DiskFull         the disk has no room; work resumes when it has
+    │   ├── ExecutionFault   this node has failed to run a transaction; that says nothing about the transaction
     │   └── Elsewhere        the shard has been split or moved: ask again where it is now
     └── Corrupt              the disk or a peer contradicts itself: the shard stops and serves nothing
         ├── InvalidBlock     a block doesn't follow from the state before it
@@ -63,6 +64,10 @@ class PrunedHistory(Unavailable):
 
 class DiskFull(Unavailable):
     """A disk has no room left, or too little for new work."""
+
+
+class ExecutionFault(Unavailable):
+    """A bug or a lack of memory has kept this node from running a transaction."""
 
 
 class Elsewhere(Unavailable):

@@ -165,6 +165,7 @@ def block_of(
         history_since=rules.history_since,
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
+        revision=rules.revision,
     )
 
 

@@ -41,6 +41,12 @@ ALLOWED_MAX: Final = 1_000
 AllowList = frozenset[Recipient]
 """The accounts that may do something. An empty list allows everybody."""
 
+ONLY_GAS_DECIDES: Final = 1
+"""The revision from which no transaction is given up (`runners.trial`), and Lua's prices bound its time."""
+
+LATEST_REVISION: Final = ONLY_GAS_DECIDES
+"""The revision to which this release takes a chain."""
+
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The sender of calls that name none. No transaction comes from it."""
 
@@ -103,6 +109,9 @@ class ChainRules(NamedTuple):
     spread_contracts: bool = False
     """Whether transactions can create spread contracts. Those that exist stay spread without it."""
 
+    revision: int = 0
+    """Counts the changes of rules that releases have brought. A chain raises it by itself, and never lowers it."""
+
     def block_gas_limit(self, shard_count: int) -> Gas:
         """The gas limit of the cluster's block."""
         return Gas(self.gas_limit * (1 if self.shares_gas else shard_count))
@@ -154,13 +163,19 @@ class ChainRules(NamedTuple):
 
         Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
         always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
-        With spread contracts, ["spread", 1] comes last.
+        With spread contracts, ["spread", 1] follows. From revision 1 on, ["revision", its number] comes last.
         """
         return _encode_rules(self)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
         """Read decoded rules. Raises InvalidInput."""
+        match item:
+            case [*earlier, [b"revision", number]]:
+                revision, rules = rlp.scalar(number, bits=64), cls.from_item(earlier)
+                if rules.revision or not revision:
+                    raise InvalidInput("the rules of a block name revision 0, or two revisions")
+                return rules._replace(revision=revision)
         if isinstance(item, list) and item[-1:] == [_SPREAD[True]]:
             return cls._without_spread(item[:-1])._replace(spread_contracts=True)
         return cls._without_spread(item)
@@ -309,6 +324,8 @@ def _encode_rules(rules: ChainRules) -> bytes:
     rest += keys and keys + rlp.encode_bytes(rules.appointment)
     rest += b"\1" * rules.shares_gas
     rest += rlp.encode(_SPREAD[True]) * rules.spread_contracts
+    if rules.revision:
+        rest += rlp.encode([b"revision", rlp.scalar_bytes(rules.revision)])
     return rlp.wrap_list(
         _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )

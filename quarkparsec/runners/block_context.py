@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork
-from quarkparsec.chain.rules import USUAL_PERMISSIONS, Permissions
+from quarkparsec.chain.rules import LATEST_REVISION, USUAL_PERMISSIONS, Permissions
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.history_contract import HistoryContract
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
@@ -55,6 +55,9 @@ class BlockContext(NamedTuple):
 
     spread_contracts: bool = False
     """Whether transactions can create spread contracts (state/spreading.py)."""
+
+    revision: int = LATEST_REVISION
+    """Of the chain's rules (chain/rules.py)."""
 
     console: Callable[[bytes], None] | None = None
     """Gets the input of each call of console.log, on a development chain."""

@@ -90,4 +90,5 @@ def _context(
         history_since=rules.history_since,
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
+        revision=rules.revision,
     )
