@@ -1,15 +1,17 @@
 """The versions of this release, and which others it works with.
 
 Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
-other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning. A
-database keeps the mark of format 5 until it gets such a block, and a chain makes none while a process is too old for
-them. From then on, its master refuses such processes. Data of format 2 is migrated (`quarkparsec.migration`). Any
-other format is refused and left alone. It isn't damaged.
+other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning.
+Format 7 is format 6 with revision 1 of the rules. A database keeps its mark until it gets such a block, and a chain
+makes none while a process is too old for them. From then on, its master refuses such processes. Data of format 2 is
+migrated (`quarkparsec.migration`). Any other format is refused and left alone. It isn't damaged.
 
 What a change means for these numbers:
 
     a new message, or a new last field with a default    nothing; but expect peers that don't know it
     the next release will rely on such an addition       raise PROTOCOL; that release raises PROTOCOL_MIN to it
+    a new revision of the rules                          raise PROTOCOL, UPGRADED_PROTOCOL and DATA_FORMAT, and
+                                                         store a chain of the new format in tests/releases
     any other change of a message, or of its meaning     raise PROTOCOL, and PROTOCOL_MIN to the same number
     rows or files that the last release would misread    raise DATA_FORMAT, add a migration, and store a chain of
                                                          the new format in tests/releases
@@ -23,17 +25,20 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.3.0"
+RELEASE: Final = "0.4.0"
 
-PROTOCOL: Final = 7
-PROTOCOL_MIN: Final = 6
+PROTOCOL: Final = 8
+PROTOCOL_MIN: Final = 7
 """The oldest protocol that a peer may speak."""
 
-TRUE_BLOCKS_PROTOCOL: Final = 7
-"""The oldest protocol of a process that knows true blocks."""
+UPGRADED_PROTOCOL: Final = 8
+"""The oldest protocol of a process that knows the latest revision of the rules."""
 
-DATA_FORMAT: Final = 6
-"""Of databases, root logs and backups with true blocks."""
+DATA_FORMAT: Final = 7
+"""Of databases, root logs and backups with the latest revision of the rules."""
+
+TRUE_BLOCKS_FORMAT: Final = 6
+"""Of those with true blocks of revision 0. Each revision adds one."""
 
 FIRST_FORMAT: Final = 5
 """Of those without any, and of the other files in a data directory."""
@@ -41,6 +46,7 @@ FIRST_FORMAT: Final = 5
 FORMAT_ROW: Final = b"m:schema"
 """Where every database has its mark. No release may move it."""
 FORMAT_MARK: Final = b"%d" % DATA_FORMAT
+TRUE_BLOCKS_MARK: Final = b"%d" % TRUE_BLOCKS_FORMAT
 FIRST_MARK: Final = b"%d" % FIRST_FORMAT
 """The mark of a new database. Root chains and root logs of release 0.1.0 have that format, but no mark."""
 MIGRATED_MARK: Final = b"2"
@@ -72,13 +78,18 @@ class Versions(NamedTuple):
 
 OUR_VERSIONS: Final = Versions(RELEASE, PROTOCOL, PROTOCOL_MIN, FIRST_FORMAT)
 
-ONLY_TRUE_BLOCKS: Final = OUR_VERSIONS._replace(protocol_min=TRUE_BLOCKS_PROTOCOL)
-"""The versions of a master whose chain may have true blocks."""
+ONLY_UPGRADED: Final = OUR_VERSIONS._replace(protocol_min=UPGRADED_PROTOCOL)
+"""The versions of a master whose chain may have the latest revision of the rules."""
+
+TRUE_BLOCKS_MARKS: Final = frozenset(
+    b"%d" % each for each in range(TRUE_BLOCKS_FORMAT, DATA_FORMAT + 1)
+)
+"""The marks of all formats that allow true blocks and shorter rows."""
 
 
 def check_format(what: str, mark: bytes) -> None:
     """Raise Incompatible unless this release reads data with this mark. `what` names the data."""
-    if mark in (FIRST_MARK, FORMAT_MARK):
+    if mark == FIRST_MARK or mark in TRUE_BLOCKS_MARKS:
         return
     if mark == MIGRATED_MARK:
         raise Incompatible(
@@ -88,6 +99,6 @@ def check_format(what: str, mark: bytes) -> None:
     writer = "an older" if mark.isdigit() and int(mark) < DATA_FORMAT else "a newer"
     raise Incompatible(
         f"{what} has data format {mark.decode(errors='replace')}, from {writer} release; "
-        f"release {RELEASE} reads only formats {FIRST_FORMAT} and {DATA_FORMAT}. "
+        f"release {RELEASE} reads only formats {FIRST_FORMAT} to {DATA_FORMAT}. "
         f"It isn't damaged, and was left as it is: run the release that wrote it"
     )

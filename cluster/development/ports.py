@@ -11,7 +11,7 @@ from cluster.development.host import Host
 from cluster.identity import Identity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.root.topology import SlavePlace
-from quarkparsec.versions import ONLY_TRUE_BLOCKS
+from quarkparsec.versions import ONLY_UPGRADED
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import Follow, Leading, Lease, ReadLease, TopologyChanged
@@ -45,7 +45,7 @@ async def _listen(
     identity: Identity, host: Host, role: Role, place: SlavePlace
 ) -> Listener | None:
     credentials = identity.credentials(role, place.name)
-    credentials.versions = ONLY_TRUE_BLOCKS
+    credentials.versions = ONLY_UPGRADED
     try:
         return await listen(place.host, place.port, credentials, _Port(host, role, place.name))
     except Unavailable as error:

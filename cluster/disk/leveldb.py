@@ -46,7 +46,7 @@ from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
 from quarkparsec.cache import share_of_room
 from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW, check_format
+from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARKS, check_format
 
 STORE_CACHE_BYTES: Final = 32 * 2**20
 """Uncompressed blocks that a shard's database caches: the upper levels of a million accounts' tables."""
@@ -129,7 +129,7 @@ class LevelDBStore(LevelDBReader):
         self._shortens = False
         try:
             if not is_old and (mark := self.get(FORMAT_ROW)) is not None:
-                self._shortens = mark == FORMAT_MARK
+                self._shortens = mark in TRUE_BLOCKS_MARKS
                 check_format(f"the database {path.name}", mark)
         except Damaged:
             pass  # an audit or a repair still reads the other rows
@@ -139,7 +139,7 @@ class LevelDBStore(LevelDBReader):
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
         writer = self._source.write_batch(sync=sync)
-        self._shortens |= batch.get(FORMAT_ROW) == FORMAT_MARK
+        self._shortens |= batch.get(FORMAT_ROW) in TRUE_BLOCKS_MARKS
         tables = TABLES if self._shortens else ()
         for key, value in batch.items():
             if value is None:

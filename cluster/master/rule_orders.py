@@ -1,6 +1,6 @@
-"""The leading master's part in changes of rules: the switch to true blocks, and the requests of operators.
+"""The leading master's part in changes of rules: the switch to the latest ones, and the requests of operators.
 
-A chain of an older release switches once every process of the configuration is connected, and knows true blocks. One
+A chain of an older release switches once every process of the configuration is connected, and knows those rules. One
 that is away may be old, and would be locked out. From the switch on, the handshake refuses older processes.
 """
 
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from typing import Final
+from typing import Any, Final
 
 from cluster.bus.connection import Connection, Credentials
 from cluster.config import ClusterConfig
@@ -21,7 +21,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.types import Epoch
-from quarkparsec.versions import ONLY_TRUE_BLOCKS, RELEASE, TRUE_BLOCKS_PROTOCOL
+from quarkparsec.versions import ONLY_UPGRADED, RELEASE, UPGRADED_PROTOCOL
 from quarkparsec.wire.operations import ChangeRules, RulesChanged
 
 log = logging.getLogger("master")
@@ -45,12 +45,12 @@ class RuleOrders:
         self._recording: Final[dict[Epoch, asyncio.Future[None]]] = {}
         """What requests wait for, by the root block that will record them."""
 
-    # --- true blocks
+    # --- the upgrade
 
     def opened(self, connection: Connection) -> None:
         """A process has connected. Raises Rejected if it is too old for the chain."""
         if self._machine.is_upgraded:  # a new chain is upgraded during the first handshakes
-            self._credentials.versions = ONLY_TRUE_BLOCKS
+            self._credentials.versions = ONLY_UPGRADED
         if conflict := self._credentials.versions.conflict(connection.versions):
             raise Rejected(conflict)
         self._peers.add(connection)
@@ -61,19 +61,19 @@ class RuleOrders:
         self._peers.discard(connection)
 
     def look(self) -> None:
-        """Switch to true blocks if nothing speaks against it any more."""
-        if self._credentials.versions == ONLY_TRUE_BLOCKS:
+        """Switch to the latest rules if nothing speaks against it any more."""
+        if self._credentials.versions == ONLY_UPGRADED:
             return
         if self._machine.is_upgraded or not self._obstacle():
-            self._credentials.versions = ONLY_TRUE_BLOCKS
+            self._credentials.versions = ONLY_UPGRADED
             self._driver.step(AllUpgraded())
 
     def _obstacle(self) -> str:
-        """Why the chain can't switch to true blocks; "" if it can."""
+        """Why the chain can't switch to the latest rules; "" if it can."""
         old = {
             f"{each.peer.name} runs release {each.release}"
             for each in self._peers
-            if each.versions.protocol < TRUE_BLOCKS_PROTOCOL
+            if each.versions.protocol < UPGRADED_PROTOCOL
         }
         expected = self._others | {each.name for each in self._machine.topology.slaves}
         away = {f"{name} is away" for name in expected - {each.peer.name for each in self._peers}}
@@ -83,7 +83,8 @@ class RuleOrders:
 
     async def change(self, order: ChangeRules) -> RulesChanged:
         """Check a change, and unless it is a dry run, wait for the root block that records it. Raises Rejected."""
-        if not self._machine.is_upgraded and (obstacle := self._obstacle()):
+        is_true = self._machine.is_upgraded or self._machine.head.rules is not None
+        if not is_true and (obstacle := self._obstacle()):
             raise Rejected(
                 f"rules can change once every process runs release {RELEASE} or a later one, but {obstacle}"
             )
@@ -107,9 +108,15 @@ class RuleOrders:
         if (recorded := self._recording.pop(block.number, None)) is not None:
             recorded.set_result(None)
         before, self.last = self.last, block
-        if block.rules is not None and block.rules != before.rules:
+        if block.rules and (not before.rules or _values(block.rules) != _values(before.rules)):
             news = "the rules have changed" if before.rules else "the chain makes true blocks"
             log.info("from block %d on, %s: %s", block.rules.since, news, _describe(block.rules))
+        if block.rules and block.rules.revision > (before.rules.revision if before.rules else 0):
+            log.info(
+                "from block %d on, the chain has revision %d of the rules",
+                block.rules.since,
+                block.rules.revision,
+            )
         if block.upcoming != tuple(one for one in before.upcoming if one.block > block.number):
             changes = [f"{_describe(one)} from block {one.block}" for one in block.upcoming]
             log.info(
@@ -119,8 +126,13 @@ class RuleOrders:
             )
 
 
+def _values(rules: ChainRules | RuleChange) -> dict[str, Any]:
+    """Those that an operator can change."""
+    return {name: getattr(rules, name) for name in RuleChange._fields[1:]}
+
+
 def _describe(rules: ChainRules | RuleChange) -> str:
-    values = {name: getattr(rules, name) for name in RuleChange._fields[1:]}
+    values = _values(rules)
     shown = {name: data(one) if isinstance(one, bytes) else one for name, one in values.items()}
     for name in ("senders", "deployers"):
         shown[name] = None if values[name] is None else len(values[name]) or "everybody"

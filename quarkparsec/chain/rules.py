@@ -7,6 +7,9 @@ alone. Root blocks and shard blocks also name their own rules, so that each can 
 A block that names its rules is a *true block*: its transactions are listed in the order of their execution, and its
 roots are Ethereum's over that list (`serial_order`). Block 0 and the blocks of data format 5 name none. They have the
 rules of the genesis file, and list their transactions by shard.
+
+A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
+one than its parent.
 """
 
 from __future__ import annotations
@@ -25,6 +28,7 @@ from quarkparsec.limits import (
     OSAKA_TRANSACTION_GAS_MAX,
 )
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
+from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
 UPCOMING_CHANGES_MAX: Final = 16
 """Changes that wait for their blocks. Every root block lists them."""
@@ -131,6 +135,13 @@ class ChainRules(NamedTuple):
     def made_true(self, block: Epoch) -> ChainRules:
         """The rules of the first true block of a chain that has had these so far."""
         return self.changed(RuleChange(block))
+
+    def revised(self, block: Epoch, revision: int = LATEST_REVISION) -> ChainRules:
+        """The rules of a block that would have these, if it raises their revision."""
+        if revision <= self.revision:
+            return self
+        rules = self if self.since == block else self.changed(RuleChange(block))
+        return rules._replace(revision=revision)
 
     def appointed(self, block: Epoch, producer: Recipient, signature: bytes) -> ChainRules:
         """The rules from the block on for which the owner has appointed a producer."""
@@ -262,6 +273,16 @@ class RuleChange(NamedTuple):
             _decode_account(producer, "a producer"),
             _decode_account(owner, "an owner"),
         )
+
+
+def data_format_of(rules: ChainRules | None) -> int:
+    """The oldest data format that can hold a block with these rules."""
+    return FIRST_FORMAT if rules is None else TRUE_BLOCKS_FORMAT + rules.revision
+
+
+def mark_for(rules: ChainRules | None) -> dict[bytes, bytes | None]:
+    """The row that makes all releases refuse a database that would misread these rules in it."""
+    return {} if rules is None else {FORMAT_ROW: b"%d" % data_format_of(rules)}
 
 
 def encode_rules(rules: ChainRules | None) -> bytes:

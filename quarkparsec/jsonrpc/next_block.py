@@ -19,14 +19,14 @@ from quarkparsec.wire.epoch import Round
 
 
 def rules_after(parent: RootBlock, first_rules: ChainRules) -> ChainRules | None:
-    """The rules that the next block will name. A new chain's first block is a true one."""
-    return parent.next_rules if parent.number else first_rules.made_true(Epoch(1))
+    """The rules that the next block will name. A new chain's first block has the latest ones."""
+    return parent.next_rules if parent.number else next_rules(parent, first_rules, NextBlock())
 
 
 def next_rules(parent: RootBlock, first_rules: ChainRules, chosen: NextBlock) -> ChainRules:
-    """The same on a development chain, whose next block is always a true one."""
+    """The same on a development chain, whose next block is always a true one of the latest revision."""
     number = Epoch(parent.number + 1)
-    rules = parent.next_rules or first_rules.made_true(number)
+    rules = (parent.next_rules or first_rules.made_true(number)).revised(number)
     if chosen.coinbase is not None:
         rules = rules.changed(RuleChange(number, coinbase=chosen.coinbase))
     if chosen.gas_limit is not None:

@@ -38,7 +38,7 @@ from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, encode_epoch
 from quarkparsec.store import Batch, Reader, Store, write_in_pieces
 from quarkparsec.types import Epoch, Hash32, ShardId
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK
 
 LANDMARK_SCAN_MAX: Final = 8_192
 """Root blocks that are looked at for one page. That takes 10 ms, or a second if they aren't true blocks."""
@@ -204,7 +204,7 @@ class ShardDownload:
         born = chain.birth_of(self.shard_id)
         marks: Batch = {
             _PLACE: None,
-            FORMAT_ROW: FORMAT_MARK,
+            FORMAT_ROW: TRUE_BLOCKS_MARK,
             GENESIS_KEY: self._genesis.hash,
             PLACE_KEY: Place(self.shard_id, pivot.shard_count).encode(),
             BORN: encode_epoch(born) if born else None,

@@ -21,6 +21,7 @@ from typing import Final
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, RootBlock, ShardSummary
 from quarkparsec.chain.header import EMPTY_REQUESTS_HASH
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_OMMERS_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import InvalidInput
@@ -108,6 +109,12 @@ def base_of(row: bytes) -> Epoch | None:
         if row[:1] == EMPTY
         else None
     )
+
+
+def own_rules(row: bytes) -> ChainRules | None:
+    """The rules in a row that refers to no other, such as the first one with them. Raises InvalidInput."""
+    fields = [] if row[:1] in (EMPTY, _BUSY) else _fields(row)
+    return ChainRules.from_item(rlp.decode(fields[_RULES])) if len(fields) > _RULES else None
 
 
 def is_landmark(row: bytes) -> bool:

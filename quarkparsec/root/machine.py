@@ -140,8 +140,13 @@ class RootMachine:
 
     @property
     def is_upgraded(self) -> bool:
-        """Whether the next epoch makes a true block."""
+        """Whether the next epoch has the latest rules."""
         return self._rule_changes.is_upgraded
+
+    @property
+    def revision_max(self) -> int:
+        """The highest revision of the rules that this cluster can import."""
+        return self._rule_changes.revision_max(self._head)
 
     @property
     def state(self) -> State:
@@ -424,7 +429,7 @@ class RootMachine:
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
         batch |= self._window.batch(block, is_whole=not self._members.away, rows=batch)
-        batch |= self.role.batch(self._head, block)
+        batch = self._rule_changes.keep_mark(batch | self.role.batch(self._head, block))
         if splits:
             return self._rearrangement.divide(batch)
         return self._effects.persist(batch, sync=True)

@@ -1,7 +1,8 @@
 """The master's part in the changes of a chain's rules (`chain.rules`).
 
-*True blocks* begin once the root chain has the mark of data format 6. A chain that no master has run yet gets it with
-its first term. An older chain gets it when every process knows true blocks, and its next block is the first true one.
+*The upgrade* takes a chain to true blocks of the latest revision. It is the mark of this release's data format in the
+root chain. A chain that no master has run yet gets it with its first term, and an older chain when every process is
+new. The next epoch that opens has the latest rules. Until then, the chain keeps those that its own format allows.
 
 *A change* that an operator asks for is recorded by the next root block, and holds from a later one. Until that block
 is durable, the request lives in memory, so a restarted master has forgotten it. There is one request at a time.
@@ -14,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
+from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, with_change
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
@@ -22,6 +23,7 @@ from quarkparsec.root.network.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch
+from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW
 
 
 class Outlook(NamedTuple):
@@ -35,7 +37,7 @@ class Outlook(NamedTuple):
 
 
 class RuleChanges:
-    """Whether the chain has true blocks, and the change that waits for a block."""
+    """Whether the chain is upgraded, and the change that waits for a block."""
 
     def __init__(
         self, genesis: Genesis, reader: Reader, role: Role, effects: Effects[Any]
@@ -43,17 +45,20 @@ class RuleChanges:
         self._genesis: Final = genesis
         self._effects: Final = effects
         self._role: Final = role
-        self.is_upgraded = RootStore(reader).is_upgraded() or genesis.producer is not None
-        """Whether the mark that allows true blocks is durable, or no older release can read the genesis file."""
+        data_format = RootStore(reader).data_format()
+        self._allows_true_blocks: Final = data_format > FIRST_FORMAT or bool(genesis.producer)
+        """Whether it did before the upgrade. No release without them can read a producer in a genesis file."""
+        self.is_upgraded = data_format == DATA_FORMAT
+        """Whether the mark of the upgrade is durable."""
         self._marking: int | None = None
         """The token of the batch with that mark."""
         self.wanted: RuleChange | None = None
         """What the next root block records."""
 
-    # --- true blocks
+    # --- the upgrade
 
     def upgrade(self) -> None:
-        """Let the chain have true blocks."""
+        """Let the chain have the latest rules."""
         if not self.is_upgraded and self._marking is None:
             self._marking = self._effects.persist(upgrade_batch(), sync=True)
 
@@ -68,6 +73,19 @@ class RuleChanges:
         """A batch is durable."""
         self.is_upgraded |= token == self._marking
 
+    def keep_mark(self, batch: Batch) -> Batch:
+        """The rows of a block, without the mark of its older rules if that would undo the upgrade."""
+        return batch | upgrade_batch() if self._is_marked and FORMAT_ROW in batch else batch
+
+    @property
+    def _is_marked(self) -> bool:
+        """Whether all that is written from now on comes after the mark."""
+        return self.is_upgraded or self._marking is not None
+
+    def revision_max(self, head: RootBlock) -> int:
+        """The highest revision that all processes of this cluster know."""
+        return LATEST_REVISION if self._is_marked else (head.rules or self._genesis.rules).revision
+
     @property
     def is_awaited(self) -> bool:
         """Whether an operator waits for the next block."""
@@ -75,11 +93,10 @@ class RuleChanges:
 
     def rules_after(self, parent: RootBlock) -> ChainRules | None:
         """The rules of an epoch that opens now."""
-        if self._role.appointed is not None:
-            return self._role.appointed
-        if parent.rules is None and self.is_upgraded:
-            return self._genesis.rules.made_true(Epoch(parent.number + 1))
-        return parent.next_rules
+        number, rules = Epoch(parent.number + 1), self._role.appointed or parent.next_rules
+        if self.is_upgraded or self._allows_true_blocks:
+            rules = rules or self._genesis.rules.made_true(number)
+        return rules.revised(number) if rules and self.is_upgraded else rules
 
     # --- changes
 

@@ -140,7 +140,7 @@ class RoomRead(NamedTuple):
 
 
 class AllUpgraded(NamedTuple):
-    """Every process of the cluster knows true blocks, and no older one is let in any more."""
+    """Every process of the cluster knows the latest rules, and no older one is let in any more."""
 
 
 Event = Union[

@@ -30,8 +30,8 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
+from quarkparsec.chain.rules import data_format_of, mark_for
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
@@ -40,7 +40,7 @@ from quarkparsec.root.gaps import Gap
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Batch, Reader, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, FORMAT_ROW
 
 _BLOCK: Final = b"rb"
 _NUMBER: Final = b"rn"
@@ -61,9 +61,6 @@ _GAP: Final = b"rg"
 _PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW, KEPT_ROW, ROLE_ROW, _LAST_SIGNED)
 
 _NUMBER_BYTES: Final = 8
-
-_PLAIN_FIELDS: Final = 7
-"""Of a root block that isn't a true one."""
 
 
 class RootStore:
@@ -190,9 +187,10 @@ class RootStore:
         epoch = self.epoch_of(root_hash)
         return None if epoch is None else self.block(epoch)
 
-    def is_upgraded(self) -> bool:
-        """Whether the chain may have true blocks."""
-        return self._reader.get(FORMAT_ROW) == FORMAT_MARK
+    def data_format(self) -> int:
+        """The format that the chain's next blocks may have. Raises Corrupt."""
+        marked = int(self._reader.get(FORMAT_ROW) or FIRST_MARK)
+        return max(marked, data_format_of(self.head().rules))
 
     def term(self) -> int:
         """The term of the last master that was started here."""
@@ -267,7 +265,7 @@ def block_batch(block: RootBlock) -> Batch:
         HEAD_ROW: number,
     }
     has_new_rules = block.rules is not None and block.rules.since == block.number
-    return rows | upgrade_batch() if has_new_rules else rows
+    return rows | mark_for(block.rules) if has_new_rules else rows
 
 
 def signature_batch(signature: BlockSignature | None) -> Batch:
@@ -284,7 +282,7 @@ def copied_signatures(encoded: Iterable[bytes]) -> Batch:
 
 
 def upgrade_batch() -> Batch:
-    """The row that lets the chain have true blocks. Older releases refuse it from then on."""
+    """The row that lets the chain have the latest rules. Older releases refuse it from then on."""
     return {FORMAT_ROW: FORMAT_MARK}
 
 
@@ -381,14 +379,13 @@ def copied_batch(rows: Iterable[bytes], head: int) -> Batch:
         try:
             header = block_rows.header_in(row)
             number = block_rows.number_in(header)
+            batch |= mark_for(block_rows.own_rules(row))
         except InvalidInput as error:
             raise Corrupt(f"the root block after {head}: {error}") from error
         if number <= head:
             raise Corrupt(f"something else is in the place of root block {head + 1}")
         key, head = _encode(number), number
         batch[_BLOCK + key], batch[_NUMBER + keccak(header)], batch[HEAD_ROW] = row, key, key
-        if row[0] < 0xC0 or len(rlp.split_list(row)) > _PLAIN_FIELDS:
-            batch[FORMAT_ROW] = FORMAT_MARK
     return batch
 
 

@@ -203,7 +203,7 @@ class MemoryCluster:
             outline = outline_of(order, self.block_receipts[BlockId(shard_id, block.number)])
             summaries[shard_id] = summaries[shard_id]._replace(outline=outline)
         parent = self.roots[-2]
-        rules = parent.next_rules or self.first_rules.made_true(block.number)
+        rules = parent.next_rules or self.first_rules.made_true(block.number).revised(block.number)
         upcoming = still_upcoming(parent)
         self.roots[-1] = replace(block, summaries=tuple(summaries), rules=rules, upcoming=upcoming)
         return self.roots[-1]

@@ -23,10 +23,10 @@ def joined(store=None):
     return driven
 
 
-def of_an_older_release():
+def of_an_older_release(mark=b"5"):
     store = MemoryStore()
     open_root_chain(store, GENESIS, SLAVES)
-    store.write(term_batch(1), sync=True)
+    store.write(term_batch(1) | {FORMAT_ROW: mark}, sync=True)
     return joined(store)
 
 
@@ -54,10 +54,23 @@ def change(driven, wanted):
     driven.carry_out(driven.machine.change_rules(driven.now_ms, wanted))
 
 
-def test_a_new_chain_begins_with_true_blocks():
+def test_a_new_chain_begins_with_true_blocks_of_the_latest_revision():
     driven = joined()
-    assert driven.store.get(FORMAT_ROW) == b"6"
-    assert block(driven).rules == GENESIS.rules._replace(since=1, history_since=1)
+    assert driven.store.get(FORMAT_ROW) == b"7"
+    assert block(driven).rules == GENESIS.rules._replace(since=1, history_since=1, revision=1)
+
+
+def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():
+    driven = of_an_older_release(b"6")
+    assert block(driven).rules.revision == 0
+    change(driven, MORE_GAS)
+    block(driven)
+    open_orders(driven)
+    driven.give(AllUpgraded())
+    changed = block(driven).rules  # the first block with new rules brings a mark of its own
+    assert (changed.since, changed.revision, driven.store.get(FORMAT_ROW)) == (3, 0, b"7")
+    driven = joined(driven.store)
+    assert block(driven).rules == block(driven).rules == changed._replace(since=4, revision=1)
 
 
 def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
@@ -70,7 +83,8 @@ def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
     with pytest.raises(Rejected, match="switching to true blocks"):
         change(driven, MORE_GAS)
     assert block(driven).rules is None
-    assert block(joined(driven.store)).rules.since == 3
+    first = block(joined(driven.store)).rules
+    assert (first.since, first.revision) == (3, 1)
 
 
 def test_a_change_opens_an_epoch_and_holds_from_the_next_one():

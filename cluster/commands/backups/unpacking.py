@@ -14,6 +14,7 @@ from cluster.disk.workspace import new_databases, put
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
+from quarkparsec.chain.rules import data_format_of
 from quarkparsec.development.amendments import read_amendments
 from quarkparsec.development.record import read_record
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
@@ -22,13 +23,13 @@ from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.store import MemoryStore
 from quarkparsec.sync.consistent_cut import detach
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FIRST_MARK, FORMAT_ROW
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
 
 def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
     """The description of a backup that ends with `head`."""
     block_hash = f"0x{head.hash.hex()}"
-    data_format = FIRST_FORMAT if head.rules is None else DATA_FORMAT
+    data_format = data_format_of(head.rules)
     return Description(
         genesis.chain_id, head.number, block_hash, head.shard_count, cluster, data_format
     )

@@ -12,7 +12,7 @@ from rich.text import Text
 
 from cluster.commands.allow_lists import how_many
 from cluster.commands.operating.diagnosis import View, since
-from quarkparsec.chain.rules import USUAL_PERMISSIONS, RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, USUAL_PERMISSIONS, RuleChange
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch
 
@@ -103,7 +103,7 @@ def _processes(view: View, now_s: float) -> Table:
 
 
 def _rules(view: View) -> Iterator[tuple[str, str]]:
-    """The present rules, and their upcoming changes. A gateway of release 0.2.0 tells none."""
+    """The present rules, and their upcoming changes. A gateway of release 0.3.0 tells no revision."""
     rules = view.get("rules")
     if rules is None:
         return
@@ -111,11 +111,15 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     yield "rules", _values({name: one for name, one in rules.items() if usual.get(name) != one})
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
-    if not rules["trueBlocks"] and int(view["epoch"], 16):
-        yield (
-            "",
-            "true blocks begin with the first block after every process is upgraded and connected",
+    if int(rules.get("revision", "0x0"), 16) < LATEST_REVISION and int(view["epoch"], 16):
+        news = (
+            f"revision {LATEST_REVISION} of the rules begins"
+            if rules["trueBlocks"]
+            else "true blocks begin"
         )
+        follows = view.get("network", {}).get("role") == "follower"
+        who = "process of the producer" if follows else "process"
+        yield "", f"{news} with the first block after every {who} is upgraded and connected"
 
 
 def _network(view: View) -> Iterator[tuple[str, str]]:

@@ -69,6 +69,7 @@ RULES: Final = record(
     {
         "since": QUANTITY,
         "trueBlocks": BOOLEAN,
+        "revision": QUANTITY,
         **_VALUES,
         "upcoming": list_of(record({"atBlock": QUANTITY}, {**_VALUES, **_KEYS})),
     },

@@ -15,6 +15,7 @@ def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
     return {
         "since": quantity(rules.since),
         "trueBlocks": block.rules is not None,
+        "revision": quantity(rules.revision),
         **values_view(rules),
         "upcoming": [
             {"atBlock": quantity(one.block), **values_view(one)} for one in block.upcoming

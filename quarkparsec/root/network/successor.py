@@ -92,6 +92,10 @@ def _check_rules(
         if due.owner is None or appointer(genesis, rules, parent.hash) != due.owner:
             report("the owner hasn't appointed the block's producer")
         due = due.appointed(block.number, rules.producer, rules.appointment)
+    if due and rules:
+        if rules.revision < due.revision:
+            report(f"the revision of the rules falls from {due.revision} to {rules.revision}")
+        due = due.revised(block.number, rules.revision)
     is_chosen = genesis.development and rules is not None and rules.since == block.number
     if rules != due and not is_chosen:
         report("the block's rules aren't those that the blocks before it have recorded")

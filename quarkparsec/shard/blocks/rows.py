@@ -31,7 +31,7 @@ from quarkparsec.chain.block import SWEPT, BodyEntry, ShardBlock, decode_sweep
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.rules import ChainRules, decode_rules, encode_rules
+from quarkparsec.chain.rules import ChainRules, decode_rules, encode_rules, mark_for
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
@@ -43,7 +43,7 @@ from quarkparsec.state.stored import read_first_kept
 from quarkparsec.state.tables import KEPT_KEY
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, Hash32, Wei
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK, TRUE_BLOCKS_MARKS
 
 HEADER: Final = b"h"
 ENTRY: Final = b"b"
@@ -248,7 +248,7 @@ def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
     header, entries = block.header, block.entries
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
-    batch: Batch = {epoch_key(HEADER, epoch): header_row(stored), **_mark(block)}
+    batch: Batch = {epoch_key(HEADER, epoch): header_row(stored), **mark_for(block.rules)}
     if block.rules is not None and _has_lists(block.rules):
         batch[epoch_key(LISTS, block.rules.since)] = block.rules.encode()
     logs = 0
@@ -300,24 +300,21 @@ def born_batch(reader: Reader, epoch: Epoch) -> Batch:
 
 def sealed_batch(record: SealedRecord) -> Batch:
     """Store the sealed record. It replaces the last one."""
-    return {SEALED: record.encode(), **_mark(record.block)}
-
-
-def _mark(block: ShardBlock) -> Batch:
-    """With a true block, the database gets the format that older releases refuse."""
-    return {} if block.rules is None else {FORMAT_ROW: FORMAT_MARK}
+    return {SEALED: record.encode(), **mark_for(record.block.rules)}
 
 
 def rules_batch(rules: ChainRules | None) -> Batch:
     """Store the rules of the next block."""
-    return {RULES: encode_rules(rules) or None}
+    return {RULES: encode_rules(rules) or None, **mark_for(rules)}
 
 
 def kept_batch(reader: Reader, first_kept: int) -> Batch:
     """Let the blocks before this one be pruned. Older releases would take them for lost."""
     if not first_kept or first_kept <= read_first_kept(reader):
         return {}
-    return {KEPT_KEY: first_kept.to_bytes(EPOCH_BYTES, "big"), FORMAT_ROW: FORMAT_MARK}
+    batch: Batch = {KEPT_KEY: first_kept.to_bytes(EPOCH_BYTES, "big")}
+    is_marked = reader.get(FORMAT_ROW) in TRUE_BLOCKS_MARKS
+    return batch if is_marked else batch | {FORMAT_ROW: TRUE_BLOCKS_MARK}
 
 
 def incarnation_batch(incarnation: int) -> Batch:
