@@ -27,7 +27,7 @@ from quarkparsec.effects import (
     Tick,
     WakeAt,
 )
-from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.errors import Corrupt, ExecutionFault, Rejected, Unavailable
 from quarkparsec.store import Store
 
 log = logging.getLogger("driver")
@@ -128,7 +128,8 @@ class Driver:
         """Stop the machine because of `error`. Code that reads its store also calls this when it finds damage."""
         if self.failed.done():  # work that was queued fails, too
             return
-        if isinstance(error, Unavailable | Corrupt | OSError):  # its owner says what to do
+        is_expected = isinstance(error, Unavailable | Corrupt | OSError)
+        if is_expected and not isinstance(error, ExecutionFault):  # its owner says what to do
             trace = None if isinstance(error, Unavailable) else error
             log.info("%s has stopped: %s", self._name, error, exc_info=trace)
         else:

@@ -2,6 +2,7 @@
 
     QuarkparsecError
     ├── InvalidInput         the bytes or values are malformed: a retry won't help
+    │   └── UnknownRules     a block names rules that only a later release knows
     ├── Rejected             well-formed, but a rule forbids it; the message names the rule
     │   ├── Incompatible     another release wrote this data: it isn't damaged, and must be left alone
     │   └── TooManyResults   a search found more than one answer may hold
@@ -40,6 +41,10 @@ class QuarkparsecError(Exception):
 
 class InvalidInput(QuarkparsecError):
     """Malformed bytes or values."""
+
+
+class UnknownRules(InvalidInput):
+    """A block has a later revision of the rules than this release knows. It may well be valid."""
 
 
 class Rejected(QuarkparsecError):

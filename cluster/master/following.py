@@ -19,7 +19,7 @@ from quarkparsec.errors import QuarkparsecError
 from quarkparsec.network.batch import batch_bytes_max
 from quarkparsec.network.evidence import Evidence
 from quarkparsec.network.follower import Follower
-from quarkparsec.network.sources import read_answer
+from quarkparsec.network.sources import NAME_BYTES, introduction, read_answer
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.store import Reader
@@ -48,7 +48,7 @@ class Following:
         self._tell: Final = tell
         self._files: Final = EvidenceFiles(identity.folder)
         self._follower: Final = Follower(now_ms(), identity.genesis, machine, reader)
-        self._name: Final = f"0x{secrets.token_hex(8)}"
+        self._name: Final = secrets.token_bytes(NAME_BYTES)
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Event()
         self._unsaved = ""
@@ -114,8 +114,9 @@ class Following:
         follower = self._follower
         request, tip = follower.request(url), follower.tip
         try:
+            name = introduction(self._name, follower.revision)
             answer = await fetch(
-                client, self._genesis, request, self._name, batch_bytes_max(tip.shard_count)
+                client, self._genesis, request, name, batch_bytes_max(tip.shard_count)
             )
             read = partial(read_answer, self._genesis, self._trusted, tip, request, answer)
             found = (

@@ -14,7 +14,7 @@ from cluster.bus.connection import Connection, Credentials
 from cluster.config import ClusterConfig
 from cluster.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.chain.rules import ChainRules, RuleChange, revision_of
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
@@ -111,7 +111,7 @@ class RuleOrders:
         if block.rules and (not before.rules or _values(block.rules) != _values(before.rules)):
             news = "the rules have changed" if before.rules else "the chain makes true blocks"
             log.info("from block %d on, %s: %s", block.rules.since, news, _describe(block.rules))
-        if block.rules and block.rules.revision > (before.rules.revision if before.rules else 0):
+        if block.rules and block.rules.revision > revision_of(before.rules):
             log.info(
                 "from block %d on, the chain has revision %d of the rules",
                 block.rules.since,

@@ -50,13 +50,13 @@ class ClusterView(msgspec.Struct):
 
 
 async def fetch(
-    client: SourceClient, genesis: Genesis, request: Request, name: str, bytes_max: int
+    client: SourceClient, genesis: Genesis, request: Request, name: bytes, bytes_max: int
 ) -> Answer:
-    """Ask for blocks, in as many parts as it takes. `name` lets the source count its followers."""
+    """Ask for blocks, in as many parts as it takes. `name`: see `sources.introduction`."""
     known = "0x" if request.known is None else data(request.known.encode())
 
     async def ask(offset: int, wait_ms: int) -> _Part:
-        params = request.first, request.blocks, known, wait_ms, offset, name
+        params = request.first, request.blocks, known, wait_ms, offset, data(name)
         return await client.poll(_Part, wait_ms, "qp_getSignedBlocks", *params)
 
     part = first = await ask(0, request.wait_ms)

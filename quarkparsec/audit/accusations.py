@@ -20,7 +20,14 @@ from quarkparsec.chain.signed import (
     rules_after,
 )
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory, Rejected, Unavailable
+from quarkparsec.errors import (
+    Corrupt,
+    InvalidInput,
+    PrunedHistory,
+    Rejected,
+    Unavailable,
+    UnknownRules,
+)
 from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max, vouch
 from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.network.producers import Producers
@@ -77,6 +84,8 @@ class Accusations:
             if signer not in producers:
                 raise Rejected(f"{data(signer)} has never been the producer of this chain")
             return two_histories(self._genesis, ours, batch)
+        except UnknownRules as error:
+            raise Unavailable(str(error)) from error
         except InvalidInput as error:
             raise Rejected(str(error)) from error
 

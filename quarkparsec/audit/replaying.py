@@ -8,7 +8,7 @@ Where the root chain splits a shard, its replay divides, too: the other half's b
 and both halves are swept as their blocks say.
 
 If the replay of a shard can't continue, it is given up, together with the shards that are later split off from it.
-The others continue.
+The others continue. If this node itself fails to execute a block, that is no finding, but an ExecutionFault.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, InvalidInput, ReportFinding
+from quarkparsec.errors import Corrupt, ExecutionFault, InvalidInput, ReportFinding
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
@@ -216,9 +216,15 @@ class ClusterReplay:
         if replay is None:
             return False
         self._replays[summary.shard_id] = None
-        with self._findings.at(epoch, summary.shard_id, "replay") as report:
-            replay.follow(epoch, summary, loans, report)
-            self._replays[summary.shard_id] = replay
+        try:
+            with self._findings.at(epoch, summary.shard_id, "replay") as report:
+                replay.follow(epoch, summary, loans, report)
+                self._replays[summary.shard_id] = replay
+        except ExecutionFault:
+            if (
+                not self._findings.count
+            ):  # otherwise it may stem from those, and must not hide them
+                raise
         return True
 
     def _split(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:

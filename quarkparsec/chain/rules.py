@@ -20,7 +20,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FORKS, Fork
 from quarkparsec.codec import rlp
-from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
 from quarkparsec.limits import (
     BLOCK_GAS_MAX,
     CODE_BYTES_MAX,
@@ -180,10 +180,13 @@ class ChainRules(NamedTuple):
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
-        """Read decoded rules. Raises InvalidInput."""
+        """Read decoded rules. Raises InvalidInput, and UnknownRules whatever comes before a later revision."""
         match item:
             case [*earlier, [b"revision", number]]:
-                revision, rules = rlp.scalar(number, bits=64), cls.from_item(earlier)
+                revision = rlp.scalar(number, bits=64)
+                if revision > LATEST_REVISION:
+                    raise UnknownRules(upgrade_advice(revision, LATEST_REVISION))
+                rules = cls.from_item(earlier)
                 if rules.revision or not revision:
                     raise InvalidInput("the rules of a block name revision 0, or two revisions")
                 return rules._replace(revision=revision)
@@ -273,6 +276,19 @@ class RuleChange(NamedTuple):
             _decode_account(producer, "a producer"),
             _decode_account(owner, "an owner"),
         )
+
+
+def revision_of(rules: ChainRules | None) -> int:
+    """The revision of a block that names these rules."""
+    return 0 if rules is None else rules.revision
+
+
+def upgrade_advice(revision: int, known: int) -> str:
+    """What a node is told, or says, when the chain has a revision that it doesn't know."""
+    return (
+        f"the chain goes on with revision {revision} of the rules, and this node knows only revision {known}. "
+        "Nothing is wrong with the chain: this node must be upgraded, with all its processes"
+    )
 
 
 def data_format_of(rules: ChainRules | None) -> int:

@@ -11,6 +11,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import SignedBlock, rules_after
 from quarkparsec.network.evidence import Evidence, invalid_block
 from quarkparsec.network.sources import Answer, Request, Sources, nearest
@@ -52,6 +53,11 @@ class Follower:
         """The block that the next batch must follow."""
         return self._machine.importer.tip(self._machine.head)
 
+    @property
+    def revision(self) -> int:
+        """The highest revision of the rules that all processes of this cluster know."""
+        return self._machine.revision_max
+
     def due_ms(self, url: str) -> int:
         """When to ask a source."""
         return self._sources.due_ms(url, has_room=self._has_room)
@@ -70,6 +76,10 @@ class Follower:
         blocks: Sequence[SignedBlock],
     ) -> list[Effect]:
         """A source has answered with these authentic blocks. This is a step of the machine."""
+        revision = max((revision_of(each.root.rules) for each in blocks), default=0)
+        if revision > self.revision:
+            self.fail(now_ms, url, upgrade_advice(revision, self.revision))
+            return []
         self._sources.answered(now_ms, url, request, answer)
         machine = self._machine
         if not blocks or self.accusation or not machine.role.follows:
@@ -121,6 +131,8 @@ class Follower:
 
     def _trouble(self) -> str:
         machine, statuses = self._machine, self._sources.statuses()
+        if machine.importer.failure:
+            return machine.importer.failure
         is_producer = rules_after(self._genesis, machine.head).producer in machine.role.keys
         is_at_the_end = not machine.importer.batches and all(
             each.head <= machine.head.number for each in statuses

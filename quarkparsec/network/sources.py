@@ -44,6 +44,24 @@ HOPS_MAX: Final = 8
 IN_SYNC_MS: Final = 3_000
 """A follower is in sync if it had all known blocks this long ago, or if its head is no older."""
 
+NAME_BYTES: Final = 8
+"""A follower's random name, by which sources count their followers."""
+
+
+def introduction(name: bytes, revision: int) -> bytes:
+    """How a follower names itself, and the highest revision of the rules that it knows.
+
+    Both are one argument, because sources of release 0.3.0 refuse a further one.
+    """
+    return name + bytes([revision])
+
+
+def read_introduction(said: bytes) -> tuple[bytes, int | None]:
+    """The name and the revision; None if the client is no follower. Those of release 0.3.0 only say their names."""
+    if len(said) not in (NAME_BYTES, NAME_BYTES + 1):
+        return said, None
+    return said[:NAME_BYTES], int.from_bytes(said[NAME_BYTES:], "big")
+
 
 class Request(NamedTuple):
     """What a source is asked."""

@@ -286,6 +286,8 @@ class RootMachine:
         return self._exclude(now, self._members[event.shard_id], "its connection broke")
 
     def _shard_down(self, now: State, event: Down) -> State:
+        if takes_part(now, event.shard_id):
+            self.importer.fail(event)
         return self._exclude(now, self._members[event.shard_id], event.words)
 
     def _join(self, now: State, event: Join) -> State:

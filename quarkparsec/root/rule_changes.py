@@ -15,7 +15,13 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, with_change
+from quarkparsec.chain.rules import (
+    LATEST_REVISION,
+    ChainRules,
+    RuleChange,
+    revision_of,
+    with_change,
+)
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
@@ -84,7 +90,7 @@ class RuleChanges:
 
     def revision_max(self, head: RootBlock) -> int:
         """The highest revision that all processes of this cluster know."""
-        return LATEST_REVISION if self._is_marked else (head.rules or self._genesis.rules).revision
+        return LATEST_REVISION if self._is_marked else revision_of(head.rules)
 
     @property
     def is_awaited(self) -> bool:

@@ -8,8 +8,9 @@ the error:
                    reopened only when its database has been replaced
     Incompatible   a restart with the release that wrote the database, which stays as it is
     Unavailable    time: the shard depends on others, such as its followers. It is reopened after the first delay
-    anything else  time: a bug may not show again. The shard is reopened from its database after a delay, as after
-                   a crash. The delay doubles each time; after several failures in a row, the shard stays down
+    anything else  time: a bug may not show again, and neither may an ExecutionFault. The shard is reopened from its
+                   database after a delay, as after a crash. The delay doubles each time; after several failures in
+                   a row, the shard stays down
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from enum import Enum, auto
 from errno import ENOSPC
 from typing import Final, NamedTuple
 
-from quarkparsec.errors import Corrupt, DiskFull, Incompatible, Unavailable
+from quarkparsec.errors import Corrupt, DiskFull, ExecutionFault, Incompatible, Unavailable
 from quarkparsec.types import ShardId
 
 SHARD_RESTART_DELAY_MS: Final = 1_000
@@ -94,7 +95,7 @@ def judge(
         return ShardFailure(
             RestartPolicy.REPAIR, f"its database can't be used: {error}; {advice}", now_ms
         )
-    if isinstance(error, Unavailable):
+    if isinstance(error, Unavailable) and not isinstance(error, ExecutionFault):
         return ShardFailure(
             RestartPolicy.TIME, f"{error}; the shard will be reopened", now_ms, tries=1
         )

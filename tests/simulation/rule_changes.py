@@ -1,6 +1,6 @@
 """An operator who changes the rules of a simulated chain, whatever else happens at the time.
 
-The chain may begin as one of an older release. Then it has to switch to true blocks first.
+The chain may begin as one of an older release. Then it has to switch to the latest rules first.
 """
 
 from contextlib import suppress
@@ -11,6 +11,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.root.store import term_batch
 from quarkparsec.types import RECIPIENT_BYTES
+from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, TRUE_BLOCKS_MARK
 from tests.simulation.scenery import GAS_LIMIT
 
 CHANGES = 3
@@ -27,12 +28,13 @@ class RuleChanger:
         self._wanted = CHANGES if is_allowed and seed % 3 == 0 else 0
         self._is_old = self._wanted > 0 and random.random() < 0.5
         self._interval_ms = random.choice((20, 200, 1_000))
+        self._old_mark = random.choice((FIRST_MARK, TRUE_BLOCKS_MARK))
 
     def first_disk(self, store):
         """A new root chain, or one that a master of an older release has run."""
         store = store.snapshot()
         if self._is_old:
-            store.write(term_batch(1), sync=True)
+            store.write(term_batch(1) | {FORMAT_ROW: self._old_mark}, sync=True)
         return store
 
     def load(self):

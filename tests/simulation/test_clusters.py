@@ -6,21 +6,28 @@ QUARKPARSEC_NETWORK_SEEDS=2000 runs that many seeds instead of 8.
 import re
 from dataclasses import replace
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace as with_values
 
 from quarkparsec.audit.accusations import Accusations
+from quarkparsec.audit.findings import Findings
+from quarkparsec.audit.replaying import ClusterReplay
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.crypto.signatures import hash_message, sign_hash
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import ExecutionFault, InvariantBroken, Rejected, Unavailable
 from quarkparsec.network.evidence import Evidence, invalid_block
 from quarkparsec.progress import untracked
+from quarkparsec.root.states import AllUpgraded
+from quarkparsec.root.store import term_batch
+from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Demand
 from tests.settings import amount
-from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.cluster import Cluster, Stage, first_disks
 from tests.simulation.clusters.forger import Epoch, Script, honest, honest_block, signed
 from tests.simulation.clusters.forgeries import FORGERIES
 from tests.simulation.clusters.node import address_of, key_of
@@ -90,6 +97,52 @@ def test_a_forgery_is_caught_by_name_and_proved_to_another_node(name):
 
 def test_there_are_more_than_twenty_forgeries():
     assert len(FORGERIES) > 20
+
+
+@pytest.mark.parametrize(
+    "error", [ExecutionFault("no arena"), MemoryError(), KeyError(7), InvariantBroken("a bug")]
+)
+def test_a_fault_of_the_node_makes_no_block_invalid(monkeypatch, error):
+    block = next(each for each in honest_blocks() if each.root.header.gas_used)
+    evidence, world = invalid_block(honest().genesis, [block], "it is said to be wrong"), honest()
+    shards = {each: process.disk for each, process in world.shards.items()}
+    findings = Findings()
+    replay = ClusterReplay(
+        world.genesis, world.node.chain, shards, lambda _: MemoryStore(), findings, 0
+    )
+    monkeypatch.setattr(BlockDraft, "include", Mock(side_effect=error))
+    words = f"failed to execute block {block.root.number}, which may well be valid"
+    with pytest.raises(ExecutionFault, match=words):
+        judged(evidence)
+    with pytest.raises(ExecutionFault, match=words):
+        list(map(replay.follow, world.checker.roots[1:], world.checker.roots))
+    assert findings.count == 0
+
+
+def test_a_later_revision_stops_a_follower_and_proves_nothing():
+    blocks, stage, epoch = honest_blocks(3), Stage(honest().genesis), Epoch(3)
+    rules = epoch.honest.rules.revised(3, LATEST_REVISION + 1)
+    blocks.append(signed(epoch.with_fields(rules=rules), honest_block(3).bodies))
+    Script(stage, "newer", blocks)
+    node = Cluster(stage, "B", ["newer"]).node
+    stage.run(lambda: node.complaints and node.chain.head_number() == 2)
+    stage.run_for(5_000)
+    assert "this node must be upgraded" in node.follower.status(stage.now_ms).trouble
+    assert (node.evidence, node.chain.head_number()) == (None, 2)
+    with pytest.raises(Unavailable, match="this node must be upgraded"):
+        judged(invalid_block(honest().genesis, blocks[2:], "it is said to be wrong"))
+
+
+def test_a_follower_waits_with_the_latest_revision_until_all_its_processes_know_it():
+    stage, (root, shards) = Stage(honest().genesis), first_disks(honest().genesis)
+    root.write(term_batch(1), sync=True)
+    Script(stage, "A", honest_blocks(3))
+    cluster = Cluster(stage, "B", ["A"], disks=(root, shards))
+    stage.run_for(5_000)
+    assert "with all its processes" in cluster.node.follower.status(stage.now_ms).trouble
+    assert cluster.node.chain.head_number() == 0
+    cluster.master.step(AllUpgraded())
+    stage.run(lambda: cluster.node.chain.head_number() == 2)
 
 
 def test_an_honest_block_is_no_evidence():

@@ -28,7 +28,7 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/ordering/executor.py",  # a transaction must never block the ones behind it
     "quarkparsec/runners/evm/runner.py",  # a transaction must never stop the shard
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
-    "quarkparsec/shard/checks/importing.py",  # a producer's block must never stop a follower's shard
+    "quarkparsec/shard/blocks/replay.py",  # a bug of ours must never make a block look invalid
     "cluster/driver.py",  # a broken machine stops alone
     "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
     "cluster/development/host.py",  # a chain whose memory and disk may disagree stops

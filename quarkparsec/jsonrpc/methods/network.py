@@ -7,9 +7,10 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number, parse_place, parse_short_bytes
 from quarkparsec.jsonrpc.limits import BATCH_PART_BYTES, SYNC_WAIT_MS_MAX
@@ -19,7 +20,7 @@ from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.limits import BATCH_BLOCKS_MAX
 from quarkparsec.network.serving import read_roots, without_bodies
 from quarkparsec.network.snapshot import pack_rows
-from quarkparsec.network.sources import nearest
+from quarkparsec.network.sources import nearest, read_introduction
 from quarkparsec.queries.network import ReadStatePage
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.network import ReadLandmarks, ReadSuccessions, Successions, Witness
@@ -34,9 +35,10 @@ async def get_signed_blocks(
     known: bytes,
     wait_ms: int,
     offset: int,
-    name: bytes,
+    follower: bytes,
 ) -> dict[str, Any]:
     """Signed blocks with their bodies, from a number on, for a follower. If there is none yet, the answer waits."""
+    name, revision = read_introduction(follower)
     if name:
         node.network.meet(name)
     head, count = int(node.last_seen_head().number), min(count, BATCH_BLOCKS_MAX)
@@ -50,6 +52,8 @@ async def get_signed_blocks(
             max(1, first), count, client.network_address, wait_ms
         )
         head = node.last_seen_head().number if packed else min(head, first - 1)
+    if revision is not None and not is_other:
+        await _check_knows(node, Epoch(first), revision)
     hops = _hops(node)
     return {
         "genesisHash": data(node.network.genesis.hash),
@@ -117,6 +121,15 @@ async def _other_block(node: Node, client: Client, known: BlockSignature) -> byt
         with suppress(InvalidInput):
             await node.network.ask_master(Witness(known.encode()))
     return without_bodies(await read_roots(node.network, known.number, 1)) if is_kept else b""
+
+
+async def _check_knows(node: Node, number: Epoch, known: int) -> None:
+    """Raise Rejected if a follower's next block is too new for it. Even an old follower shows these words."""
+    head = node.last_seen_head()
+    if revision_of(head.rules) > known and node.first_kept <= number <= head.number:
+        (block,) = await node.root_blocks([number])
+        if (revision := revision_of(block.rules)) > known:
+            raise Rejected(f"from block {number} on, {upgrade_advice(revision, known)}")
 
 
 def _hops(node: Node) -> int | None:

@@ -3,7 +3,8 @@
 So the master builds the root block itself, from what its own shards have executed, and commits it only if it is the
 signed one. Summaries, fees, the supply, the order and every root are right by construction.
 
-An invalid block is *refuted*: the master drops it and all after it, and stays where it is.
+An invalid block is *refuted*: the master drops it and all after it, and stays where it is. A block that a shard
+fails to execute may be valid, so it waits until the shard is back.
 
 Empty blocks need no shard, so many in a row are written at once.
 """
@@ -33,7 +34,7 @@ from quarkparsec.root.store import block_batch, signature_batch
 from quarkparsec.store import Batch
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
-from quarkparsec.wire.epoch import GivenBlock, Round, Tickets
+from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets
 
 QUEUED_BATCHES_MAX: Final = 2
 """One is executed while the next one arrives."""
@@ -51,6 +52,8 @@ class Importer:
         self._batches = 0
         self._highest = 0
         """The last block that a source claims to have."""
+        self.failure = ""
+        """Why the last attempt at the next block has broken off, through no fault of that block."""
 
     def tip(self, head: RootBlock) -> RootBlock:
         """The block that the next batch must follow."""
@@ -74,7 +77,7 @@ class Importer:
     def clear(self) -> None:
         """Forget all that waits."""
         self._queue.clear()
-        self._batches = 0
+        self._batches, self.failure = 0, ""
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
         """The next blocks that are valid, and neither have work nor change anything else."""
@@ -113,6 +116,12 @@ class Importer:
         self._effects.announce(Refuted(blocks, words, is_in_root or is_bound(blocks[0].root)))
         self.clear()
 
+    def fail(self, down: Down) -> None:
+        """A shard has stopped in the middle of an epoch."""
+        if self._queue:
+            number = self._queue[0].root.number
+            self.failure = f"shard {down.shard_id} can't import block {number}: {down.words}"
+
     def batch(self, last: RootBlock) -> Batch:
         """The rows of the next blocks up to `last`, with their signatures."""
         rows: Batch = {}
@@ -122,6 +131,7 @@ class Importer:
 
     def committed(self, head: RootBlock) -> None:
         """The blocks up to `head` are durable."""
+        self.failure = ""
         while self._queue and self._queue[0].root.number <= head.number:
             self._batches -= self._queue.popleft().signature is not None
 

@@ -2,16 +2,19 @@
 
 A producer signs a block when somebody asks for it, so signing delays no commit, and only what is committed is signed.
 A follower passes on the signatures that it has stored. So each batch ends with a signature, and at the latest with a
-block that changes the producer or the owner.
+block that changes the producer or the owner. It also ends before a new revision of the rules, so that a follower of
+an older release gets all blocks that it can execute.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from itertools import islice
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import LATEST_REVISION, revision_of
 from quarkparsec.chain.signed import BlockSignature, is_appointed, is_succession, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Unavailable
@@ -49,7 +52,7 @@ class SignedChain:
         if first < max(self.chain.first_kept(), self.genesis.first_block + 1):
             raise PrunedHistory(f"block {first} is no longer kept, or can't be executed again")
         head = self.chain.head_number()
-        last = min(head, first + min(count, BATCH_BLOCKS_MAX) - 1)
+        last = self._last_of_revision(first, min(head, first + min(count, BATCH_BLOCKS_MAX) - 1))
         blocks: list[RootBlock] = []
         encoded: list[bytes] = []
         signature = None
@@ -107,6 +110,16 @@ class SignedChain:
                 f"this cluster signs nothing, because {self._doubt}; {RESUME} goes on regardless"
             )
         return ""
+
+    def _last_of_revision(self, first: int, last: int) -> int:
+        """The last of some blocks that has the revision of the first."""
+
+        def revision(number: int) -> int:
+            return revision_of(self.chain.require(number).rules)
+
+        if last <= first or (own := revision(first)) == LATEST_REVISION:
+            return last
+        return first + bisect_right(range(first + 1, last + 1), own, key=revision)
 
     def _signature(self, block: RootBlock) -> BlockSignature | None:
         stored = self.chain.signature(block.number)

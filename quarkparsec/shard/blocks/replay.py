@@ -8,12 +8,19 @@ deterministic.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.legs import Call, Intervention, TicketLeg
 from quarkparsec.chain.transaction import Transaction, decode_transaction
-from quarkparsec.errors import InvalidBlock, InvalidInput, InvariantBroken, Rejected
+from quarkparsec.errors import (
+    ExecutionFault,
+    InvalidBlock,
+    InvalidInput,
+    QuarkparsecError,
+    Rejected,
+)
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, Outcome
 from quarkparsec.runners.transfer import debit
@@ -30,6 +37,7 @@ from quarkparsec.shard.lanes.legs import (
 )
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Lane, ShardKey
 from quarkparsec.wire.borrowing import EntryCopy
@@ -60,19 +68,40 @@ class Due(NamedTuple):
 def replay(
     state: ShardState, block: ShardBlock, opening: Opening, watch: Watch | None = None
 ) -> BuiltBlock:
-    """Build `block` again on top of `state`. Raises InvalidBlock unless the result is the same block."""
+    """Build `block` again on top of `state`.
+
+    Raises InvalidBlock unless the result is the same block, and ExecutionFault if this node can't tell.
+    """
     draft = BlockDraft(state.journal(), opening.context)
-    sweep(draft, state)
     try:
-        for _ in run_lanes(draft, block, watch):
-            pass
-        draft.credits = {each.source: each.credits for each in block.legs.credits}
-        built = build_block(state, draft, block.fees, opening)
-    except (Rejected, InvariantBroken) as error:
+        with own_faults(block.header.number):
+            sweep(draft, state)
+            for _ in run_lanes(draft, block, watch):
+                pass
+            draft.credits = {each.source: each.credits for each in block.legs.credits}
+            built = build_block(state, draft, block.fees, opening)
+    except Rejected as error:
         raise InvalidBlock(f"replay of block {block.header.number} fails: {error}") from error
     if built.block != block:
         raise InvalidBlock(f"replay of block {block.header.number} gives another block")
     return built._replace(tickets=None)
+
+
+@contextmanager
+def own_faults(number: int) -> Iterator[None]:
+    """Raises ExecutionFault for whatever goes wrong in a block's execution without a check that names it."""
+    try:
+        yield
+    except KeysNeeded as error:
+        raise InvalidBlock("it changes an account that lives in another shard") from error
+    except Exception as error:
+        is_named = isinstance(error, QuarkparsecError | OSError)
+        if is_named and not isinstance(error, ExecutionFault):
+            raise
+        cause = str(error) if is_named else f"{type(error).__name__}: {error}".rstrip(": ")
+        raise ExecutionFault(
+            f"this node has failed to execute block {number}, which may well be valid ({cause})"
+        ) from error
 
 
 def run_lanes(

@@ -4,6 +4,9 @@ It is a replay that believes nothing. Each sender is recovered, and each transac
 and that its lane can take. The legs must agree with those of the other shards, which the master sends along. In the
 end, the header must be the one in the signed root block.
 
+Only a check that names the lie makes a block invalid. Any other error is this node's own. A false copy in a leg is
+found by the shard that has lent or executed the account, so the other shard must survive it: its form is checked.
+
 A producer may give a transaction up if it runs too long (`runners.trial`), and only the producer has seen the clock.
 So that is refused only for a payment to an account that has never had code.
 """
@@ -11,7 +14,7 @@ So that is refused only for a payment to an account that has never had code.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final, NoReturn
 
 from msgspec.structs import replace
@@ -20,14 +23,15 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header, differences
-from quarkparsec.chain.legs import Credit, Intervention, Legs
+from quarkparsec.chain.legs import Call, Credit, Intervention, Legs, TicketLeg, WriteSet
 from quarkparsec.codec import rlp
-from quarkparsec.errors import Damaged, InvalidBlock, Unavailable
+from quarkparsec.crypto.keccak import EMPTY_HASH
+from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
 from quarkparsec.runners.trial import is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
-from quarkparsec.shard.blocks.replay import Due, run_lanes
+from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
 from quarkparsec.shard.checks.legs import LegAgreement
-from quarkparsec.shard.checks.loans import Loans
+from quarkparsec.shard.checks.loans import Loans, ShardLoans
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
@@ -35,9 +39,18 @@ from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import lane_ended
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
 from quarkparsec.state.borrowed_accounts import account_of
-from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.types import Address, Lane, Recipient, ShardId, Wei, home_key, shard_of
+from quarkparsec.types import (
+    SLOT_BYTES,
+    Address,
+    Lane,
+    Recipient,
+    ShardId,
+    Wei,
+    home_key,
+    shard_of,
+)
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import GivenBlock, LaneEnded
 
@@ -48,15 +61,15 @@ FAULT_CHARACTERS_MAX: Final = 500
 def import_round(
     genesis: Genesis, state: ShardState, open_round: OpenRound, given: GivenBlock
 ) -> BuiltBlock | str:
-    """Execute a block in a round that has just begun. Returns it, or why it is invalid. `state` doesn't change."""
+    """Execute a block in a round that has just begun. Returns it, or why it is invalid. `state` doesn't change.
+
+    Raises ExecutionFault, and the errors of the shard's own database. Those say nothing about the block.
+    """
     try:
-        return _Import(genesis, state, open_round.draft, open_round.opening).run(given)
-    except (Damaged, Unavailable, MemoryError, OSError):
-        raise  # that says nothing about the block
-    except KeysNeeded:
-        return "it changes an account that lives in another shard"
-    except Exception as error:  # noqa: BLE001 - forged legs can break any assumption of the journal
-        return str(error) or type(error).__name__
+        with own_faults(open_round.round.epoch):
+            return _Import(genesis, state, open_round.draft, open_round.opening).run(given)
+    except (InvalidBlock, InvalidInput, Rejected) as refusal:
+        return str(refusal)
 
 
 def report_of(open_round: OpenRound, outcome: BuiltBlock | str) -> LaneEnded:
@@ -89,8 +102,10 @@ class _Import:
             _refuse("it has more calls and transfers than transactions")
         if any(isinstance(leg, Intervention) for leg in block.legs.tickets):
             _refuse("it sets accounts, as only a development chain may")
+        for leg in block.legs.tickets:
+            _check_words(leg)
         sweep(draft, state)
-        watch = loans.of_shard(state.shard_id, _refuse).watch
+        watch = partial(self._watch, loans.of_shard(state.shard_id, _refuse))
         for due in run_lanes(draft, block, watch, recovers=True):
             self._check(due)
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
@@ -101,6 +116,14 @@ class _Import:
         for words in differences(block.header, built.block.header):
             _refuse(words)
         return built._replace(tickets=None)
+
+    def _watch(self, loans: ShardLoans, journal: Journal, leg: TicketLeg | None) -> None:
+        loans.watch(journal, leg)
+        for copy in leg.returned if isinstance(leg, WriteSet) else ():
+            account, before = account_of(copy), self._state.account(copy.recipient)
+            known = EMPTY_HASH, before and before.code_hash
+            if account and not (account.code_hash in known or account.code_hash in journal.codes):
+                _refuse(f"account {copy.recipient.hex()} comes back without its new code")
 
     def _check(self, due: Due) -> None:
         transaction, frame_key, trial = due.signed
@@ -169,6 +192,12 @@ def _read_legs(
     """Cached, because all shards of a slave need them."""
     legs = {shard_id: Legs.from_item(rlp.decode(each)) for shard_id, each in encoded}
     return legs, Loans(legs, shard_count)
+
+
+def _check_words(leg: TicketLeg) -> None:
+    for copy in leg.borrowed if isinstance(leg, Call) else leg.returned:
+        if any(len(slot) != SLOT_BYTES or len(word) > SLOT_BYTES for slot, word in copy.slots):
+            _refuse(f"account {copy.recipient.hex()} has a slot or a word of a wrong size")
 
 
 def _blame(due: Due, words: str) -> NoReturn:

@@ -18,11 +18,10 @@ from quarkparsec.network.sources import Answer
 from quarkparsec.root.blocks import root_header
 from quarkparsec.root.network.successor import plan_of
 from quarkparsec.shard.blocks.building import build_block, with_list_parts
-from quarkparsec.shard.blocks.replay import run_lanes
+from quarkparsec.shard.blocks.replay import own_faults, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.opening import open_block_again
-from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.store import MemoryStore
 from tests.simulation.clusters.node import key_of
 from tests.simulation.clusters.world import NetworkWorld
@@ -120,7 +119,7 @@ class Epoch:
 
     def _execute(self, shard_id, block):
         """If a block can't be executed at all, it keeps the honest results."""
-        with suppress(QuarkparsecError, KeysNeeded):
+        with suppress(QuarkparsecError), own_faults(block.header.number):
             return self._replay(shard_id, block)
         built = self._replay(shard_id, self._originals[shard_id])
         extra_data = extra_data_of(block.entries, block.legs, block.fees, block.sweep, block.rules)

@@ -303,6 +303,27 @@ def more_comes_back_than_a_call_left(epoch):
     return None
 
 
+@forgery("comes back without its new code")
+def code_that_nobody_has(epoch):
+    """The shard of the call is the later one, so its own complaint comes second."""
+
+    def change(copy):
+        is_first = home_key(copy.recipient) % 4 == min(epoch.blocks)
+        account = copy.account and is_first and Account.decode(copy.account)
+        recoded = account and account._replace(code_hash=OTHER_HASH).encode()
+        return with_values(copy, account=recoded) if account else None
+
+    return epoch.root() if with_leg(epoch, WriteSet, change) else None
+
+
+@forgery("a slot or a word of a wrong size")
+def a_word_of_33_bytes(epoch):
+    def change(copy):
+        return with_values(copy, slots=((OTHER_HASH, b"\1" * 33),))
+
+    return epoch.root() if with_leg(epoch, WriteSet, change) else None
+
+
 @forgery("which no other executed")
 def a_write_set_without_a_call(epoch):
     shard_id, block = first(epoch, lambda _: True)
@@ -414,6 +435,12 @@ def a_block_that_is_older_than_its_parent(epoch):
 @forgery("rules aren't those")
 def rules_that_nobody_recorded(epoch):
     return _with_rules(epoch, epoch.honest.rules._replace(code_size_limit=50_000))
+
+
+@forgery("the revision of the rules falls from 1 to 0")
+def a_return_to_older_rules(epoch):
+    rules = epoch.honest.rules._replace(since=epoch.honest.number, revision=0)
+    return _with_rules(epoch, rules) if epoch.parent.rules else None
 
 
 def _with_rules(epoch, rules):
