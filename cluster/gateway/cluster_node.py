@@ -240,6 +240,9 @@ class ClusterNode:
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
         return await asyncio.gather(*(self._root_block(epoch) for epoch in epochs))
 
+    async def last_kept_block(self, epoch: Epoch) -> RootBlock:
+        return await self._root_block(epoch, or_earlier=True)
+
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
         return await self._router.root.by_hash(block_hash)
 
@@ -400,8 +403,8 @@ class ClusterNode:
             await with_history(*each, head, rules, self._router.root.hash_of) for each in pairs
         ]
 
-    async def _root_block(self, epoch: Epoch) -> RootBlock:
-        block = await self._router.root.by_number(epoch)
+    async def _root_block(self, epoch: Epoch, *, or_earlier: bool = False) -> RootBlock:
+        block = await self._router.root.by_number(epoch, or_earlier=or_earlier)
         if block is None:
             raise Unavailable(f"root block {epoch} isn't available")
         return block

@@ -149,12 +149,12 @@ class RootFollower:
         words = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
         return TroubleChanged(words, self._trouble.shards)
 
-    async def by_number(self, number: Epoch) -> RootBlock | None:
+    async def by_number(self, number: Epoch, *, or_earlier: bool = False) -> RootBlock | None:
         """The root block of an epoch, or None if it doesn't exist yet. Raises PrunedHistory."""
         found = self._by_number.get(number)
         if found is not None or number > self.head().number:
             return found
-        return await self._fetch(ReadRootBlock(number, b""))
+        return await self._fetch(ReadRootBlock(number, b"", or_earlier))
 
     async def by_hash(self, block_hash: Hash32) -> RootBlock | None:
         """The root block with this hash."""

@@ -34,7 +34,9 @@ def _read_block(chain: RootStore, query: ReadRootBlock) -> Message:
     number, block_hash = query.number, Hash32(query.hash)
     block = chain.block_by_hash(block_hash) if number is None else chain.block(Epoch(number))
     if block is None and number is not None and number < chain.first_kept():
-        raise PrunedHistory(f"block {number} is no longer kept")
+        if not query.or_earlier:
+            raise PrunedHistory(f"block {number} is no longer kept")
+        block = chain.last_kept(number)
     return Nothing() if block is None else Encoded(block.encode())
 
 

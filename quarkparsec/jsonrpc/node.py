@@ -367,6 +367,9 @@ class Node(Protocol):
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
         """The root blocks of some epochs, none after the head."""
 
+    async def last_kept_block(self, epoch: Epoch) -> RootBlock:
+        """The root block of an epoch or, if that is pruned, an earlier one with the same rules."""
+
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
         """The root block with that hash, or None."""
 

@@ -166,6 +166,14 @@ class RootStore:
             if _is_landmark(number, row):
                 yield self.require(number)
 
+    def last_kept(self, epoch: int) -> RootBlock:
+        """The last block up to this one that pruning has left. It has the same rules. Raises Corrupt."""
+
+        def next_kept(first: int) -> int:
+            return next(self.kept_rows(first), (epoch + 1,))[0]
+
+        return self.require(bisect_right(range(epoch + 1), epoch, key=next_kept) - 1)
+
     def birth_of(self, shard_id: ShardId) -> Epoch:
         """The first root block that has a shard. Raises Corrupt."""
 

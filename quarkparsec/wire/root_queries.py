@@ -68,6 +68,8 @@ class ReadRootBlock(BusMessage, frozen=True):
 
     number: int | None
     hash: bytes
+    or_earlier: bool = False
+    """Whether the last block before it that is kept may stand in for a pruned one."""
 
 
 class Locate(BusMessage, frozen=True):

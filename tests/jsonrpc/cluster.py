@@ -305,6 +305,9 @@ class MemoryCluster:
             raise PrunedHistory("that block is no longer kept")
         return [self.roots[epoch] for epoch in epochs]
 
+    async def last_kept_block(self, epoch: Epoch) -> RootBlock:
+        return self.roots[epoch]
+
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
         return next((block for block in self.roots if block.hash == block_hash), None)
 

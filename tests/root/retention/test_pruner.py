@@ -35,6 +35,13 @@ def test_only_landmarks_and_the_last_hashes_are_left():
     assert made.chain.hashes_seen_after(160) == [
         each.hash for each in made.blocks[160 - WINDOW : 161]
     ]
+    assert [made.chain.last_kept(each).number for each in (0, 8, 9, 159, 160)] == [
+        0,
+        1,
+        9,
+        10,
+        160,
+    ]
     assert len(set(sizes[100:])) == 1
 
 

@@ -79,7 +79,11 @@ async def _fork_blocks(node: Node, block: RootBlock) -> list[RootBlock]:
     found: list[RootBlock] = []
     while block.rules is not None and block.rules.fork != node.first_rules.fork:
         since, fork = block.rules.since, block.rules.fork
-        block, first = await node.root_blocks([Epoch(since - 1), since])
+        # No block announces a revision or an appointment, so pruning doesn't keep the one before.
+        block, (first,) = (
+            await node.last_kept_block(Epoch(since - 1)),
+            await node.root_blocks([since]),
+        )
         if (block.rules or node.first_rules).fork != fork:
             found.insert(0, first)
     return found
