@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import shlex
 import subprocess
 import sys
 import threading
@@ -22,16 +23,25 @@ from tests.processes.wallet import rich, somebody
 BOB = somebody("bob", 1).address
 
 
-def cluster_in(folder, name, *flags):
+def cluster_in(folder, name, *flags, **options):
     """A cluster with one slave and a log of its own, which hasn't been started."""
     (folder / name).mkdir(exist_ok=True)
-    return RunningCluster(folder / name / "data", "--slaves", "1", *flags)
+    return RunningCluster(folder / name / "data", "--slaves", "1", *flags, **options)
 
 
 def follower_of(source, folder, *flags, name="follower"):
     """The same for one that follows `source`, with its genesis file."""
     genesis = source.data_dir / "genesis.json"
     return cluster_in(folder, name, "--genesis", str(genesis), "--follow", source.url, *flags)
+
+
+def launcher_of(code):
+    """A command that starts a cluster with the packages in another folder, for `installed`."""
+    path = code / "launch"
+    python = shlex.join([sys.executable, "-c", "from cluster.local.launcher import main; main()"])
+    path.write_text(f'#!/bin/sh\ncd {shlex.quote(str(code))} && exec {python} "$@"\n')
+    path.chmod(0o700)
+    return path
 
 
 def devnet_with(folder, **fields):

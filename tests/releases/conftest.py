@@ -6,9 +6,16 @@ from pathlib import Path
 
 import pytest
 
+from tests.releases.last_release import check_out
+
 
 @pytest.fixture(scope="module", autouse=True)
 def stored_ports():
     with (Path(tempfile.gettempdir()) / "quarkparsec-releases.lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
+
+
+@pytest.fixture(scope="session")
+def old_code(tmp_path_factory):
+    return check_out(tmp_path_factory.mktemp("old"))

@@ -1,5 +1,5 @@
-"""Every stored chain of a release opens, gives the answers that it gave then, goes on with true blocks, and passes
-the audit.
+"""Every stored chain of a release opens, gives the answers that it gave then, goes on with the latest rules,
+and passes the audit.
 """
 
 import json
@@ -12,6 +12,7 @@ import pytest
 import requests
 from eth_abi import encode
 
+from quarkparsec.chain.rules import LATEST_REVISION
 from tests.conformance.blocks.readers import check_is_true
 from tests.conformance.blocks.shown import Shown
 from tests.patience import PATIENCE_S, wait_for
@@ -100,7 +101,7 @@ def pay(cluster, payment):
 
 
 def go_on(cluster):
-    """Make a block with a payment, which must be a true one. Returns its number."""
+    """Make a block with a payment, which must be a true one of the latest revision. Returns its number."""
     rpc = JsonRpc(cluster.url)
     nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
     fields = {"to": rich().address, "gas": 21_000, "nonce": nonce, **FEES}
@@ -109,6 +110,7 @@ def go_on(cluster):
     receipt = wait_for(lambda: rpc.request("eth_getTransactionReceipt", sent), "no receipt")
     shown = Shown.read(rpc, int(receipt["blockNumber"], 16))
     check_is_true(shown)
+    assert rpc.request("qp_getRules", hex(shown.number))["revision"] == hex(LATEST_REVISION)
     return shown.number
 
 

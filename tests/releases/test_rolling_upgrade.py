@@ -1,15 +1,12 @@
-"""A cluster of release 0.2.0 is upgraded under load, one process at a time, and switches to true blocks by itself.
+"""A cluster of the last release is upgraded under load, one process at a time, and raises its revision by itself.
 
 The old processes run that release's own code, from git. QUARKPARSEC_UPGRADE_ORDERS adds random orders.
 """
 
-import compileall
-import io
 import random
 import re
 import subprocess
 import sys
-import tarfile
 from contextlib import closing
 from types import SimpleNamespace
 
@@ -24,17 +21,17 @@ from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
 from tests.faults.test_kill import check_books
 from tests.patience import PATIENCE_S, wait_for
-from tests.processes.json_rpc import JsonRpc, Refused
+from tests.processes.json_rpc import JsonRpc
 from tests.processes.mixed_cluster import MixedCluster, rows
 from tests.processes.operator import Operator
 from tests.processes.payers import ask
-from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.processes.running_cluster import RunningCluster
+from tests.releases.last_release import LAUNCH, OLD
 from tests.releases.test_reopen import holds
 from tests.settings import amount
 
 pytestmark = pytest.mark.processes
 
-COMMIT, OLD = "b27321034463a2e27b916743bf4c45260e107cbf", "0.2.0"
 KINDS = ("slave", "master", "gateway")
 NAMES = [f"{kind}-{host}" for kind in KINDS for host in range(3)]
 TRANSACTIONS = 8
@@ -50,21 +47,6 @@ port = int(sys.argv[2])
 DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
 """
 """This runs in the old release, so it has the names of that release."""
-LAUNCH = "from cluster.local.launcher import main; main()"
-"""The release's scripts would install its packages."""
-
-
-@pytest.fixture
-def old_code(tmp_path):
-    command = ["git", "archive", COMMIT, "cluster", "quarkparsec", "genesis"]
-    try:
-        packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
-    except (FileNotFoundError, subprocess.CalledProcessError):
-        pytest.skip(f"needs git, and a clone that has commit {COMMIT[:8]}")
-    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extractall(tmp_path / "old", filter="data")
-    compileall.compile_dir(tmp_path / "old", quiet=1)  # or else each of twelve processes does it
-    return tmp_path / "old"
 
 
 @pytest.fixture
@@ -135,16 +117,9 @@ class Upgrade:
         head = int(ask(rpc, "eth_blockNumber"), 16)
         self.blocks += [Shown.read(rpc, each) for each in range(len(self.blocks), head + 1)]
 
-    def check_that_rules_cant_change(self):
-        """The refusal names the old master that leads, or else all old processes."""
+    def note_mixture(self):
         leader = self._cluster.view()["master"]
         self.mixtures |= {(self.releases[leader], n[:-2], r) for n, r in self.releases.items()}
-        old = [name for name, release in self.releases.items() if release == OLD]
-        for number in self._gateways(RELEASE)[:1]:
-            with pytest.raises(Refused) as refusal:
-                self.operator(number).request("admin_changeRules", CHANGE)
-            named = re.findall(rf"(\S+) runs release {OLD}", refusal.value.message)
-            assert named == ([leader] if leader in old else sorted(old)), refusal.value.message
 
     def operator(self, number):
         directory = self._cluster.directory
@@ -168,25 +143,26 @@ def log_of(cluster, pattern):
 
 
 def switches(cluster):
-    """The first true block, as often as a master has logged it."""
+    """The first block of the new revision, as often as a master has logged it."""
     said = re.findall(
-        r"from block (\d+) on, the chain makes true blocks", log_of(cluster, "master-*")
+        r"from block (\d+) on, the chain has revision 1 of the rules", log_of(cluster, "master-*")
     )
     return list(map(int, said))
 
 
 def check_blocks(upgrade, rpc, switch):
-    """What was shown stays. Blocks are listed by shard until the switch, and are true ones from then on."""
+    """What was shown stays, and the revision rises once."""
     queries = [("eth_getTransactionReceipt", [each]) for each in upgrade.load.sent]
     assert holds(upgrade.receipts, rpc.request_all(queries))
     for was in upgrade.blocks:
         assert holds(list(was), list(Shown.read(rpc, was.number)))
-    before, after = upgrade.blocks[:switch], upgrade.blocks[switch:]
-    assert not any(shown.is_interleaved for shown in before)
-    assert any(shown.lanes != sorted(shown.lanes) for shown in before)
+    rules = rpc.request_all([("qp_getRules", [hex(each.number)]) for each in upgrade.blocks])
+    after = upgrade.blocks[switch:]
+    assert [each["revision"] for each in rules] == ["0x0"] * switch + ["0x1"] * len(after)
     assert any(shown.is_interleaved for shown in after)
-    for shown in after:
+    for shown in upgrade.blocks[1:]:
         readers.check_is_true(shown)
+    for shown in after:
         readers.check_lookups(rpc, shown)
     readers.check_searches(rpc, upgrade.blocks)
 
@@ -194,7 +170,7 @@ def check_blocks(upgrade, rpc, switch):
 def check_that_old_processes_are_refused(cluster, old_code):
     cluster.stop("gateway-2")
     cluster.start("gateway-2", old_code)
-    refusal = f"this process release {OLD} with protocol version 6. They can't work together: upgrade this"
+    refusal = f"this process release {OLD} with protocol version 7. They can't work together: upgrade this"
     wait_for(lambda: refusal in log_of(cluster, "gateway-2"), "the old gateway doesn't say why")
 
 
@@ -212,7 +188,7 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old_code):
         command, cwd=old_code, capture_output=True, text=True, timeout=PATIENCE_S
     )
     assert ended.returncode == INCOMPATIBLE, ended.stdout + ended.stderr
-    assert f"has data format 6, from a newer release; release {OLD} reads only" in ended.stderr
+    assert f"has data format 7, from a newer release; release {OLD} reads only" in ended.stderr
     assert list(map(rows, databases)) == before
 
 
@@ -222,17 +198,19 @@ def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
     *first, last = order_of(seed, cluster.view()["master"])
     for name in first:
         upgrade.replace(name)
-        upgrade.check_that_rules_cant_change()
+        upgrade.note_mixture()
         upgrade.call_between_releases()
     if not seed:  # a slave that was restarted leads again only after a while
         upgrade.work_until(upgrade.call_between_releases)
     wanted = {(a, kind, b) for a, b in ((OLD, RELEASE), (RELEASE, OLD)) for kind in KINDS}
     assert seed or wanted - upgrade.mixtures <= {(RELEASE, "master", OLD)}
+    upgrade.operator(0).request("admin_changeRules", CHANGE)
     assert switches(cluster) == []
     upgrade.replace(last)
     (switch,) = upgrade.work_until(lambda: switches(cluster))
     assert switch >= len(upgrade.blocks)
-    upgrade.operator(0).request("admin_changeRules", CHANGE)
+    upgrade.load.call_across(4)
+    upgrade.load.interleave_swaps()
     upgrade.load.send(6 * TRANSACTIONS, delegations=True)
     upgrade.receipts += upgrade.load.settle()
     upgrade.read_blocks()

@@ -1,0 +1,79 @@
+"""Clusters of this release and of the last one follow each other, as far as they can."""
+
+import pytest
+
+from tests.followers.clusters import (
+    catch_up,
+    cluster_in,
+    devnet_with,
+    head_of,
+    launcher_of,
+    log_of,
+    network_of,
+    pay_at,
+    succeeds,
+)
+from tests.patience import wait_for
+from tests.processes.operator import Operator
+from tests.processes.test_pruning import first_kept
+from tests.releases.last_release import OLD
+
+pytestmark = pytest.mark.processes
+
+
+def revision_of(cluster, number):
+    return int(cluster.rpc("qp_getRules", hex(number))["revision"], 16)
+
+
+def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_upgraded(
+    tmp_path, old_code
+):
+    chain, old = devnet_with(tmp_path), launcher_of(old_code)
+    producer = cluster_in(tmp_path, "producer", *chain, installed=old)
+    following = *chain, "--follow", producer.url
+    new = cluster_in(tmp_path, "new", *following)
+    with producer, new:
+        assert OLD in producer.rpc("web3_clientVersion")
+        pay_at(producer, 2)
+        assert revision_of(new, catch_up(new, producer)) == 0
+        producer.stop()
+        with cluster_in(tmp_path, "producer", port=producer.port) as producer:
+            pay_at(producer, 2)
+            last = catch_up(new, producer)
+            rise = int(new.rpc("qp_getRules", hex(last))["since"], 16)
+            assert [revision_of(new, each) for each in (rise - 1, rise)] == [0, 1]
+            with cluster_in(
+                tmp_path, "old", *following, "--follow", new.url, installed=old
+            ) as follower:
+                check_that_it_stops_before(rise, follower)
+            with cluster_in(tmp_path, "old") as follower:
+                catch_up(follower, producer)
+
+
+def check_that_it_stops_before(rise, follower):
+    words = f"from block {rise} on, the chain goes on with revision 1"
+
+    def has_stopped():
+        return words in (network_of(follower)["trouble"] or "") and head_of(follower) == rise - 1
+
+    assert OLD in follower.rpc("web3_clientVersion")
+    wait_for(has_stopped, "the old follower doesn't get that far, or doesn't say why it stops")
+    wait_for(lambda: "this node must be upgraded" in log_of(follower), "the console says nothing")
+    code, said = Operator(follower).run_script("status")
+    assert (code, "this node must be upgraded" in " ".join(said.split())) == (1, True)
+    assert not network_of(follower)["evidence"]
+    assert not (follower.data_dir / "evidence").exists()
+
+
+def test_the_forks_are_known_when_the_block_before_the_rise_is_pruned(tmp_path, old_code):
+    flags = *devnet_with(tmp_path, fork="prague", heartbeat_ms=50), "--keep-blocks", "40"
+    with cluster_in(tmp_path, "chain", *flags, installed=launcher_of(old_code)) as cluster:
+        succeeds(cluster, "change_rules", "--fork", "osaka", "--yes")
+        pay_at(cluster, 3)
+        forks = cluster.rpc("eth_config")
+    with cluster_in(tmp_path, "chain") as cluster:
+        pay_at(cluster, 2)
+        rise = int(cluster.rpc("qp_getRules", "latest")["since"], 16)
+        wait_for(lambda: first_kept(cluster) > rise + 40, "the chain isn't pruned")
+    with cluster_in(tmp_path, "chain") as cluster:  # its gateway has no old block in its memory
+        assert cluster.rpc("eth_config") == forks
