@@ -300,13 +300,6 @@ CALL_GRACE_MS: Final = 500
 """Extra time for code that doesn't check the clock, such as a slow precompiled contract. After that, its process is
 killed."""
 
-DRY_RUN_PAUSE_MS: Final = 250
-"""The delay before a dry run is repeated that found the sandboxes or another shard too busy."""
-
-DRY_RUN_TIMEOUT_MS: Final = 60_000
-"""How long a dry run may take with all its repetitions. Its sender's transactions wait meanwhile, which is better
-than to be given up."""
-
 SANDBOXES_MAX: Final = 4
 """Calls and searches that run at once in one slave: three for one client, and one that is reserved for others."""
 

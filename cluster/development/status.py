@@ -51,7 +51,9 @@ class Status:
         """Count a committed block."""
         for shard_id, built in sealed.shards.items():
             meter = self._meter(self._chain.databases.topology.holder(shard_id))
-            meter.count(shard_id, BlockCommitted(built.block, (), (), TicketCounts()), 0)
+            meter.count(
+                shard_id, BlockCommitted(built.block, (), (), TicketCounts(), built.faults), 0
+            )
 
     def measure(self, name: str) -> Measurements:
         """The metrics of a slave's shards. The master has those of the process."""

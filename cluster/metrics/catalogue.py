@@ -64,6 +64,7 @@ class Metric(Enum):
     TRANSACTIONS_TOTAL = "counter", "process lane", "Committed transactions."
     TICKETS_TOTAL = "counter", "process ending", "Transactions that lane 2 has tried."
     TICKET_RETRIES_TOTAL = "counter", "process", "Runs and attempts that lane 2 has repeated."
+    EXECUTION_FAULTS_TOTAL = "counter", "process", "Runs that an error of the node has ended."
     POOL_TRANSACTIONS = "gauge", "process shard state", "Waiting transactions: pending or queued."
     POOL_FULL_RATIO = "gauge", "process shard", "How full a pool is, by number or by size."
 

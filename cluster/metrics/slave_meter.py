@@ -9,6 +9,7 @@ the start, and lose nothing when shards are split or moved.
 
 from __future__ import annotations
 
+import logging
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.engine import start_engine
+from cluster.logs import REPORT_BUG
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import measure_disk, measure_process
 from quarkparsec.broker.broker import TicketEnding
@@ -23,6 +25,13 @@ from quarkparsec.shard.events import BlockCommitted
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire.member_status import Measurement
+
+log = logging.getLogger("shard")
+
+_FAULT: Final = (
+    "shard %d has undone a run of transaction 0x%s after an error of this node (%r), which costs the sender "
+    "nothing. Unless memory is short, %s"
+)
 
 
 @dataclass(slots=True)
@@ -40,12 +49,16 @@ class SlaveMeter:
         self._lanes: Final = dict.fromkeys((Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS), 0)
         self._endings: Final = Counter[TicketEnding]()
         self._retries = 0
+        self._faults = 0
         self._shards: Final = defaultdict[ShardId, _ShardCounts](_ShardCounts)
 
     def count(self, shard_id: ShardId, committed: BlockCommitted, worked_ms: float) -> None:
-        """Count a block. `worked_ms`: the CPU time of the shard's jobs since its last one."""
+        """Count a block, and log its faults. `worked_ms`: the CPU time of the shard's jobs since its last one."""
         block, tickets, shard = committed.block, committed.tickets, self._shards[shard_id]
         shard.worked_ms += worked_ms
+        self._faults += len(committed.faults)
+        for transaction_hash, error in committed.faults:
+            log.error(_FAULT, shard_id, transaction_hash.hex(), error, REPORT_BUG, exc_info=error)
         if tickets is None:
             return
         shard.transactions += len(block.entries)
@@ -76,6 +89,7 @@ class SlaveMeter:
         for ending in TicketEnding:
             yield Metric.TICKETS_TOTAL.at(self._endings[ending], name, ending.name.lower())
         yield Metric.TICKET_RETRIES_TOTAL.at(self._retries, name)
+        yield Metric.EXECUTION_FAULTS_TOTAL.at(self._faults, name)
         for shard_id in sorted({*self._shards, *sizes_bytes}):
             shard = self._shards[shard_id]
             yield Metric.SHARD_TRANSACTIONS_TOTAL.at(shard.transactions, name, shard_id)

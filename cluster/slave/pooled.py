@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.types import Gas, Recipient, ShardKey
+from quarkparsec.types import Recipient, ShardKey
 from quarkparsec.wire.copies import PooledTransaction
 
 
@@ -18,7 +18,6 @@ def to_pooled(candidate: Candidate) -> PooledTransaction:
         candidate.frame_key,
         candidate.runs_code,
         candidate.needs,
-        candidate.abandoned_gas,
     )
 
 
@@ -30,7 +29,6 @@ def to_candidates(pooled: Iterable[PooledTransaction], chain_id: int) -> Sequenc
             ShardKey(each.frame_key),
             each.runs_code,
             each.needs,
-            Gas(each.abandoned_gas),
         )
         for each in pooled
     ]

@@ -29,7 +29,6 @@ from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.slave.calls import Calls
-from cluster.slave.dry_runs import DryRuns
 from cluster.slave.lane_links import LaneLinks
 from cluster.slave.maintenance.pruner import keep_pruning
 from cluster.slave.maintenance.scrubber import Scrubber
@@ -77,10 +76,9 @@ class Slave:
         self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
         self._calls: Final = Calls(identity.genesis, self._ask_for_call)
-        self._dry_runs: Final = DryRuns(self._calls)
         self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._step)
         self.registry: Final = ShardRegistry(
-            identity, name, self._send, self._dry_runs.begin, self.lanes, self.request_master
+            identity, name, self._send, self.lanes, self.request_master
         )
         self._remembered: Final = self.registry.remembered()
         given = self._remembered.held_by(name) if self._remembered else ()
@@ -134,7 +132,6 @@ class Slave:
         self._pruner.cancel()
         self.moves.close()
         self.lanes.close()
-        self._dry_runs.close()
         self._calls.close()
         self.registry.close()
 

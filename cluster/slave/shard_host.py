@@ -30,12 +30,10 @@ from quarkparsec.shard.events import (
     DatabaseSplit,
     HandOver,
     SplitDatabase,
-    StartDryRun,
 )
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
 from quarkparsec.types import Hash32, ShardId
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
 
@@ -54,9 +52,6 @@ class Siblings(Protocol):
 
     def tell_follower(self, order: ToFollower) -> None:
         """Send a message to another replica of a shard."""
-
-    def dry_run(self, host: ShardHost, effect: StartDryRun) -> None:
-        """Begin a dry run. In the end, call the host's `end_dry_run`."""
 
 
 class ShardHost(OpenShard):
@@ -122,11 +117,6 @@ class ShardHost(OpenShard):
         self.driver.run(lambda: self.machine.admit(now_ms(), candidate))
         return candidate.transaction.hash
 
-    def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> None:
-        """Tell the shard what a transaction needs of others. Does nothing if the shard has stopped."""
-        with contextlib.suppress(Unavailable):
-            self.driver.run(lambda: self.machine.dry_run_ended(now_ms(), transaction_hash, needs))
-
     async def caught_up(self) -> None:
         """Wait until every acknowledged transaction is visible here. Raises Unavailable.
 
@@ -177,8 +167,6 @@ class ShardHost(OpenShard):
             self._siblings.hand_over(effect)
         elif isinstance(effect, ToFollower):
             self._siblings.tell_follower(effect)
-        elif isinstance(effect, StartDryRun):
-            self._siblings.dry_run(self, effect)
 
     def _split(self, effect: SplitDatabase) -> None:
         if self._siblings.is_elsewhere(

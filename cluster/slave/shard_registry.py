@@ -39,7 +39,7 @@ from quarkparsec.replication.leader import FollowerSaid
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import HandOver, StartDryRun
+from quarkparsec.shard.events import HandOver
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down, FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -64,7 +64,6 @@ class ShardRegistry:
         identity: Identity,
         name: str,
         send: Callable[[FromShard | LaneMessages], None],
-        dry_run: Callable[[ShardHost, StartDryRun], None],
         peers: Peers,
         request_master: SendRequest,
     ) -> None:
@@ -73,7 +72,6 @@ class ShardRegistry:
         self._identity: Final = identity
         self._name: Final = name
         self._send: Final = send
-        self.dry_run: Final = dry_run
         self.folders: Final = ShardFolders(identity.folder / name)
         self._meter: Final = SlaveMeter(self.folders.path)
         self._peers: Final = peers

@@ -8,6 +8,7 @@
 - *Locking*: the agent asks for the locks. Each shard answers with copies once it has granted them.
 - *Preparing*: from here on, the locks can't be taken away. Every shard reports the position that it has reached.
 - *Executing*: the agent's own shard is the last participant. It runs the batch, and so decides.
+- *Fetching*: a ticket that has locked whole shards interrupts its execution to ask for copies, any number of times.
 - *Committing*: the other shards get back what they lent, and release their locks.
 
 Until a ticket is committed, it can begin any number of *attempts*, each with locks of its own. A shard that hears of
@@ -35,6 +36,7 @@ class AgentStage(Enum):
     LOCKING = auto()
     PREPARING = auto()
     EXECUTING = auto()
+    FETCHING = auto()
     COMMITTING = auto()
     ROLLING_BACK = auto()
     FINISHED = auto()
@@ -55,18 +57,21 @@ class Agent:
         self.locks: Mapping[ShardId, Needs] = {}
         """Those of this attempt, by shard."""
         self.copies: dict[ShardId, tuple[EntryCopy, ...]] = {}
-        """What they cover."""
+        """What they cover, or what the last fetch has brought."""
         self.position = 0
         """The highest one that the prepared shards have committed."""
         self.wounds = 0
-        self.deadline_ms = 0
-        """After this, it gives up unless it is decided."""
+        self.deadline_ms: int | None = None
+        """After this, it releases its locks unless it is decided."""
+        self.asked_ms = 0
+        """When the messages that this stage waits for were first sent."""
         self.said_ms = 0
         """When the last message that needs an answer was sent."""
         self._wanted: Mapping[ShardId, Needs] | None = None
         """The locks of the next attempt; None if there will be none."""
         self._awaited: dict[ShardId, lanes.LaneItem] = {}
         """The messages without an answer."""
+        self._fetches = 0
         self._now_ms = 0
 
     # --- orders
@@ -75,6 +80,16 @@ class Agent:
         """Begin an attempt with these locks, in place of any that it holds."""
         self._now_ms, self._wanted = now_ms, locks
         return self._roll_back(self.locks.keys() - locks.keys())
+
+    def fetch(self, now_ms: int, needs: Mapping[ShardId, Needs]) -> list[Outgoing]:
+        """Ask for copies in shards that it has locked as a whole."""
+        self._now_ms, self.copies = now_ms, {}
+        self._fetches += 1
+        asked = {
+            shard: lanes.Fetch(self.ticket, self.attempt, self._fetches, needs[shard])
+            for shard in needs
+        }
+        return self._await(AgentStage.FETCHING, asked)
 
     def release(self, now_ms: int) -> list[Outgoing]:
         """Give all locks back without a change."""
@@ -104,6 +119,10 @@ class Agent:
     @property
     def awaits_answers(self) -> bool:
         return bool(self._awaited)
+
+    def awaits(self, shard_id: ShardId) -> bool:
+        """Whether a shard still has to answer in this stage."""
+        return shard_id in self._awaited
 
     def repeat(self, now_ms: int) -> list[Outgoing]:
         """The messages without an answer."""
@@ -143,6 +162,12 @@ class Agent:
         self.position = max(self.position, item.position)
         return self._execute() if self._is_last(source) else []
 
+    def _fetched(self, source: ShardId, item: lanes.Fetched) -> list[Outgoing]:
+        if item.number != self._fetches:
+            return []
+        self.copies[source] = item.copies
+        return self._execute() if self._is_last(source) else []
+
     def _execute(self) -> list[Outgoing]:
         return self._await(AgentStage.EXECUTING, {})
 
@@ -166,7 +191,7 @@ class Agent:
         return self._await(AgentStage.FINISHED, {})
 
     def _await(self, stage: AgentStage, said: Mapping[ShardId, lanes.LaneItem]) -> list[Outgoing]:
-        self.stage, self._awaited = stage, dict(said)
+        self.stage, self._awaited, self.asked_ms = stage, dict(said), self._now_ms
         return self.repeat(self._now_ms)
 
     def _is_last(self, source: ShardId) -> bool:
@@ -179,6 +204,7 @@ class Agent:
         (AgentStage.LOCKING, lanes.Wounded): _wounded,
         (AgentStage.PREPARING, lanes.Prepared): _prepared,
         (AgentStage.PREPARING, lanes.Wounded): _wounded,
+        (AgentStage.FETCHING, lanes.Fetched): _fetched,
         (AgentStage.COMMITTING, lanes.TicketCommitted): _acknowledged,
         (AgentStage.ROLLING_BACK, lanes.RolledBack): _acknowledged,
     }

@@ -19,15 +19,12 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from quarkparsec.broker.agent import Agent, AgentStage
+from quarkparsec.broker.round_trips import RoundTrips
 from quarkparsec.broker.ticket_machine import numbers
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Tickets
-from quarkparsec.wire.lanes import Needs, Outgoing
-
-OVERDUE_TICKET_MS: Final = 2_000
-"""One transaction of each shard may take this much longer, if the lane's time was too short for it before. That is
-enough for a few round trips on a busy machine, and ends before a waiting shard counts as silent."""
+from quarkparsec.wire.lanes import Needs, Outgoing, Prepared, Wounded
 
 
 class TicketEnding(Enum):
@@ -38,7 +35,11 @@ class TicketEnding(Enum):
     LATER = auto()
     """It waits for another epoch."""
     NEEDS_DRY_RUN = auto()
-    """The same, and a dry run should find out first what it needs."""
+    """Counts nothing. The metric keeps the label for those who query it."""
+    NEEDS_TURN = auto()
+    """It waits for a turn."""
+    DROPPED = auto()
+    """It has needed something new in every turn, or this node can't run it."""
 
 
 @dataclass(slots=True)
@@ -54,8 +55,10 @@ class TicketCounts:
 class Broker:
     """The live tickets of one shard."""
 
-    def __init__(self, tickets: Tickets, deadline_ms: int, counts: TicketCounts) -> None:
-        self.deadline_ms: Final = deadline_ms
+    def __init__(self, tickets: Tickets, counts: TicketCounts, round_trips: RoundTrips) -> None:
+        self.answers = 0
+        """Counts the answers that tickets have waited for."""
+        self._round_trips: Final = round_trips
         self._numbers = numbers(tickets)
         self._counts: Final = counts
         self._agents: Final[dict[int, Agent]] = {}
@@ -76,7 +79,7 @@ class Broker:
         return not self._live()
 
     def lock(
-        self, now_ms: int, agent: Agent, locks: Mapping[ShardId, Needs], deadline_ms: int
+        self, now_ms: int, agent: Agent, locks: Mapping[ShardId, Needs], deadline_ms: int | None
     ) -> list[Outgoing]:
         """Begin an attempt of a ticket, and lead it from now on."""
         self._agents[agent.ticket], agent.deadline_ms = agent, deadline_ms
@@ -87,23 +90,34 @@ class Broker:
         agent = self._agents.get(item.ticket)
         if agent is None:
             return []
-        wounds = agent.wounds
+        wounds, stage, asked_ms = agent.wounds, agent.stage, agent.asked_ms
+        was_awaited = agent.awaits(source)
         said = agent.hear(now_ms, source, item)
         self._counts.retries += agent.wounds - wounds
+        if was_awaited and (agent.stage is not stage or not agent.awaits(source)):
+            self.answers += 1
+            # A Prepare may have left together with the TryLock, and a wound is no answer.
+            if not isinstance(item, Prepared | Wounded):
+                self._round_trips.note(now_ms, source, now_ms - asked_ms)
         return said
 
     def wake_ms(self, now_ms: int) -> int | None:
         """When to wake the broker at the latest; None if no ticket waits for an answer."""
         agents = self._live()
         due = [agent.said_ms + RESEND_MS for agent in agents if agent.awaits_answers]
-        due += [agent.deadline_ms for agent in agents if agent.is_undecided]
+        due += [
+            each.deadline_ms
+            for each in agents
+            if each.is_undecided and each.deadline_ms is not None
+        ]
         return max(now_ms + 1, min(due)) if due else None
 
     def wake(self, now_ms: int) -> list[Outgoing]:
         """Wake the agents that have run out of time, or have waited too long for an answer."""
         said: list[Outgoing] = []
         for agent in self._live():
-            if agent.is_undecided and now_ms >= agent.deadline_ms:
+            is_late = agent.deadline_ms is not None and now_ms >= agent.deadline_ms
+            if agent.is_undecided and is_late:
                 said += agent.release(now_ms)
             elif now_ms - agent.said_ms >= RESEND_MS:
                 said += agent.repeat(now_ms)

@@ -9,7 +9,6 @@ messages       what a slave and a sandbox send to each other
 execution      answers the queries, in the sandbox
 scouting       finds what a call needs of other shards, and fetches it at once
 batch          answers batches of simple calls there
-dry_run        finds out there what a waiting transaction needs of other shards
 simulation     answers eth_simulateV1 there
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/

@@ -35,11 +35,9 @@ from quarkparsec.wire.queries import (
     BatchCalls,
     BlockEnvironment,
     CallResponse,
-    DryRunTransaction,
     EstimateGas,
     ListAccesses,
     LogsResponse,
-    NeedsResponse,
     Outputs,
     QueryRequest,
     ReadLogs,
@@ -55,14 +53,7 @@ WAITED_TOO_LONG: Final = (
 
 TraceQuery = TraceCall | TraceTransactions
 SandboxQuery = (
-    ReadOnlyCall
-    | BatchCalls
-    | EstimateGas
-    | ListAccesses
-    | Simulate
-    | DryRunTransaction
-    | ReadLogs
-    | TraceQuery
+    ReadOnlyCall | BatchCalls | EstimateGas | ListAccesses | Simulate | ReadLogs | TraceQuery
 )
 
 
@@ -168,13 +159,6 @@ ToSandbox = (
     ChainParameters | SandboxTask | Value | Words | Scanned | Response | RootHashes | Failure
 )
 SandboxResponse = (
-    CallResponse
-    | Outputs
-    | AccessesResponse
-    | Simulated
-    | NeedsResponse
-    | LogsResponse
-    | Traces
-    | Failure
+    CallResponse | Outputs | AccessesResponse | Simulated | LogsResponse | Traces | Failure
 )
 FromSandbox = SandboxReady | SandboxRead | SandboxResponse

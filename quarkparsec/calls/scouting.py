@@ -19,7 +19,6 @@ from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
-from quarkparsec.calls.dry_run import dry_run
 from quarkparsec.calls.execution import execute
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.calls.past_shard import AskAny
@@ -43,11 +42,11 @@ from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.store import Reader
 from quarkparsec.types import ShardId, Slot, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.queries import DryRunTransaction, EstimateGas, ListAccesses, ReadOnlyCall
+from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
 
-ScoutedQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | DryRunTransaction | TraceCall
+ScoutedQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceCall
 
 StartTimer = Callable[[int], OutOfTime]
 """Begins to count so many milliseconds of CPU time."""
@@ -88,8 +87,6 @@ def _run(
     """Run a query from its beginning. Runs share nothing but what `reader` and `ask` remember."""
     if isinstance(query, TraceCall):
         return trace_call(chain, reader, ask, query, timer)
-    if isinstance(query, DryRunTransaction):
-        return dry_run(chain, reader, ask, query, timer)
     if isinstance(query, Simulate):
         return simulate(chain, reader, ask, query, timer)
     return execute(chain, reader, ask, query, timer)
@@ -97,7 +94,7 @@ def _run(
 
 def _plain(query: ScoutedQuery) -> ScoutedQuery:
     """The cheapest query that reads the same: it runs the code once, and records nothing."""
-    if isinstance(query, ReadOnlyCall | Simulate | DryRunTransaction):
+    if isinstance(query, ReadOnlyCall | Simulate):
         return query
     call = query.call
     if isinstance(query, EstimateGas):  # its sender may not be able to pay for all the gas

@@ -17,11 +17,11 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.legs import Call, Intervention, WriteSet
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.development.amendments import Amendment
+from quarkparsec.errors import ExecutionFault
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.orders import open_order
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys
-from quarkparsec.runners.trial import FIRST_TRIAL
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_list_parts
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -108,7 +108,10 @@ class Sequencer:
             # The sender's account stands in for whatever this shard has of the same recipient.
             sender = lender.account(transaction.sender, transaction.origin_key)
             call = Call(0, 0, () if sender is None else (sender,))
-            outcome = run_call(draft, call, transaction, key, FIRST_TRIAL)
+            try:
+                outcome = run_call(draft, call, transaction, key)
+            except ExecutionFault as fault:
+                outcome = Failed(str(fault), True)
             draft.journal.lender = None
             if not isinstance(outcome, NeedKeys):
                 break
@@ -222,7 +225,9 @@ class _Lender:
         self._copies: Final[dict[Recipient, EntryCopy]] = {}
         self._words: Final[dict[Recipient, dict[Slot, bytes]]] = {}
 
-    def account(self, recipient: Recipient, shard_key: ShardKey | None) -> EntryCopy | None:
+    def account(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> EntryCopy | None:
         key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
         if recipient in self._copies or self._is_own(key):
             return None

@@ -67,6 +67,9 @@ class EpochPlan(NamedTuple):
     blocks: Mapping[ShardId, wire.GivenBlock] = {}
     """The blocks of its participants."""
 
+    turn: ShardId | None = None
+    """The shard whose transactions get the epoch's turn."""
+
     @property
     def present(self) -> tuple[ShardId, ...]:
         """The shards that can be reached in this epoch, in ascending order."""

@@ -384,6 +384,7 @@ class RootMachine:
         return self._seal(now)
 
     def _seal(self, now: AwaitingLane) -> State:
+        self._schedule.lanes_ended(now.ended.values())
         awaiting = awaiting_seals(self._head, now)
         if now.plan.given and (fault := lane_fault(now, awaiting)):
             return self._refute(now, fault)

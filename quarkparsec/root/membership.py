@@ -5,7 +5,8 @@ it applied the root chain's head. Only members that are caught up take part in a
 member lags behind. If that takes too long, the member is excluded and must join again.
 
 A member that stays silent is excluded. The master repeats a message that has no answer. A shard that is still working
-says so, and gets more time, up to a limit.
+says so, and gets more time, up to a limit. No fixed limit suits every host, and a shard that is always a little too
+late would never be in a block. So both limits back off: they double when a shard exceeds them again and again.
 
 A member is *held* while its shard moves to another slave. It takes part in no epoch, and the master sends it nothing,
 so its last block stays the last.
@@ -27,6 +28,12 @@ from quarkparsec.wire import epoch as wire
 WORKING_TIMEOUT_MS: Final = 60_000
 """A shard that reports that it is working is trusted for this long: ten times what a block may take, for a busy
 machine."""
+
+DOUBLINGS_MAX: Final = 6
+"""Then a shard may be silent for five minutes, and work for an hour."""
+
+CALM_LIMITS: Final = 10
+"""The limit for a working shard is the usual one again after this many times its length without an overrun."""
 
 NO_JOIN_ATTEMPT: Final = wire.JoinAttempt(0, 0)
 """Earlier than any shard's first join attempt."""
@@ -64,6 +71,22 @@ class Member:
     working_ms: int = 0
     """When it last reported that it is working, or a shard did for which it may be waiting."""
     hold: Hold = Hold.NONE
+    silences: int = 0
+    """How often it has been silent for too long, less the quick epochs in which it has taken part since."""
+    overruns: int = 0
+    """How often it has been working for too long."""
+    overrun_ms: int = 0
+    """When it last was."""
+
+    @property
+    def silence_ms_max(self) -> int:
+        """For how long it may be silent. One silence is usually a failure, so only the second one counts."""
+        return RESPONSE_TIMEOUT_MS << min(max(0, self.silences - 1), DOUBLINGS_MAX)
+
+    @property
+    def working_ms_max(self) -> int:
+        """For how long it may work on one message."""
+        return max(WORKING_TIMEOUT_MS << min(self.overruns, DOUBLINGS_MAX), self.silence_ms_max)
 
     @property
     def is_held(self) -> bool:
@@ -85,7 +108,21 @@ class Member:
             return False
         waited_ms = now_ms - self.asked_ms
         silent_ms = min(waited_ms, now_ms - self.working_ms)
-        return silent_ms >= RESPONSE_TIMEOUT_MS or waited_ms >= WORKING_TIMEOUT_MS
+        return silent_ms >= self.silence_ms_max or waited_ms >= self.working_ms_max
+
+    def back_off(self, now_ms: int) -> None:
+        """It is lost: give it more time when it is back."""
+        if now_ms - self.working_ms < self.silence_ms_max:
+            self.overruns, self.overrun_ms = self.overruns + 1, now_ms
+        else:
+            self.silences += 1
+
+    def has_kept_up(self, now_ms: int, took_ms: int) -> None:
+        """It has taken part in an epoch that took this long."""
+        if self.silences and took_ms < self.silence_ms_max // 2:
+            self.silences -= 1
+        if now_ms - self.overrun_ms >= CALM_LIMITS * self.working_ms_max:
+            self.overruns = 0
 
     def begin_join_attempt(self, join_attempt: wire.JoinAttempt) -> None:
         """It has started over, so its earlier reports no longer count."""
@@ -173,6 +210,7 @@ class Membership:
         """Repeat a message, not too often. Returns False if the time for its answer is up."""
         member = self[message.shard_id]
         if member.joined and member.is_lost(now_ms):
+            member.back_off(now_ms)
             return False
         if now_ms - member.said_ms >= RESEND_MS:
             member.said_ms = now_ms

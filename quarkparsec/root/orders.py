@@ -40,6 +40,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         None,
         encode_rules(plan.rules),
         plan.blocks.get(shard_id),
+        shard_id == plan.turn,
     )
 
 

@@ -1,4 +1,4 @@
-"""When the next epoch opens, which shards take part in it, and whether it takes heavy transactions.
+"""When the next epoch opens, which shards take part in it, and how much slow work it takes.
 
 An epoch opens when there is work: `min_epoch_ms` after the last one if a transaction can run. It opens later if all
 waiting transactions are priced below the base fee (an empty block lowers the base fee) or need a shard that is away.
@@ -12,10 +12,13 @@ The pace follows the load. An epoch costs as much as dozens of transactions, how
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
 unless there are dozens of them.
 
-All shards wait for the slowest one, and only heavy transactions are slow (`shard/candidate.py`). So a long epoch is
-followed by light ones for as long as it took: payments have half of the time for themselves, however many heavy
-transactions arrive. And for a minute, the shards of one slave take turns with heavy transactions, one shard in each
-epoch. They share one interpreter, so their times would add up.
+All shards wait for the slowest one, and only heavy transactions and turns are slow (`shard/candidate.py`). So an
+epoch that had a turn, or was long because of heavy transactions, is followed by *light* ones for as long as it took.
+All other transactions thus have half of the time for themselves, whatever arrives. An epoch that is only long because
+the hosts are slow changes nothing. Shards get turns in the order in which they have asked.
+
+For a minute after a long epoch with slow work, the pace is *cautious*. The shards of one slave share one interpreter,
+so their times would add up: only one of them takes heavy transactions in each epoch. An epoch with a turn takes none.
 
 The shards' brokers need tickets for every attempt at an epoch. The master makes a supply of them durable before it
 grants any.
@@ -23,8 +26,8 @@ grants any.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, Final, NamedTuple
 
 from quarkparsec.broker.ticket_machine import TicketMachine
 from quarkparsec.chain.block import RootBlock
@@ -38,13 +41,13 @@ from quarkparsec.root.rule_changes import RuleChanges
 from quarkparsec.root.store import tickets_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.epoch import Round, Tickets, Work
+from quarkparsec.wire.epoch import LaneEnded, Round, Tickets, Work
 
 CAUTION_MS: Final = 60_000
 """For this long after a slow epoch, only one shard of each slave executes heavy transactions at a time."""
 
 LONG_EPOCH_MS: Final = 500
-"""An epoch that takes this long is followed by epochs without heavy transactions."""
+"""An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long."""
 
 CALM_TRANSACTIONS_MAX: Final = 12
 """A block with more transactions is busy."""
@@ -69,36 +72,66 @@ TICKETS_PER_ROUND: Final = 4_096
 """Tickets that a broker gets for one epoch: more than the transactions that a full block's gas can pay for."""
 
 
+class SlowWork(NamedTuple):
+    """The slow work that an epoch takes."""
+
+    takes_heavy: frozenset[ShardId] = frozenset()
+    """The shards that execute heavy transactions."""
+    turn: ShardId | None = None
+    """The shard whose transactions get the turn."""
+
+
 class Pace:
     """When the last attempt at an epoch began, and how long epochs stay light."""
 
     def __init__(self, genesis: Genesis) -> None:
         self._genesis: Final = genesis
-        self._opened_ms = 0
+        self.opened_ms = 0
         self._interval_ms = genesis.min_epoch_ms
         self._light_until_ms = 0
         self._cautious_until_ms = 0
-        self._turns = 0
+        self._rotation = 0
+        self._had_turn = False
+        """Whether the last epoch that wasn't light was planned with a turn."""
+        self._wanting: Final[dict[ShardId, None]] = {}
+        """The shards that have asked for a turn, in that order."""
+        self._reports: Collection[LaneEnded] = ()
+        """What the participants of the last attempt have said after its last lane."""
         self._confirmations = 0
         """Empty blocks that are still to come soon."""
 
-    def takes_heavy(
-        self, now_ms: int, present: Iterable[ShardId], topology: Topology
-    ) -> frozenset[ShardId]:
-        """The shards that take heavy transactions in an epoch that opens now."""
+    def slow_work(self, now_ms: int, present: Collection[ShardId], topology: Topology) -> SlowWork:
+        """The slow work of an epoch that opens now."""
         if now_ms < self._light_until_ms:
-            return frozenset()
-        if now_ms >= self._cautious_until_ms:
-            return frozenset(present)
+            return SlowWork()
+        is_cautious = now_ms < self._cautious_until_ms
+        turn = None if is_cautious and self._had_turn else self._next_turn(present)
+        self._had_turn = turn is not None
+        if not is_cautious:
+            return SlowWork(frozenset(present), turn)
+        if turn is not None:
+            return SlowWork(turn=turn)
         together: dict[str, list[ShardId]] = {}
         for shard_id in present:
             together.setdefault(topology.holder(shard_id), []).append(shard_id)
-        self._turns += 1
-        return frozenset(shards[self._turns % len(shards)] for shards in together.values())
+        self._rotation += 1
+        return SlowWork(frozenset(some[self._rotation % len(some)] for some in together.values()))
+
+    def _next_turn(self, present: Collection[ShardId]) -> ShardId | None:
+        shard_id = next((each for each in self._wanting if each in present), None)
+        if shard_id is not None:
+            del self._wanting[shard_id]
+        return shard_id
 
     def opened(self, now_ms: int) -> None:
         """An attempt has begun."""
-        self._opened_ms = now_ms
+        self.opened_ms = now_ms
+
+    def lanes_ended(self, reports: Collection[LaneEnded]) -> None:
+        """The participants of the attempt have ended their last lane."""
+        self._reports = reports
+        for shard_id in sorted([each.shard_id for each in reports if each.wants_turn]):
+            self._wanting.setdefault(shard_id)
 
     def committed(self, now_ms: int, transactions: int) -> None:
         """An epoch with so many transactions has ended."""
@@ -107,9 +140,14 @@ class Pace:
             BUSY_EPOCH_MS, BUSY_MS_PER_TRANSACTION * (transactions - CALM_TRANSACTIONS_MAX)
         )
         self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms)
-        took_ms = now_ms - self._opened_ms
-        if took_ms >= LONG_EPOCH_MS:
+        took_ms = now_ms - self.opened_ms
+        reports, self._reports = self._reports, ()
+        had_turn = any(each.has_run_turn for each in reports)
+        was_heavy = sum(each.heavy_ms for each in reports) >= LONG_EPOCH_MS // 2
+        is_long = took_ms >= LONG_EPOCH_MS and (was_heavy or had_turn)
+        if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
+        if is_long:
             self._cautious_until_ms = now_ms + CAUTION_MS
 
     def due_ms(
@@ -129,19 +167,19 @@ class Pace:
         if not all(member.is_caught_up(head) for member in present):
             return None
         work = max((member.work for member in present), default=Work.NONE)
-        soon_ms = self._opened_ms + self._interval_ms
+        soon_ms = self.opened_ms + self._interval_ms
         times_ms = []
         if is_awaited or work == Work.READY:
             times_ms.append(soon_ms)
         elif work == Work.HEAVY:
             times_ms.append(max(soon_ms, self._light_until_ms))
         elif work != Work.NONE:
-            times_ms.append(max(soon_ms, self._opened_ms + SLOW_EPOCH_MS))
+            times_ms.append(max(soon_ms, self.opened_ms + SLOW_EPOCH_MS))
         if heartbeat_ms is None:
             usual_ms = self._genesis.heartbeat_ms
             heartbeat_ms = min(CONFIRMATION_MS, usual_ms) if self._confirmations else usual_ms
         if heartbeat_ms and present:
-            times_ms.append(self._opened_ms + heartbeat_ms)
+            times_ms.append(self.opened_ms + heartbeat_ms)
         return min(times_ms, default=None)
 
 
@@ -237,13 +275,17 @@ class Schedule:
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
-        takes_heavy = self._pace.takes_heavy(now_ms, self._members.present, topology)
-        plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, takes_heavy)
-        return plan._replace(rules=rules)
+        slow = self._pace.slow_work(now_ms, self._members.present, topology)
+        plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
+        return plan._replace(rules=rules, turn=slow.turn)
 
     def next_round(self, head: RootBlock) -> Round:
         """The next attempt at the epoch after `head`."""
         return Round(Epoch(head.number + 1), self._term, self._attempt)
+
+    def lanes_ended(self, reports: Iterable[LaneEnded]) -> None:
+        """The participants of the attempt have ended their last lane."""
+        self._pace.lanes_ended(tuple(reports))
 
     def aborted(self) -> None:
         """The attempt has failed."""
@@ -252,5 +294,7 @@ class Schedule:
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """The attempt has produced a block."""
         self._attempt = 0
+        for shard_id in block.participants:
+            self._members[shard_id].has_kept_up(now_ms, now_ms - self._pace.opened_ms)
         counts = (block.summaries[shard].transaction_count for shard in block.participants)
         self._pace.committed(now_ms, sum(counts))

@@ -38,7 +38,7 @@ class Done(Struct, frozen=True, gc=False):
     returned: tuple[EntryCopy, ...] = ()
     """The entries that it borrowed from other shards and changed."""
     abandoned_gas: Gas = Gas(0)
-    """Gas of earlier, abandoned runs (`trial`). A replay needs it."""
+    """Only in the replay of an old block: what its entry says (`trial`)."""
     row_credits: tuple[RowCredit, ...] = ()
     """What it adds to rows in other shards."""
 

@@ -2,19 +2,19 @@
 
 The gas limit bounds how long a transaction can run. So there are three kinds: *payments*, which can run hardly any
 code, *light* and *heavy* transactions. The pool selects each kind separately, and a block has a separate time budget
-for each (`lanes/block_time.py`).
+for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/turn.py`) are a fourth kind.
 """
 
 from __future__ import annotations
 
-from enum import Enum, IntEnum, auto
+from enum import IntEnum
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.types import Gas, Hash32, ShardKey
+from quarkparsec.types import Hash32, ShardKey
 from quarkparsec.wire.borrowing import Need
 
 PAYMENT_GAS_MAX: Final = 25_000
@@ -24,17 +24,14 @@ most."""
 HEAVY_GAS_MIN: Final = 500_000
 """A transaction with at least this gas limit is heavy. It may run for tens of milliseconds."""
 
+MISSES_MAX: Final = 8
+"""A transaction with this many misses runs only in a turn from now on. Usual calls have one or two."""
 
-class DryRun(Enum):
-    """Whether a transaction has run on the last committed state, to find out what it needs of other shards.
+HEAVY_RUN_MISSES: Final = 3
+"""An abandoned run that has used the gas of a heavy transaction counts as this many misses."""
 
-    That costs its sender nothing. Without it, some transactions would run again and again under their tickets.
-    """
-
-    NONE = auto()
-    WANTED = auto()
-    """No block tries the transaction before its dry run is over."""
-    DONE = auto()
+DELAYS_MAX: Final = 2
+"""A transaction with this many delays asks for a turn."""
 
 
 class Candidate(Struct, frozen=True, gc=False):
@@ -47,19 +44,37 @@ class Candidate(Struct, frozen=True, gc=False):
     """Whether its destination is known to be a contract."""
     needs: tuple[Need, ...] = ()
     """What earlier runs have needed of other shards."""
-    abandoned_gas: Gas = Gas(0)
-    """The gas that those runs used (runners.trial)."""
-    dry_run: DryRun = DryRun.NONE
-    is_overdue: bool = False
-    """Whether the time of lane 2 was up before it had its locks (lanes/batcher.py)."""
+    misses: int = 0
+    """Counts its abandoned runs, for which nobody has paid."""
+    delays: int = 0
+    """Counts the blocks in which lane 2 had time neither for it, nor for another of its kind from its shard."""
+    progress: int = 0
+    """The most keys that one of its turns has used of those that were known before."""
+    setbacks: int = 0
+    """Counts its turns that have ended without a result, and without more progress."""
+
+    @property
+    def needs_turn(self) -> bool:
+        """Whether it runs only in a turn (lanes/turn.py)."""
+        return self.misses >= MISSES_MAX
+
+    @property
+    def wants_turn(self) -> bool:
+        """Whether it takes a turn if its shard has one."""
+        return self.misses >= MISSES_MAX or self.delays >= DELAYS_MAX
 
     def abandoned(self, gas_used: int, needs: tuple[Need, ...] | None = None) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""
         return replace(
             self,
             needs=self.needs if needs is None else needs,
-            abandoned_gas=Gas(self.abandoned_gas + gas_used),
+            misses=self.misses + misses_of(gas_used),
         )
+
+
+def misses_of(gas_used: int) -> int:
+    """How many misses an abandoned run counts as."""
+    return HEAVY_RUN_MISSES if gas_used >= HEAVY_GAS_MIN else 1
 
 
 class Invalid(NamedTuple):
@@ -75,6 +90,8 @@ class Kind(IntEnum):
     PAYMENT = 0
     LIGHT = 1
     HEAVY = 2
+    IN_TURN = 3
+    """Any gas limit, in a turn."""
 
 
 def kind_of(transaction: Transaction) -> Kind:

@@ -10,6 +10,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.effects import JobDone, Persisted, Tick
 from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.state.journal import Fault
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.epoch import Abort, Commit, Invite, Open, OpenLane, Seal, Welcome
@@ -25,6 +26,8 @@ class BlockCommitted(NamedTuple):
     """Transactions that the pool dropped because the block couldn't include them."""
     tickets: TicketCounts | None
     """None if the block was replayed: only the process that built it knows."""
+    faults: tuple[Fault, ...] = ()
+    """What has gone wrong in this node while it made the block."""
 
 
 class SplitDatabase(NamedTuple):
@@ -55,18 +58,6 @@ class HandOver(NamedTuple):
     candidates: tuple[Candidate, ...]
 
 
-class StartDryRun(NamedTuple):
-    """Run a transaction on the state after a block, and keep none of its effects.
-
-    In the end, tell the machine what it needs of other shards (`dry_run_ended`), or nothing if the run wasn't
-    possible.
-    """
-
-    candidate: Candidate
-    block: ShardBlock
-    """The block, which the transaction takes for its own."""
-
-
 Event = Union[
     Invite,
     Welcome,
@@ -81,7 +72,7 @@ Event = Union[
     DatabaseSplit,
     Tick,
 ]
-Told = Union[BlockCommitted, SplitDatabase, HandOver, StartDryRun]
+Told = Union[BlockCommitted, SplitDatabase, HandOver]
 Effect = Union[
     effect.Send[wire.FromShard | LaneMessages],
     effect.Persist,

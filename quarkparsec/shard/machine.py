@@ -17,7 +17,8 @@ Rules that hold everywhere, and that `invariants` checks:
    don't admit, and after a split those of the other half.
 5. A shard that has been split takes part in nothing until its other half exists and is durable. From then on, each
    half ignores the other's entries.
-6. If the master repeats a message while a job or a write is under way, the answer is `Working`.
+6. If the master repeats a message while a job or a write is under way, or while tickets make progress, the answer is
+   `Working`.
 
 Between steps, the driver may read the pool and the state's head. Jobs read only their own input.
 """
@@ -36,7 +37,7 @@ from quarkparsec.shard import invariants
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run, seal_block, with_list_parts
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
-from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.checks.importing import import_round, report_of
 from quarkparsec.shard.events import (
     BlockCommitted,
@@ -45,7 +46,6 @@ from quarkparsec.shard.events import (
     Event,
     HandOver,
     SplitDatabase,
-    StartDryRun,
     Told,
 )
 from quarkparsec.shard.join_attempts import JoinAttempts
@@ -76,7 +76,6 @@ from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, Lane, ShardId
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import LaneMessages
 
 _NO_ROUND: Final = wire.Round(Epoch(0), 0, 0)
@@ -162,16 +161,6 @@ class ShardMachine:
         self.pool.refusals.forget(transaction.hash)
         if isinstance(self._state, Idle):
             self._report.admitted(now_ms, self._term, sender)
-        return self._effects.take()
-
-    def dry_run_ended(
-        self, now_ms: int, transaction_hash: Hash32, needs: tuple[Need, ...]
-    ) -> list[Effect]:
-        """Learn what a transaction needs of other shards. Its next block can try it."""
-        self._now_ms = now_ms
-        item = self.pool.end_dry_run(transaction_hash, needs)
-        if item is not None and isinstance(self._state, Idle):
-            self._report.admitted(now_ms, self._term, item.transaction.sender)
         return self._effects.take()
 
     # --- joining
@@ -293,7 +282,7 @@ class ShardMachine:
         if now.ended is not None and event.lane > now.ended.lane:
             run = LaneRun(self._now_ms, now.open_round, event, self._effects)
             return Crossing(now.open_round, run, None)
-        if isinstance(now, Crossing) and now.run.is_being_stepped:
+        if isinstance(now, Crossing) and now.run.is_working():
             return self._say_working(now)
         if now.ended is not None:
             self._effects.send(now.ended)
@@ -386,11 +375,10 @@ class ShardMachine:
             )
             self.pool.refusals.note_invalid(built.block.number, built.invalid)
             self._effects.announce(
-                BlockCommitted(built.block, built.receipts, built.invalid, built.tickets)
+                BlockCommitted(
+                    built.block, built.receipts, built.invalid, built.tickets, built.faults
+                )
             )
-            for candidate in built.learned:
-                if candidate.dry_run is DryRun.WANTED:
-                    self._effects.announce(StartDryRun(candidate, built.block))
         return self._split() if self._chain.must_split else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:

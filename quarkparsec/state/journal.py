@@ -19,7 +19,7 @@ for one transaction.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvariantBroken, invariant
@@ -44,6 +44,13 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 
 
+class Fault(NamedTuple):
+    """An unexpected error of this node in a run of a transaction."""
+
+    transaction_hash: Hash32
+    error: Exception
+
+
 class Journal(VisibleAccounts):
     """Working copies, undo log, and the state of the running transaction."""
 
@@ -57,6 +64,8 @@ class Journal(VisibleAccounts):
         """Codes that were borrowed, and are stored with the epoch."""
         self.burned = 0
         """Wei destroyed in this epoch, without base fees: contracts that self-destruct to themselves (EIP-6780)."""
+        self.faults: list[Fault] = []
+        """The runs of this epoch that were undone because of an error, for the log."""
         self.frame_key: ShardKey = ShardKey(0)
         self.warm: set[bytes] = set()
         """Recipients, and recipients ‖ slots."""

@@ -49,8 +49,13 @@ class StateSource(Protocol):
 class Lender(Protocol):
     """Has entries of other shards that are locked for the running transaction, if it wants them."""
 
-    def account(self, recipient: Recipient, shard_key: ShardKey | None) -> EntryCopy | None:
-        """A copy without slots, once. `shard_key`: where a reference says that the account lives."""
+    def account(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> EntryCopy | None:
+        """A copy without slots, once. `shard_key`: where a reference says that the account lives.
+
+        `slot`: the word that will be asked for next, if that is known.
+        """
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
         """Whether `word` will give one."""
@@ -185,7 +190,7 @@ class VisibleAccounts:
             return row
         reference = self._borrowed.references.get(recipient, row)
         account = reference.to_account() if self._is_reference(reference) else None
-        if self._take(recipient, account and account.shard_key):
+        if self._take(recipient, account and account.shard_key, slot):
             return self.entries.get(recipient) or self._find(recipient, slot)
         if self.stale is not None and (account or reference is row):
             stale = self.stale.contract(recipient)
@@ -200,9 +205,11 @@ class VisibleAccounts:
         self._borrowed.stand_in(stand_in)
         return stand_in
 
-    def _take(self, recipient: Recipient, shard_key: ShardKey | None) -> bool:
+    def _take(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> bool:
         """Borrow an account, or a reference to it, if the lender has one that the transaction hasn't seen yet."""
-        copy = None if self.lender is None else self.lender.account(recipient, shard_key)
+        copy = None if self.lender is None else self.lender.account(recipient, shard_key, slot)
         if copy is not None:
             self.borrow(copy)
         return copy is not None

@@ -9,6 +9,7 @@ Locks are as fine as the EVM's access lists. A key is
     recipient               nonce, balance and the hash of the code
     recipient ‖ slot        one word of storage
     recipient ‖ b"c"        the code itself. It never changes, so a shard that has it once needs no lock for it
+    WHOLE_SHARD_KEY         everything in the shard. Every ticket shares this lock, unless one has it for writing
 
 A transaction can also add to a row (`chain.rows`) that it neither reads nor borrows. Such a *row credit* travels like
 money.
@@ -24,6 +25,9 @@ from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, Slot, home_key
 
 SLOT_KEY_BYTES: Final = RECIPIENT_BYTES + 32
+
+WHOLE_SHARD_KEY: Final = b"all entries of the shard"
+"""Its length is that of no other key."""
 
 RecipientField = Annotated[Recipient, Meta(min_length=RECIPIENT_BYTES, max_length=RECIPIENT_BYTES)]
 SlotField = Annotated[Slot, Meta(min_length=32, max_length=32)]

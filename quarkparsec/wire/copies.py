@@ -73,7 +73,8 @@ class PooledTransaction(msgspec.Struct, frozen=True, array_like=True):
     frame_key: int
     runs_code: bool
     needs: tuple[Need, ...]
-    abandoned_gas: int
+    abandoned_gas: int = 0
+    """Only release 0.3.0 sets this field, and only that release reads it."""
 
 
 class PoolPart(BusMessage, frozen=True):

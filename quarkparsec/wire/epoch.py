@@ -137,6 +137,15 @@ class LaneEnded(Struct, frozen=True, tag=True):
     credited: AmountField = to_amount(0)
     """What the given block credits the coinbase."""
 
+    heavy_ms: CountField = 0
+    """The time that it has spent on heavy transactions in this epoch so far."""
+
+    wants_turn: bool = False
+    """Whether a transaction of its pool waits for a turn (shard/lanes/turn.py)."""
+
+    has_run_turn: bool = False
+    """Whether it has locked all shards for a turn in this epoch."""
+
 
 class Committed(Struct, frozen=True, tag=True):
     """The shard has applied all root blocks up to `epoch`. `work`: what waits now."""
@@ -239,6 +248,9 @@ class Open(Struct, frozen=True, tag=True):
     """Those of a true block, encoded."""
 
     given: GivenBlock | None = None
+
+    has_turn: bool = False
+    """Whether the epoch's turn is for the transactions of this shard's pool."""
 
 
 class OpenLane(Struct, frozen=True, tag=True):

@@ -6,6 +6,8 @@
       │                             │ <────────────── Locked | Wounded ── │
       │                             │ ── Prepare ───────────────────────> │
       │                             │ <──────────── Prepared | Wounded ── │
+      │                             │ ── Fetch ─────────────────────────> │   only in a turn, as often as needed
+      │                             │ <─────────────────────── Fetched ── │
       │                             │ ── CommitTicket | Rollback ───────> │
       │                             │ <── TicketCommitted | RolledBack ── │
       │ <──────── SubmitResponse ── │
@@ -17,8 +19,6 @@
 A `LaneMessages` collects everything that one shard sends another at a time. Messages may be lost, repeated and
 reordered. A sender without an answer repeats the message. Repetitions are harmless: lane 2 recognizes them by ticket
 and attempt or by their number, lane 3 by the version of the plan. No message outlives its round.
-
-`Execute` and its six answers are only used beside shards of release 0.2 (`broker.single_tickets`).
 
 `borrowing` has what travels with a lock: the keys, and copies of the entries. Amounts of wei are encoded as in
 `epoch`.
@@ -55,9 +55,12 @@ class Submitted(Struct, frozen=True, array_like=True):
     frame_key: ShardKeyField
     needs: Needs
     """What it is known to need of other shards."""
-    abandoned_gas: CountField
-    had_dry_run: bool
-    is_overdue: bool
+    abandoned_gas: CountField = 0
+    had_dry_run: bool = False
+    is_overdue: bool = False
+    """Only release 0.3.0 sets these three fields, and only that release reads them."""
+    misses: CountField = 0
+    setbacks: CountField = 0
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):
@@ -65,17 +68,20 @@ class Submit(Struct, frozen=True, tag=True, array_like=True):
 
     number: CountField
     transactions: tuple[Submitted, ...]
+    is_turn: bool = False
+    """Whether they get the epoch's turn (shard/lanes/turn.py)."""
 
 
 class Obstacle(IntEnum):
     """Why a block doesn't include a submitted transaction."""
 
     NO_ROOM = 1
-    """The block lacks the gas or the time, or an earlier transaction of its sender."""
+    """The block takes none like it, or lacks an earlier transaction of its sender."""
     OUT_OF_TIME = 2
-    """The lane has ended before it had its locks."""
+    """The lane has ended before it had its locks, or others have used up the block's time or gas."""
     INVALID = 3
-    NEEDS_DRY_RUN = 4
+    NEEDS_TURN = 4
+    """Its runs have lacked something too often, or it hasn't finished in its turn."""
     SHARD_AWAY = 5
     ELSEWHERE = 6
     """Its contract has another key."""
@@ -86,12 +92,16 @@ class NotExecuted(Struct, frozen=True, array_like=True):
 
     index: CountField
     obstacle: Obstacle
-    abandoned_gas: CountField
+    abandoned_gas: CountField = 0
+    """Only release 0.3.0 sets this field, and only that release reads it."""
     needs: Needs = ()
     reason: str = ""
-    """Why it is invalid."""
+    """Why it is invalid, or why this node can't run it."""
     shard_key: ShardKeyField | None = None
     """Where its contract is."""
+    misses: CountField = 0
+    progress: CountField = 0
+    """How many of the keys that were known before its turn it has used again in that turn."""
 
 
 class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
@@ -143,24 +153,22 @@ class Prepared(Struct, frozen=True, tag=True, array_like=True):
     position: CountField
 
 
-class Execute(Struct, frozen=True, tag=True, array_like=True):
-    """Run the transaction here, and so decide the ticket."""
+class Fetch(Struct, frozen=True, tag=True, array_like=True):
+    """Return copies of these keys to a ticket that has locked the whole shard. `number` counts its fetches."""
 
     ticket: CountField
     attempt: CountField
-    position: CountField
-    """The highest position that the prepared participants have committed."""
-    raw: bytes
-    sender: RecipientField
-    frame_key: ShardKeyField
+    number: CountField
     needs: Needs
-    """The locks that the ticket holds elsewhere."""
-    borrowed: tuple[EntryCopy, ...]
-    """What they cover."""
-    abandoned_gas: CountField = 0
-    """The gas that earlier runs of the transaction used (runners.trial)."""
-    expected: Needs = ()
-    """What the transaction will probably need, from earlier runs and dry runs."""
+
+
+class Fetched(Struct, frozen=True, tag=True, array_like=True):
+    """The answer to a Fetch."""
+
+    ticket: CountField
+    attempt: CountField
+    number: CountField
+    copies: tuple[EntryCopy, ...]
 
 
 class MemberWrites(Struct, frozen=True, array_like=True):
@@ -171,65 +179,6 @@ class MemberWrites(Struct, frozen=True, array_like=True):
     returned: tuple[EntryCopy, ...]
 
 
-class TicketExecuted(Struct, frozen=True, tag=True, array_like=True):
-    """The transaction is committed here, at `position` in the lane's serial order."""
-
-    ticket: CountField
-    attempt: CountField
-    position: CountField
-    returned: tuple[EntryCopy, ...]
-    """The borrowed entries that it has changed."""
-    by_members: tuple[MemberWrites, ...] = ()
-    """What others that shared its loan have changed afterwards."""
-
-
-class MissingKeys(Struct, frozen=True, tag=True, array_like=True):
-    """The transaction needs these, too: lock them where they live, then send Execute again."""
-
-    ticket: CountField
-    attempt: CountField
-    needs: Needs
-    abandoned_gas: CountField = 0
-    """Includes this run."""
-    for_others: Needs = ()
-    """What others need that will share its loan."""
-
-
-class JoinedGroup(Struct, frozen=True, tag=True, array_like=True):
-    """The transaction waits for others that borrow the same entries. Its agent must release all locks."""
-
-    ticket: CountField
-    attempt: CountField
-
-
-class Retry(Struct, frozen=True, tag=True, array_like=True):
-    """An older ticket holds an entry: release all locks, and try again."""
-
-    ticket: CountField
-    attempt: CountField
-    abandoned_gas: CountField = 0
-    """Includes this run, if there was one."""
-
-
-class TicketRefused(Struct, frozen=True, tag=True, array_like=True):
-    """This block can't include the transaction. With a reason, it is invalid; without one, it can try again later."""
-
-    ticket: CountField
-    attempt: CountField
-    reason: str
-    abandoned_gas: CountField = 0
-    is_stuck: bool = False
-    """Whether it needs a shard that is away."""
-
-
-class Reroute(Struct, frozen=True, tag=True, array_like=True):
-    """The transaction's contract isn't here: it has the key `shard_key`."""
-
-    ticket: CountField
-    attempt: CountField
-    shard_key: ShardKeyField
-
-
 class CommitTicket(Struct, frozen=True, tag=True, array_like=True):
     """The ticket is decided: carry out this shard's part, and release its locks."""
 
@@ -237,7 +186,7 @@ class CommitTicket(Struct, frozen=True, tag=True, array_like=True):
     attempt: CountField
     position: CountField
     returned: tuple[EntryCopy, ...]
-    """The entries of this shard that the ticket's own transaction has changed. A batch has none."""
+    """Always empty. The field keeps the place of the next one."""
     by_members: tuple[MemberWrites, ...] = ()
     """What the transactions of its batch have changed here."""
 
@@ -309,13 +258,8 @@ LaneItem = (
     | Locked
     | Wounded
     | Prepared
-    | Execute
-    | TicketExecuted
-    | TicketRefused
-    | MissingKeys
-    | JoinedGroup
-    | Retry
-    | Reroute
+    | Fetch
+    | Fetched
     | TicketCommitted
     | RolledBack
     | Credits

@@ -9,7 +9,6 @@ from __future__ import annotations
 import msgspec
 
 from quarkparsec.types import Epoch, Fingerprint, Gas, Hash32, Recipient, ShardKey, Slot, Stage
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 
 
@@ -350,25 +349,6 @@ class AccessesResponse(BusMessage, frozen=True, tag="AccessesAnswer"):
     error: str
 
 
-class DryRunTransaction(
-    AtKey, frozen=True, tag="RehearseTransaction", rename={"environment": "upon"}
-):
-    """Find out what a transaction needs of all shards, from the state after an epoch: NeedsResponse."""
-
-    raw: bytes
-    sender: bytes
-    frame_key: int
-    environment: BlockEnvironment
-    client: str
-    """The client that asks. Clients take turns."""
-
-
-class NeedsResponse(BusMessage, frozen=True, tag="NeedsAnswer"):
-    """Everything that the transaction reads or writes."""
-
-    needs: tuple[Need, ...]
-
-
 # --- to a slave: logs
 
 
@@ -430,8 +410,6 @@ QueryMessage = (
     | Outputs
     | ListAccesses
     | AccessesResponse
-    | DryRunTransaction
-    | NeedsResponse
     | ReadLogs
     | LogsResponse
 )

@@ -38,6 +38,7 @@ def kinds(said: list[Outgoing]) -> list[tuple[int, type]]:
 
 WOUNDED = (lanes.Wounded, TICKET - 1, at(ONE))
 RESPONSES: dict[type, Any] = {
+    lanes.Fetched: (lanes.Fetched, 1, ()),
     lanes.Locked: (lanes.Locked, ()),
     lanes.Wounded: WOUNDED,
     lanes.Prepared: (lanes.Prepared, 3),
@@ -83,6 +84,8 @@ class Led:
                 self.hear_all((lanes.Locked, ()))
             elif before is AgentStage.PREPARING:
                 self.hear_all((lanes.Prepared, 3))
+            elif before is AgentStage.EXECUTING and stage is AgentStage.FETCHING:
+                self.said = agent.fetch(0, agent.locks)
             elif before is AgentStage.EXECUTING:
                 self.said = agent.commit(0, 4, dict.fromkeys(agent.locks, ()))
             else:
@@ -209,6 +212,7 @@ def test_answers_from_before_a_rollback_are_forgotten() -> None:
 # --- late, repeated and lost answers
 
 EXPECTED = {
+    AgentStage.FETCHING: {lanes.Fetched},
     AgentStage.LOCKING: {lanes.Locked, lanes.Wounded},
     AgentStage.PREPARING: {lanes.Prepared, lanes.Wounded},
     AgentStage.COMMITTING: {lanes.TicketCommitted},
@@ -254,3 +258,15 @@ def test_messages_are_only_repeated_to_shards_that_have_not_answered() -> None:
 @pytest.mark.parametrize("stage", AgentStage)
 def test_a_ticket_is_only_undecided_while_it_asks_for_locks(stage: AgentStage) -> None:
     assert Led(ONE, TWO).go_to(stage).agent.is_undecided == (stage in WAITING[:2])
+
+
+def test_the_answer_to_an_earlier_fetch_is_not_taken_for_that_to_the_last() -> None:
+    led = Led(ONE).go_to(AgentStage.FETCHING)
+    led.hear(ONE, (lanes.Fetched, 1, ()))
+    led.go_to(AgentStage.FETCHING).hear(ONE, (lanes.Fetched, 1, ()))
+    assert led.is_at(AgentStage.FETCHING)
+    led.hear(ONE, (lanes.Fetched, 2, (copy_of(at(ONE)),)))
+    assert (led.agent.stage, led.agent.copies) == (
+        AgentStage.EXECUTING,
+        {ONE: (copy_of(at(ONE)),)},
+    )

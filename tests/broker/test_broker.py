@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker, TicketCounts
+from quarkparsec.broker.round_trips import RoundTrips
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.types import ShardId
 from quarkparsec.wire import lanes
@@ -14,11 +15,11 @@ DEADLINE_MS = RESEND_MS // 2
 LENDER = ShardId(1)
 
 
-def broker(count: int = 10, counts: TicketCounts | None = None) -> Broker:
-    return Broker(Tickets(7, 4, count), DEADLINE_MS, counts or TicketCounts())
+def broker(count: int = 10, counts: TicketCounts | None = None, round_trips=None) -> Broker:
+    return Broker(Tickets(7, 4, count), counts or TicketCounts(), round_trips or RoundTrips())
 
 
-def begun(made: Broker, deadline_ms: int = DEADLINE_MS) -> Agent:
+def begun(made: Broker, deadline_ms: int | None = DEADLINE_MS) -> Agent:
     ticket = made.oldest_number()
     assert ticket is not None
     agent = Agent(ticket)
@@ -93,3 +94,21 @@ def test_it_wakes_for_the_deadline_and_for_missing_answers() -> None:
     agent.release(100)
     assert made.wake_ms(100) == 100 + RESEND_MS
     assert made.wake_ms(2 * RESEND_MS) == 2 * RESEND_MS + 1
+
+
+def test_a_ticket_without_a_deadline_waits_for_its_locks_however_long_that_takes() -> None:
+    made = broker()
+    agent = begun(made, None)
+    assert made.wake(10**9) == [(LENDER, lanes.TryLock(agent.ticket, 1, write(A)))]
+
+
+def test_only_an_awaited_answer_is_progress_and_measures_a_round_trip() -> None:
+    round_trips = RoundTrips()
+    made = broker(round_trips=round_trips)
+    agent = begun(made)
+    made.hear(5, LENDER, lanes.RolledBack(agent.ticket, 1))
+    assert (made.answers, round_trips.longest_ms(5)) == (0, 0)
+    made.hear(70, LENDER, lanes.Locked(agent.ticket, 1, ()))
+    made.hear(70, LENDER, lanes.Locked(agent.ticket, 1, ()))
+    made.hear(70, LENDER, lanes.Prepared(agent.ticket, 1, 0))
+    assert (made.answers, round_trips.longest_ms(70)) == (2, 70)

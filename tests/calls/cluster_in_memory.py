@@ -13,23 +13,19 @@ from quarkparsec.calls.messages import SandboxResponse, parameters_of
 from quarkparsec.calls.remote_reader import KnownRows, RemoteShards
 from quarkparsec.calls.scouting import ScoutedQuery, StartTimer, answer_call
 from quarkparsec.chain.genesis import Genesis, parse_genesis
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.queries.shard import Shard
 from quarkparsec.queries.table import decode_query, encode_response
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.view import StateView
 from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import (
     AccessesResponse,
     BlockEnvironment,
     CallResponse,
-    DryRunTransaction,
     EstimateGas,
     ListAccesses,
-    NeedsResponse,
     QueryRequest,
     ReadOnlyCall,
     Response,
@@ -118,16 +114,6 @@ class ClusterInMemory:
         return self.request(
             kind(shard_id, len(self.stores), call, environment, "client", overrides)
         )
-
-    def dry_run(self, shard_id: int, transaction: Transaction, frame_key: int) -> tuple[Need, ...]:
-        """Dry-run a transaction in a shard."""
-        environment = BlockEnvironment(self._epoch, 1_700_000_000, b"", bytes(32), b"")
-        raw, sender = transaction.raw, transaction.sender
-        count = len(self.stores)
-        query = DryRunTransaction(shard_id, count, raw, sender, frame_key, environment, "client")
-        answer = self.request(query)
-        assert isinstance(answer, NeedsResponse)
-        return answer.needs
 
     def key_of(self, to: Recipient) -> ShardKey:
         """The key of a call's frames."""

@@ -12,21 +12,17 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from quarkparsec.calls.dry_run import dry_run
-from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.log import Log
-from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
-from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
-from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.candidate import MISSES_MAX, Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints
@@ -45,7 +41,6 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, storage_prefix
-from quarkparsec.state.view import StateView
 from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import (
     Address,
@@ -60,9 +55,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
-from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.epoch import Tickets
-from quarkparsec.wire.queries import BlockEnvironment, DryRunTransaction
 from tests.reshard.signing import CHAIN_ID, Wish
 from tests.shard.shuffling import Lane, Shuffling
 
@@ -121,8 +114,8 @@ class Shards:
         self._waiting: Candidate | None = None
         """What the last round has learned about its transaction, if that has to wait for another one."""
         self.epoch = 0
-        self.dry_runs = True
-        """Whether dry runs succeed."""
+        self.takes_turns = False
+        """Whether every transaction runs in a turn from the start."""
         self.stores: dict[ShardId, MemoryStore] = {}
         self.states: dict[ShardId, ShardState] = {}
         for shard_id in map(ShardId, range(count)):
@@ -226,8 +219,10 @@ class Shards:
         return Candidate(transaction, home_key(to) if key is None else key, key is not None)
 
     def send(self, transaction: Transaction, wish: Wish) -> Ending | None:
-        """Run rounds until a transaction is executed. Returns None if it is invalid."""
+        """Run rounds until a transaction is executed. Returns None if it is invalid or dropped."""
         candidate: Candidate | None = self.candidate(transaction, wish.frame_key)
+        if self.takes_turns:
+            candidate = replace(candidate, misses=MISSES_MAX)
         while candidate is not None:
             ending = self.round(candidate)
             if ending is not None:
@@ -238,31 +233,7 @@ class Shards:
     def learned(self) -> Candidate | None:
         """The last round's transaction with everything that is known now, if it has to wait for another round."""
         candidate, self._waiting = self._waiting, None
-        if candidate is not None and candidate.dry_run is DryRun.WANTED:
-            return self._dry_run_ended(candidate)
         return candidate
-
-    def _dry_run_ended(self, candidate: Candidate) -> Candidate:
-        """The candidate with its needs, as a slave finds them out."""
-        if not self.dry_runs:
-            return replace(candidate, dry_run=DryRun.DONE)
-        transaction, context = candidate.transaction, self.context()
-        origin = shard_of(transaction.origin_key, self.count)
-        base_fee = context.base_fee.to_bytes(32, "big")
-        environment = BlockEnvironment(
-            self.epoch, context.timestamp, base_fee, context.prevrandao, b""
-        )
-        raw, sender, key = transaction.raw, transaction.sender, candidate.frame_key
-        query = DryRunTransaction(origin, self.count, raw, sender, key, environment, "")
-        rules = ChainRules(0, context.fork, context.gas_limit, context.gas_limit, context.coinbase)
-        rules = rules._replace(spread_contracts=context.spread_contracts)
-        chain = ChainParameters(context.chain_id, rules, context.any_key, context.everywhere)
-        answer = dry_run(chain, self.stores[origin], self._lend, query, lambda: False)
-        return replace(candidate, needs=answer.needs, dry_run=DryRun.DONE)
-
-    def _lend(self, query: Lend) -> EntryCopy:
-        store = self.stores[shard_of(query.shard_key, self.count)]
-        return query.lent_by(StateView(store, Epoch(self.epoch)))
 
     def round(self, candidate: Candidate | None) -> Ending | None:
         """Make one block on every shard."""
@@ -274,6 +245,7 @@ class Shards:
             sweep(draft, self.states[shard_id])
         if candidate is not None:
             origin = shard_of(candidate.transaction.origin_key, self.count)
+            drafts[origin].has_turn = candidate.wants_turn
             request = Pooled.of(candidate, self._rules, 0, 0, Epoch(1))
             run_in_shard(drafts[origin], [request], neighbours[origin], BlockTime(), Hints())
         self._cross(drafts, neighbours)

@@ -3,14 +3,10 @@ whether or not their contracts are spread."""
 
 from __future__ import annotations
 
-from unittest.mock import patch
-
 import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from quarkparsec.runners import trial
-from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Recipient
 from tests.plants import Symptom, expect
@@ -25,9 +21,6 @@ from tests.shard.programs import calling
 from tests.simulation.sabotage_lanes import PATCHES
 
 ROUNDS = amount("RESHARD_ROUNDS", 60)
-
-UNREHEARSED_RUNS_MAX = 8 * ABANDONED_RUNS_MAX
-"""Without dry runs, a deep program may need more runs than usual. But each run must find something new."""
 
 SPREADABLE = (*CONTRACTS, VAULT, *RICH)
 
@@ -51,7 +44,7 @@ def compare(
     codes: dict[Recipient, bytes],
     vault: bytes,
     shift: int,
-    dry_runs: bool,
+    takes_turns: bool,
     spread: set[Recipient],
 ) -> None:
     """Send the transactions to one shard and to many. Raises Violation if a result differs.
@@ -68,14 +61,12 @@ def compare(
     one, many = (
         Shards(each, genesis, CHAIN._replace(spread_contracts=True)) for each in (1, count)
     )
-    many.dry_runs = dry_runs
-    runs_max = ABANDONED_RUNS_MAX if dry_runs else UNREHEARSED_RUNS_MAX
+    many.takes_turns = takes_turns
     for index, wish in enumerate(wanted):
         if index == split:
             many.split()
         transaction = one.sign(wish)
-        with patch.object(trial, "ABANDONED_RUNS_MAX", runs_max):
-            ours, plain = many.send(transaction, wish), one.send(transaction, wish)
+        ours, plain = many.send(transaction, wish), one.send(transaction, wish)
         require(ours == plain, f"{wish}: one shard says {plain}, and many say {ours}")
         assert not spread or unspread.send(transaction, wish) == plain, (index, wish)
         assert many.own() == one.own(), (index, wish)
@@ -103,9 +94,8 @@ def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
     compare(*case)
 
 
-def test_a_valid_call_that_is_given_up_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_valid_call_that_is_dropped_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     PATCHES["gives stand-ins the home key"].plant(monkeypatch)
-    given_up = Symptom(
-        r"one shard says Ending\(status=1.* many say Ending\(status=0, gas_used=500000"
-    )
-    expect(given_up, lambda _: compare(*FAR_CALL), range(1))
+    PATCHES["fetches nothing"].plant(monkeypatch)
+    dropped = Symptom(r"one shard says Ending\(status=1.* many say None")
+    expect(dropped, lambda _: compare(*FAR_CALL), range(1))

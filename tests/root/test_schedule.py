@@ -10,11 +10,13 @@ from quarkparsec.root.schedule import (
     LONG_EPOCH_MS,
     SLOW_EPOCH_MS,
     Pace,
+    SlowWork,
     participants,
 )
 from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.epoch import JoinAttempt, Work
+from quarkparsec.wire.amounts import to_amount
+from quarkparsec.wire.epoch import JoinAttempt, LaneEnded, Round, Work
 from tests.simulation.scenery import genesis_of
 
 START_MS = 10_000
@@ -36,9 +38,19 @@ def pace(min_epoch_ms: int = 50, heartbeat_ms: int = 0) -> Pace:
     return made
 
 
+def slow_work(pace: Pace, now_ms: int) -> SlowWork:
+    """The slow work of an epoch, with four shards on two slaves."""
+    return pace.slow_work(
+        now_ms, tuple(map(ShardId, range(4))), Topology(1, (), alone(("a", "b") * 2))
+    )
+
+
 def takes_heavy(pace: Pace, now_ms: int) -> frozenset[ShardId]:
-    """The shards that take heavy transactions, with four shards on two slaves."""
-    return pace.takes_heavy(now_ms, map(ShardId, range(4)), Topology(1, (), alone(("a", "b") * 2)))
+    return slow_work(pace, now_ms).takes_heavy
+
+
+def report(shard_id: int = 0, **fields) -> LaneEnded:
+    return LaneEnded(shard_id, Round(HEAD, 1, 0), 3, to_amount(0), (), (), **fields)
 
 
 def test_epochs_with_work_keep_the_interval_of_the_genesis_file() -> None:
@@ -96,6 +108,7 @@ def test_transactions_that_need_an_absent_shard_are_retried_occasionally() -> No
 def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:
     busy = pace(50)
     end_ms = START_MS + LONG_EPOCH_MS
+    busy.lanes_ended([report(heavy_ms=LONG_EPOCH_MS // 2)])
     busy.committed(end_ms, 1)
     assert not takes_heavy(busy, end_ms)
     assert not takes_heavy(busy, end_ms + LONG_EPOCH_MS - 1)
@@ -107,6 +120,7 @@ def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:
 def test_after_the_pause_a_slaves_shards_take_turns_with_heavy_transactions() -> None:
     busy = pace(50)
     end_ms = START_MS + LONG_EPOCH_MS
+    busy.lanes_ended([report(heavy_ms=LONG_EPOCH_MS // 2)])
     busy.committed(end_ms, 1)
     chosen = [takes_heavy(busy, end_ms + LONG_EPOCH_MS) for _ in range(4)]
     assert {len(shards & {0, 2}) for shards in chosen} == {1}
@@ -117,9 +131,43 @@ def test_after_the_pause_a_slaves_shards_take_turns_with_heavy_transactions() ->
 
 def test_after_a_short_epoch_heavy_transactions_continue_at_once() -> None:
     quick = pace(50)
+    quick.lanes_ended([report(heavy_ms=LONG_EPOCH_MS - 1)])
     quick.committed(START_MS + LONG_EPOCH_MS - 1, 1)
     assert takes_heavy(quick, START_MS + LONG_EPOCH_MS - 1) == {0, 1, 2, 3}
     assert quick.due_ms([member(0, Work.HEAVY)], HEAD) == START_MS + 50
+
+
+def test_an_epoch_that_is_long_without_slow_work_keeps_no_heavy_transaction_waiting() -> None:
+    slow = pace(50)
+    slow.lanes_ended([report(heavy_ms=3)])
+    slow.committed(START_MS + 10 * LONG_EPOCH_MS, 1)
+    assert takes_heavy(slow, START_MS + 10 * LONG_EPOCH_MS) == {0, 1, 2, 3}
+
+
+def test_shards_get_turns_in_the_order_in_which_they_have_asked() -> None:
+    made = pace(50)
+    for asking in ([3], [0, 3], [1]):
+        made.lanes_ended([report(each, wants_turn=True) for each in asking])
+    assert [slow_work(made, START_MS).turn for _ in range(4)] == [3, 0, 1, None]
+
+
+def test_an_epoch_with_a_turn_is_followed_by_light_ones_for_as_long() -> None:
+    made = pace(50)
+    made.lanes_ended([report(has_run_turn=True, wants_turn=True)])
+    made.committed(START_MS + 90, 0)
+    assert slow_work(made, START_MS + 179) == SlowWork()
+    assert slow_work(made, START_MS + 180) == SlowWork(frozenset(range(4)), 0)
+
+
+def test_after_a_long_turn_epochs_take_either_a_turn_or_heavy_transactions() -> None:
+    made, chosen = pace(50), []
+    made.lanes_ended([report(has_run_turn=True)])
+    made.committed(START_MS + LONG_EPOCH_MS, 0)
+    for _ in range(4):
+        made.lanes_ended([report(2, wants_turn=True)])
+        chosen.append(slow_work(made, START_MS + 2 * LONG_EPOCH_MS))
+    assert [each.turn for each in chosen] == [2, None, 2, None]
+    assert [sorted(each.takes_heavy) for each in chosen] == [[], [2, 3], [], [0, 1]]
 
 
 def test_an_awaited_block_is_due_even_without_work() -> None:

@@ -1,15 +1,15 @@
-"""Abandoned runs cost nothing, until there are too many."""
+"""The entries of old blocks replay as they are, also those that were given up."""
 
 from __future__ import annotations
 
 import pytest
 
 from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import (
     ABANDONED_RUNS_MAX,
     Trial,
-    gas_to_give_up,
     is_given_up,
 )
 from quarkparsec.types import Gas, home_key
@@ -26,8 +26,8 @@ def run(trial: Trial) -> tuple[Scene, Done]:
     scene = Scene()
     scene.contract(CONTRACT, COUNTS)
     transaction = scene.transaction(CONTRACT, gas_limit=GAS_LIMIT, value=3)
-    assert is_given_up(transaction, gas_to_give_up(transaction))
-    assert not is_given_up(transaction, gas_to_give_up(transaction) - 1)
+    assert is_given_up(transaction, ABANDONED_RUNS_MAX * GAS_LIMIT)
+    assert not is_given_up(transaction, ABANDONED_RUNS_MAX * GAS_LIMIT - 1)
     done = execute(scene.journal, transaction, home_key(CONTRACT), scene.block, None, trial)
     assert isinstance(done, Done)
     return scene, done
@@ -40,13 +40,8 @@ def test_abandoned_runs_cost_nothing_if_the_transaction_succeeds() -> None:
     assert scene.slot(CONTRACT, 0) == 1
 
 
-@pytest.mark.parametrize(
-    "trial", [Trial(Gas(ABANDONED_RUNS_MAX * GAS_LIMIT)), Trial(out_of_time=lambda: True)]
-)
-def test_too_many_runs_or_too_long_a_run_cost_all_gas(
-    trial: Trial,
-) -> None:
-    scene, done = run(trial)
+def test_an_entry_that_was_given_up_costs_all_gas() -> None:
+    scene, done = run(Trial(Gas(ABANDONED_RUNS_MAX * GAS_LIMIT)))
     assert (done.status, done.gas_used, done.logs) == (0, GAS_LIMIT, ())
     assert done.abandoned_gas == ABANDONED_RUNS_MAX * GAS_LIMIT
     assert scene.slot(CONTRACT, 0) == 0
@@ -54,8 +49,6 @@ def test_too_many_runs_or_too_long_a_run_cost_all_gas(
     assert scene.entry(SENDER).nonce == 1
 
 
-def test_a_replay_of_a_timed_out_transaction_needs_no_clock() -> None:
-    stopped, done = run(Trial(out_of_time=lambda: True))
-    again, replayed = run(Trial(done.abandoned_gas))
-    assert replayed == done
-    assert again.journal.changes() == stopped.journal.changes()
+def test_a_time_limit_gives_no_transaction_up() -> None:
+    with pytest.raises(OutOfTime):
+        run(Trial(out_of_time=lambda: True))

@@ -14,7 +14,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase, StartDryRun
+from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardId, ShardKey
@@ -47,7 +47,6 @@ class Driven:
         self.announced: list[BlockCommitted] = []
         self.divides: list[SplitDatabase] = []
         self.handed_over: list[HandOver] = []
-        self.dry_runs: list[StartDryRun] = []
         self.held: list[Any] = []
         """Effects that the test hasn't carried out yet."""
         self.hold: type | None = None
@@ -84,8 +83,6 @@ class Driven:
             self.divides.append(effect)
         elif isinstance(effect, HandOver):
             self.handed_over.append(effect)
-        elif isinstance(effect, StartDryRun):
-            self.dry_runs.append(effect)
 
     def admit(self, wallet: Wallet, nonce: int, value: int = 1) -> Hash32:
         transaction = wallet.sign(nonce, CAROL.recipient, value)

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Mapping
 from random import Random
 from typing import Any, Final, NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.chain.legs import Call, WriteSet
@@ -19,13 +21,14 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import replay
-from quarkparsec.shard.candidate import Candidate, DryRun, Invalid
+from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Invalid
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
+from quarkparsec.shard.lanes.run import ticket_lane_ms
 from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -178,6 +181,7 @@ class Neighbours:
         self.any_key = any_key
         self.everywhere = frozenset({DEPLOYER} if deployer else ())
         self.epoch = 0
+        self.wanting_turns: list[ShardId] = []
         self.hints = {shard_id: Hints() for shard_id in SHARDS}
         entries: dict[ShardId, dict[Recipient, GenesisEntry]] = {shard: {} for shard in SHARDS}
         for group in PEOPLE:
@@ -234,10 +238,7 @@ class Neighbours:
         return sum(state.own_supply() for state in self.states.values())
 
     def candidate(self, transaction: Transaction, key: int | None = None) -> Candidate:
-        """A transaction with its frames' key, as a gateway sends it.
-
-        It counts as dry-run, so the lanes themselves must find out what it needs.
-        """
+        """A transaction with its frames' key, as a gateway sends it."""
         to, known = transaction.to, None
         runs_code = to in self.everywhere or to in self.contracts
         if to is None or to in self.everywhere:
@@ -246,7 +247,7 @@ class Neighbours:
             known = self.contracts.get(to)
         at_home = home_key(to) if key is None else ShardKey(key)
         frame_key = at_home if known is None else known
-        return Candidate(transaction, frame_key, runs_code, dry_run=DryRun.DONE)
+        return Candidate(transaction, frame_key, runs_code)
 
     # --- rounds
 
@@ -259,15 +260,17 @@ class Neighbours:
         present: Iterable[int] = SHARDS,
         deadline_ms: int = NO_DEADLINE_MS,
         delay_ms: int = 0,
-        has_old_peers: bool = False,
+        turn: int | None = None,
         ticket_lead: int = 0,
     ) -> Settled:
         """Run and commit one round, with these transactions in the pools of their senders' shards.
 
         `ticket_lead`: by how many tickets each shard is older than the next, as if that had used so many more.
+        `turn`: the shard that gets the turn, and all of whose transactions want it. Otherwise, shards get turns in
+        the order in which they have asked.
         """
         here = tuple(map(ShardId, present))
-        drafts = self._run_in_shard(transactions, here)
+        drafts = self._run_in_shard(transactions, here, turn)
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
         neighbourhoods = {each: LaneRouter(each, SHARD_COUNT, frozenset(here)) for each in here}
         tickets: dict[ShardId, Lane] = {
@@ -275,10 +278,9 @@ class Neighbours:
                 drafts[each],
                 neighbourhoods[each],
                 Tickets(1 + each + each * ticket_lead * SHARD_COUNT, SHARD_COUNT, 1_000),
-                deadline_ms,
+                ticket_lane_ms(self.hints[each].round_trips.longest_ms(0), deadline_ms),
                 BlockTime(),
                 self.hints[each],
-                has_old_peers=has_old_peers,
             )
             for each in here
         }
@@ -290,17 +292,25 @@ class Neighbours:
         return self._commit(drafts, network)
 
     def _run_in_shard(
-        self, transactions: Iterable[Transaction | Candidate], here: tuple[ShardId, ...]
+        self,
+        transactions: Iterable[Transaction | Candidate],
+        here: tuple[ShardId, ...],
+        turn: int | None,
     ) -> dict[ShardId, BlockDraft]:
         self.epoch += 1
         pools: dict[ShardId, list[Pooled]] = {shard_id: [] for shard_id in here}
         for each in transactions:
             candidate = each if isinstance(each, Candidate) else self.candidate(each)
             origin = shard_of(candidate.transaction.origin_key, SHARD_COUNT)
+            if origin == turn:
+                candidate = replace(candidate, delays=DELAYS_MAX)
             pools[origin].append(Pooled.of(candidate, RULES, 0, 0, Epoch(1)))
+        if turn is None and self.wanting_turns:
+            turn = self.wanting_turns.pop(0)
         drafts = {}
         for shard_id in here:
             draft = BlockDraft(self.states[shard_id].journal(), self.context())
+            draft.has_turn = shard_id == turn
             lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here))
             hints = self.hints[shard_id]
             run_in_shard(draft, pools[shard_id], lane_router, BlockTime(), hints)
@@ -314,6 +324,8 @@ class Neighbours:
         assert home in drafts or not tips, "the coinbase's home takes part"
         built: dict[ShardId, BuiltBlock] = {}
         for shard_id, draft in drafts.items():
+            if draft.wants_turn and shard_id not in self.wanting_turns:
+                self.wanting_turns.append(shard_id)
             fees = Wei(tips if shard_id == home else 0)
             built[shard_id] = build_block(self.states[shard_id], draft, fees, self.opening())
             self.check_replay(shard_id, built[shard_id])

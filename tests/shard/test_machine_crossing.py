@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.broker.single_tickets import MISSED_RUNS_MAX
 from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.effects import Run, Tick
 from quarkparsec.limits import RESEND_MS
@@ -258,15 +257,17 @@ def test_a_step_of_an_aborted_round_changes_nothing() -> None:
 
 def test_a_call_is_executed_on_the_other_shard_and_paid_for_here() -> None:
     driven = opened(call())
-    (execute,) = said_to_shard(driven.open_lane(2))
-    assert isinstance(execute, lanes.Execute)
-    assert (execute.ticket, execute.attempt) == (0, 1)
-    (lent,) = execute.borrowed
+    (submit,) = said_to_shard(driven.open_lane(2))
+    assert [each.raw for each in submit.transactions] == [call().transaction.raw]
+    lock = lanes.TryLock(7, 1, submit.transactions[0].needs)
+    locked, _ = said_to_shard(hear(driven, lock, lanes.Prepare(7, 1)))
+    (lent,) = locked.copies
     before = Account.decode(lent.account)
     assert (lent.recipient, before.balance) == (ALICE.recipient, 10**18)
     after = before._replace(nonce=Nonce(1), balance=Wei(10**18 - 30_000 * 3 * GWEI - 5))
     back = EntryCopy(ALICE.recipient, after.encode())
-    (answer,) = ended(hear(driven, lanes.TicketExecuted(execute.ticket, 1, 4, (back,))))
+    hear(driven, lanes.CommitTicket(7, 1, 4, (), (lanes.MemberWrites(4, 9, (back,)),)))
+    (answer,) = ended(hear(driven, lanes.SubmitResponse(submit.number, 0, ())))
     assert (answer.lane, answer.wants) == (2, ())
     driven.open_lane(3)
     (sealed,) = driven.seal()
@@ -293,27 +294,27 @@ def test_a_shard_also_reports_work_that_it_does_for_another() -> None:
     assert driven.open_lane(2) == [over]
 
 
-def test_a_call_that_lacked_too_much_is_dry_run_once_its_block_is_committed() -> None:
+def test_a_shard_reports_that_it_is_working_while_its_tickets_get_answers() -> None:
+    driven, transaction = opened(), wallets(2, 3)[THERE][0].sign(0, NEW, gas_limit=50_000)
+    (over,) = ended(driven.open_lane(2))
+    submitted = lanes.Submitted(transaction.raw, BOB, 50_000, ShardKey(0), write(BOB))
+    lock, _ = said_to_shard(hear(driven, lanes.Submit(1, (submitted,))))
+    assert driven.open_lane(2) == [over]
+    hear(driven, lanes.Locked(lock.ticket, 1, (EntryCopy(BOB, b""),)))
+    assert [driven.open_lane(2), driven.open_lane(2)] == [[wire.Working(HERE, TERM)], [over]]
+
+
+def test_a_call_that_needs_a_turn_waits_until_the_rules_have_turns() -> None:
+    """Processes of release 0.3.0 may take part until then."""
     driven = opened(call())
-    said = said_to_shard(driven.open_lane(2))
-    found = read(*[NEW + number.to_bytes(32, "big") for number in range(MISSED_RUNS_MAX + 1)])
-    for run, need in enumerate(found, 1):
-        (execute,) = said
-        assert isinstance(execute, lanes.Execute)
-        missing = lanes.MissingKeys(execute.ticket, execute.attempt, (need,), 100 * run)
-        said = said_to_shard(hear(driven, missing))
-    assert said == []
+    (submit,) = said_to_shard(driven.open_lane(2))
+    refusal = lanes.NotExecuted(0, lanes.Obstacle.NEEDS_TURN, needs=read(NEW))
+    (answer,) = ended(hear(driven, lanes.SubmitResponse(submit.number, 0, (refusal,))))
+    assert not answer.wants_turn
     driven.open_lane(3)
     (sealed,) = driven.seal()
-    assert driven.dry_runs == []
-    (committed,) = driven.commit(summary_of(sealed).block_hash)
-    assert committed == wire.Committed(HERE, TERM, Epoch(1), wire.Work.STUCK)
-    (dry_run,) = driven.dry_runs
-    assert dry_run.block == driven.announced[0].block
-    transaction = dry_run.candidate.transaction
-    assert transaction == call().transaction
-    before = len(driven.said)
-    driven.carry_out(driven.machine.dry_run_ended(0, transaction.hash, write(NEW)))
-    assert driven.said[before:] == [wire.HasWork(HERE, TERM, wire.Work.READY)]
-    (waiting,) = driven.machine.pool.candidates(Wei(1), 10)
-    assert waiting.candidate.needs == write(NEW)
+    driven.commit(summary_of(sealed).block_hash)
+    (waiting,) = driven.machine.pool
+    assert (waiting.candidate.needs_turn, waiting.candidate.needs) == (True, read(NEW))
+    (answer,) = ended(driven.open(epoch=2))
+    assert (answer.wants, answer.wants_turn) == ((), False)

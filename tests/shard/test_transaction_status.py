@@ -256,7 +256,9 @@ def execute(position: int) -> tuple[list[lanes.LaneItem], Hash32]:
     """Shard 1 requests the execution of Eve's call, and then lends her account. It has reached `position`."""
     to = ledger_of(HERE)
     call = EVE.sign(0, to, gas_limit=50_000)
-    order = lanes.Execute(3, 1, 0, call.raw, EVE.recipient, home_key(to), NEEDS, LENT)
+    order = lanes.Submit(
+        1, (lanes.Submitted(call.raw, EVE.recipient, call.gas_limit, home_key(to), NEEDS),)
+    )
     return [order, lanes.Locked(0, 1, LENT), lanes.Prepared(0, 1, position)], call.hash
 
 

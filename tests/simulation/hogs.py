@@ -14,7 +14,6 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
-from quarkparsec.shard.lanes.block_time import TRANSACTION_TIME_MS_MAX
 from quarkparsec.types import ShardId, home_key, shard_of
 from tests.simulation.restless import restless_of
 from tests.simulation.traffic import Traffic
@@ -44,7 +43,7 @@ def with_hogs(traffic: Traffic, random: Random, for_each: int) -> Traffic:
 
 
 def _greedy(random: Random, hog: Wallet, nonce: int, shard: int) -> Transaction:
-    """A call that never finishes, with little gas or with enough to run for long."""
+    """A call that finishes only in a turn, with little gas or with enough to run for long."""
     if random.random() < 0.5:
         return hog.sign(nonce, restless_of(shard), gas_limit=RESTLESS_GAS)
     return hog.sign(nonce, restless_of(shard), gas_limit=HEAVY_GAS_MIN)
@@ -76,7 +75,7 @@ def fast_clock(random: Random) -> Stopwatch:
     """A clock by which most jobs take no time, and a few take far too long."""
     if random.random() < 0.7:
         return STOPPED
-    steps = [0.0, BLOCK_TIME_MS / 3, BLOCK_TIME_MS, 2.0 * TRANSACTION_TIME_MS_MAX]
+    steps = [0.0, BLOCK_TIME_MS / 3, BLOCK_TIME_MS, 8.0 * BLOCK_TIME_MS]
     now_ms = 0.0
 
     def look() -> float:

@@ -1,8 +1,7 @@
-"""A contract that hardly ever finishes: nearly every run discovers that it needs more of another shard's state.
+"""A contract that no batch finishes: nearly every run discovers that it needs more of another shard's state.
 
 It walks through the slots of an oracle on another shard. Each step follows from the epoch's seed and from the value
-that the step before has found. So a run finds one step at a time, and no dry run on the last state says anything
-about the next epoch.
+that the step before has found. So a run finds one step at a time, and says nothing about the next epoch.
 """
 
 from __future__ import annotations

@@ -20,6 +20,7 @@ from quarkparsec.shard.lanes import participant as participants
 from quarkparsec.shard.lanes.batcher import Batcher
 from quarkparsec.shard.lanes.decider import Decider, Decision
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.fetching_loan import FetchingLoan
 from quarkparsec.shard.lanes.legs import apply_write_set, run_call
 from quarkparsec.shard.lanes.loan import Loan, Wanted
 from quarkparsec.shard.lanes.participant import Participant, copies
@@ -199,10 +200,10 @@ def _omits_legs(draft: BlockDraft, leg: WriteSet) -> None:
 
 
 def _executes_repeated_submissions(
-    self: Batcher, source: ShardId, item: lanes.Submit
+    self: Batcher, now_ms: int, source: ShardId, item: lanes.Submit
 ) -> list[Outgoing]:
     self._answers.pop((source, item.number), None)
-    return _HEAR_SUBMISSION(self, source, item)
+    return _HEAR_SUBMISSION(self, now_ms, source, item)
 
 
 def _answers_before_commits_arrive(self: Batcher) -> list[Outgoing]:
@@ -359,4 +360,5 @@ PATCHES: Final[dict[str, Patch]] = {
     "leaves words out of legs": Patch(Loan, "word", _leaves_words_out_of_legs),
     "commits runs on stale copies": Patch(Decider, "_run", _commits_runs_on_stale_copies),
     "tells readers no position": Patch(Agent, "commit", _tells_readers_no_position),
+    "fetches nothing": Patch(FetchingLoan, "_fetch_at", _never),
 }

@@ -4,8 +4,8 @@ The runs of test_simulation.py and test_replicas.py change rules, too, with ever
 """
 
 import pytest
-
 from quarkparsec.broker.single_tickets import SingleTickets
+
 from quarkparsec.chain import block_order, commitments
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.receipt import Receipt

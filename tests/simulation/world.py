@@ -38,7 +38,6 @@ from tests.simulation.lookups import Lookups
 from tests.simulation.network import Network
 from tests.simulation.operator import Operator
 from tests.simulation.process import Process
-from tests.simulation.rehearsals import DryRuns
 from tests.simulation.restless import restless_of
 from tests.simulation.rule_changes import RuleChanger
 from tests.simulation.scenery import WALLETS_PER_SHARD, contents_of, genesis_of
@@ -160,7 +159,6 @@ class World:
         self._halves: Final = Halves(self)
         self._clock: Final = WallClock(self, Random(f"clock {seed}"))
         self._lookups: Final = Lookups(self, Random(f"lookups {seed}"))
-        self._dry_runs: Final = DryRuns(self, Random(f"rehearsals {seed}"))
         self._safety_events = SAFETY_EVENTS * (1 + traffic.splits)
 
     def _build(self, traffic: Traffic) -> None:
@@ -321,8 +319,6 @@ class World:
             self.checker.shard_announced(self._shard_id(process), effect.block)
         elif isinstance(effect, root_states.Excluded):
             require(not self._is_calm, f"a shard that is there is left out: {effect.reason}")
-        elif isinstance(effect, shard_events.StartDryRun):
-            self._dry_runs.begin(process, effect)
         elif isinstance(effect, shard_events.SplitDatabase):
             self._halves.divide(process, effect)
         elif isinstance(effect, shard_events.HandOver):

@@ -22,8 +22,22 @@ from quarkparsec.wire.envelope import Message
 
 RELEASES: Final = Path(__file__).with_name("releases")
 
-ONLY_FOR_NEW_PEERS: Final = {"Submit", "SubmitResponse"}
-"""Kinds inside another message that are only sent in true blocks, which no older peer takes part in."""
+ONLY_FOR_NEW_PEERS: Final = {"Submit", "SubmitResponse", "Fetch", "Fetched"}
+"""Kinds inside another message that are only sent under rules in which no older peer takes part."""
+
+RETIRED: Final = {
+    *(
+        "Execute",
+        "TicketExecuted",
+        "TicketRefused",
+        "MissingKeys",
+        "JoinedGroup",
+        "Retry",
+        "Reroute",
+    ),
+    *("RehearseTransaction", "NeedsAnswer"),
+}
+"""Kinds that release 0.3.0 sends only beside release 0.2.0, or only to its own sandboxes."""
 
 
 def present_shapes() -> dict[str, Any]:
@@ -68,7 +82,8 @@ def breaks(old: Any, new: Any, where: str) -> Iterator[str]:
 def _breaks_of_union(old: list[Any], new: list[Any], where: str) -> Iterator[str]:
     by_tag = {each["#"]: each for each in new}
     for each in old:
-        yield from breaks(each, by_tag.pop(each["#"], None), f"{where}.{each['#']}")
+        if each["#"] not in RETIRED:
+            yield from breaks(each, by_tag.pop(each["#"], None), f"{where}.{each['#']}")
     yield from (f"{where}.{tag} is new" for tag in by_tag if tag not in ONLY_FOR_NEW_PEERS)
 
 
@@ -83,7 +98,8 @@ def breaks_with_releases() -> list[str]:
         recorded = json.loads(path.read_text())
         if recorded.pop("protocol") >= PROTOCOL_MIN:
             for name, shape in recorded.items():
-                found += breaks(shape, present.get(name), f"{path.stem}: {name}")
+                if name not in RETIRED:
+                    found += breaks(shape, present.get(name), f"{path.stem}: {name}")
     return found
 
 

@@ -7,14 +7,14 @@ coinbase once per epoch.
 A transaction that touches something of another shard ends in NeedKeys, with all its effects undone. Under a ticket,
 it runs again with copies of that (`state.journal`, `state.missing`).
 
-A transaction that takes too long, or makes the EVM crash, is given up (`runners.trial`). So it can neither block a
-shard nor stop it.
+An unexpected error, such as a lack of memory, is a fault of this node, and never a result of the transaction. The run
+is undone, the journal notes the fault, and the plain interpreter tries again.
 """
 
 from __future__ import annotations
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.errors import InvariantBroken, QuarkparsecError
+from quarkparsec.errors import ExecutionFault, InvariantBroken, QuarkparsecError
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
@@ -31,14 +31,9 @@ from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.runners.evm.watched import Watcher, watched
 from quarkparsec.runners.evm.world import OutOfTime, World
 from quarkparsec.runners.outcome import FAILURE, SUCCESS, Done, NeedKeys, Outcome
-from quarkparsec.runners.trial import (
-    FIRST_TRIAL,
-    Trial,
-    gas_to_give_up,
-    is_given_up,
-)
+from quarkparsec.runners.trial import FIRST_TRIAL, Trial, is_given_up
 from quarkparsec.runners.validity import GasTerms
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.journal import Fault, Journal
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Gas, Wei
 
@@ -50,19 +45,25 @@ def run_in_evm(
     terms: GasTerms,
     trial: Trial = FIRST_TRIAL,
 ) -> Outcome:
-    """Run any checked transaction in the EVM, in the journal's open transaction."""
+    """Run any checked transaction in the EVM, in the journal's open transaction.
+
+    Raises ExecutionFault if the plain interpreter fails, too. The transaction has changed nothing then.
+    """
     rules = rules_in(block)
-    try:
-        return _run_once(rules, journal, transaction, block, terms, trial)
-    except OutOfTime:
-        pass
-    except (QuarkparsecError, InvariantBroken):
-        raise
-    except Exception:  # noqa: BLE001, S110 - one transaction must not stop the shard
-        pass
-    journal.rollback(0)
-    journal.accessed.clear()
-    return _run_once(rules, journal, transaction, block, terms, Trial(gas_to_give_up(transaction)))
+    for _ in range(2):
+        try:
+            return _run_once(rules, journal, transaction, block, terms, trial)
+        except (QuarkparsecError, InvariantBroken, OutOfTime):
+            raise
+        except Exception as error:  # noqa: BLE001 - one transaction must not stop the shard
+            journal.rollback(0)
+            journal.accessed.clear()
+            journal.faults.append(Fault(transaction.hash, error))
+            rules = rules._replace(run=interpreter.run)
+    cause = journal.faults[-1].error
+    raise ExecutionFault(
+        f"this node has failed to run transaction 0x{transaction.hash.hex()}: {cause!r}"
+    ) from cause
 
 
 def run_again(

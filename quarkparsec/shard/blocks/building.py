@@ -22,6 +22,7 @@ from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft, Positions
 from quarkparsec.shard.lanes.legs import apply_credits, credit_fees
 from quarkparsec.shard.lanes.opening import Opening
+from quarkparsec.state.journal import Fault
 from quarkparsec.state.shard_state import SealedState, ShardState
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
@@ -48,6 +49,9 @@ class BuiltBlock(NamedTuple):
 
     list_parts: bytes = b""
     """Its parts of the cluster's roots, if it was sealed here."""
+
+    faults: tuple[Fault, ...] = ()
+    """What has gone wrong in this node while it made the block."""
 
     @property
     def hash(self) -> Hash32:
@@ -86,6 +90,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         frozenset(draft.stuck),
         draft.positions,
         draft.tickets,
+        faults=tuple(draft.journal.faults),
     )
 
 

@@ -10,8 +10,7 @@ sender. If a batch has executed nothing, the next one keeps its ticket, and so i
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
 a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller.
 
-On a busy machine or a slow network, the lane's time may be too short for the round trips of a batch, in every epoch.
-So a transaction that has run out of time is *overdue*, and in each round the first overdue one gets more time.
+The transactions of each shard have the lane's time, from the arrival of its first submission on.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from quarkparsec.broker.agent import Agent, AgentStage
-from quarkparsec.broker.broker import OVERDUE_TICKET_MS, Broker
+from quarkparsec.broker.broker import Broker
 from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.shard.lanes.decider import Decider, Decision, Task
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -45,6 +44,7 @@ class _Submission:
     source: ShardId
     number: int
     tasks: list[Task]
+    deadline_ms: int
     commits: list[Agent] = field(default_factory=list)
     """Of the batches that have executed some of it."""
 
@@ -83,7 +83,11 @@ class Batcher:
         locks: LockTable,
         decider: Decider,
         hints: Hints,
+        lane_ms: int,
     ) -> None:
+        self._lane_ms: Final = lane_ms
+        self._deadlines_ms: Final[dict[ShardId, int]] = {}
+        """By the shard that submits."""
         self._draft: Final = draft
         self._lane_router: Final = lane_router
         self._broker: Final = broker
@@ -99,16 +103,15 @@ class Batcher:
         self._batch: _Batch | None = None
         self._size = hints.batch_size or BATCH_MAX
         self._is_first = True
-        self._overdue: Task | None = None
         self._last_missed: Task | None = None
 
     def wake_ms(self, now_ms: int) -> int | None:
         """When transactions that wait for other tickets have to be dismissed."""
         if self._batch is not None or not self._waiting:
             return None
-        return max(now_ms + 1, min(self._deadline_of(each.task) for each in self._waiting))
+        return max(now_ms + 1, min(each.submission.deadline_ms for each in self._waiting))
 
-    def hear(self, source: ShardId, item: Submit) -> list[Outgoing]:
+    def hear(self, now_ms: int, source: ShardId, item: Submit) -> list[Outgoing]:
         """Take transactions, or repeat the answer."""
         if (source, item.number) in self._answers:
             answer = self._answers[source, item.number]
@@ -117,14 +120,13 @@ class Batcher:
         tasks = [
             Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
         ]
-        submission = _Submission(source, item.number, tasks)
+        deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
+        submission = _Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
         self._waiting += [
             _Member(each, submission, (source, each.submitted.sender)) for each in tasks
         ]
         self._waiting.sort(key=lambda each: each.task.index)  # so that all shards take turns
-        if self._overdue is None:
-            self._overdue = next((each for each in tasks if each.submitted.is_overdue), None)
         return []
 
     def advance(self, now_ms: int) -> list[Outgoing]:
@@ -162,7 +164,7 @@ class Batcher:
         if not members:
             return agent.release(now_ms)
         self._batch = _Batch(members)
-        deadline_ms = max(self._deadline_of(each.task) for each in members)
+        deadline_ms = max(each.submission.deadline_ms for each in members)
         return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
 
     def _gather(self, ticket: int) -> tuple[deque[_Member], Wanted]:
@@ -176,9 +178,7 @@ class Batcher:
                 break
             if member.sender in held_back or shares[member.submission] < 0:
                 continue
-            is_blocked = (
-                task.accessed and self._locks.foresee(ticket, task.accessed) is Verdict.RETRY
-            )
+            is_blocked = self._locks.foresee(ticket, task.accessed) is Verdict.RETRY
             if is_blocked or not wanted.add(task.needs, task.places):
                 held_back.add(member.sender)
             else:
@@ -196,7 +196,7 @@ class Batcher:
         while batch.members and batch.missed_again <= batch.executed + 1:
             task, submission, sender = batch.members[0]
             if sender not in batch.held_back:
-                has_missed = task.misses > 0
+                has_missed = task.has_missed
                 is_first = not (batch.executed or batch.held_back)
                 decision = self._decider.decide(task, agent.ticket, loan, is_first=is_first)
                 if decision is Decision.WAITS:
@@ -207,7 +207,7 @@ class Batcher:
                         submission.commits.append(agent)
                 else:
                     batch.held_back.add(sender)
-                    batch.is_cut_short |= not self._decider.has_room_for(task)
+                    batch.is_cut_short |= self._decider.obstacle_to(task) is not None
                     if decision is Decision.MISSED:
                         batch.missed_again += has_missed
                         self._last_missed = task
@@ -238,9 +238,6 @@ class Batcher:
 
     # --- between batches
 
-    def _deadline_of(self, task: Task) -> int:
-        return self._broker.deadline_ms + (OVERDUE_TICKET_MS if task is self._overdue else 0)
-
     def _dismiss(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
         """Keep only the transactions that can still be executed. With an obstacle, none can."""
         refused: set[tuple[ShardId, Recipient]] = set()
@@ -250,10 +247,12 @@ class Batcher:
             if task.is_executed:
                 continue
             if task.refusal is None:
-                if member.sender in refused or not self._decider.has_room_for(task):
+                if member.sender in refused:
                     task.refuse(Obstacle.NO_ROOM)
-                elif obstacle is not None or now_ms >= self._deadline_of(task):
-                    task.refuse(obstacle or Obstacle.OUT_OF_TIME)
+                elif (found := obstacle or self._decider.obstacle_to(task)) is not None:
+                    task.refuse(found)
+                elif now_ms >= member.submission.deadline_ms:
+                    task.refuse(Obstacle.OUT_OF_TIME)
             if task.refusal is None:
                 waiting.append(member)
             else:

@@ -1,36 +1,31 @@
-"""The time that a shard may spend on one block. Gas doesn't measure it: the same gas can take ten times as long.
+"""The time that a shard may spend on one block. It decides when a transaction runs, and never how it ends.
 
-The gas limit bounds how long a transaction can run. So there are three kinds (`shard/candidate.py`): *payments*,
-which can run hardly any code, *light* and *heavy* transactions. Each kind has its own time in a block, so payments
-get in however many slow transactions there are, and whatever those pay. The last transaction of a kind may exceed the
-remaining time. A heavy one may run up to the limit for a single transaction; then it is given up (`runners.trial`).
+The gas limit bounds how long a transaction can run. So there are kinds (`shard/candidate.py`): *payments*, which can
+run hardly any code, *light* and *heavy* transactions, and those in a turn. Each kind has its own time in a block, so
+payments get in however many slow transactions there are, and whatever those pay. The first transaction of a kind
+always begins, however slow the machine is. One that has begun runs to its end.
 
-All shards wait for the slowest one. So the master decides in which epochs a shard executes heavy transactions
-(`root.schedule`).
+All shards wait for the slowest one. So the master decides in which epochs a shard executes heavy transactions, and
+which epochs have a turn (`root.schedule`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Final, TypeVar
+from typing import Final
 
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
-from quarkparsec.runners.trial import OutOfTime
-from quarkparsec.shard.candidate import Kind, kind_by_gas, kind_of
+from quarkparsec.shard.candidate import Kind
 from quarkparsec.types import Demand
-
-TRANSACTION_TIME_MS_MAX: Final = 1_000
-"""A transaction that computes longer fails, because all shards wait for it. Useful transactions take less than a
-third of this at the development chain's transaction gas limit."""
 
 LATER_LANE_TIME_MS: Final = 100
 """For payments, and for light transactions, in lane 2. A wallet waits for the running epoch and for its own, so under
 a flood of calls between shards, this keeps its wait below half a second."""
 
-Result = TypeVar("Result")
+UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
+"""The share of lane 2 for runs of transactions that miss again and again."""
 
 
 class BlockTime:
@@ -47,17 +42,24 @@ class BlockTime:
         self._since_ms = 0.0
         """The time on that watch up to which the budgets are charged."""
         self._left_ms: Final = [float(BLOCK_TIME_MS)] * len(Kind)
+        self._begun: Final[set[Kind]] = set()
+        self._unpaid_ms = 0.0
+
+    @property
+    def heavy_ms(self) -> int:
+        """The time that heavy transactions have taken."""
+        return int(BLOCK_TIME_MS - self._left_ms[Kind.HEAVY])
+
+    @property
+    def has_unpaid_time(self) -> bool:
+        """Whether a transaction may run that has missed again and again."""
+        return self._unpaid_ms < UNPAID_TIME_MS
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
-        self._left_ms[Kind.PAYMENT] = self._left_ms[Kind.LIGHT] = float(LATER_LANE_TIME_MS)
-
-    def has_run_out(self, gas_limit: int) -> bool:
-        """Whether transactions with this gas limit must wait for another block, as far as is known."""
-        has_run_out = self._left_ms[kind_by_gas(gas_limit)] <= 0
-        if has_run_out:
-            self.demand = Demand.UNMET
-        return has_run_out
+        for kind in (Kind.PAYMENT, Kind.LIGHT):
+            self._left_ms[kind] = float(LATER_LANE_TIME_MS)
+            self._begun.discard(kind)
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:
@@ -66,32 +68,39 @@ class BlockTime:
         try:
             yield
         finally:
-            self._account(Kind.PAYMENT)
+            self.switch_to(Kind.PAYMENT)
             self._watch = STOPPED
 
-    def is_up_for(self, transaction: Transaction) -> bool:
-        """Whether a transaction must wait for another block. If not, its time starts now."""
-        kind = kind_of(transaction)
-        self._account(kind)
-        if self._left_ms[kind] <= 0:
-            self.demand = Demand.UNMET
-            return True
-        if kind is Kind.HEAVY and not self._takes_heavy:
+    def puts_off(self, kind: Kind) -> bool:
+        """Whether this block takes no transaction of a kind at all."""
+        is_put_off = kind is Kind.HEAVY and not self._takes_heavy
+        if is_put_off:
             self.demand = max(self.demand, Demand.PUT_OFF)
+        return is_put_off
+
+    def has_run_out(self, kind: Kind) -> bool:
+        """Whether transactions of a kind have used up their time, as far as is known."""
+        has_run_out = self._left_ms[kind] <= 0 and kind in self._begun
+        # Nobody may have paid for a turn, so it mustn't raise the base fee.
+        if has_run_out and kind is not Kind.IN_TURN:
+            self.demand = Demand.UNMET
+        return has_run_out
+
+    def is_up_for(self, kind: Kind) -> bool:
+        """Whether a transaction of a kind must wait for another block. If not, its time starts now."""
+        if not self._takes_heavy and self.puts_off(kind):
             return True
+        self.switch_to(kind)
+        if self.has_run_out(kind):
+            return True
+        self._begun.add(kind)
         return False
 
-    def limit(
-        self, transaction: Transaction, execute: Callable[[OutOfTime | None], Result]
-    ) -> Result:
-        """Execute a transaction. Only a heavy one has a time limit; the others have their gas limit."""
-        if kind_of(transaction) is not Kind.HEAVY:
-            return execute(None)
-        worked_ms = self._watch.worked_ms
-        end_ms = worked_ms() + TRANSACTION_TIME_MS_MAX
-        return execute(lambda: worked_ms() > end_ms)
+    def count_as_unpaid(self) -> None:
+        """The run that has just ended was abandoned, and its transaction had missed again and again before."""
+        self._unpaid_ms += self._watch.elapsed_ms() - self._since_ms
 
-    def _account(self, kind: Kind) -> None:
+    def switch_to(self, kind: Kind) -> None:
         """Charge the time since the last call to the last transaction's kind. From now on, time belongs to `kind`."""
         now_ms = self._watch.elapsed_ms()
         self._left_ms[self._kind] -= now_ms - self._since_ms

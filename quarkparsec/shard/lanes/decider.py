@@ -9,7 +9,8 @@ accessed:
 - If an older ticket holds one, the run is undone, and the transaction is left to a later batch.
 
 So a popular contract of this shard is never locked for a round trip. The transaction doesn't run again before the
-entries are free. A run that lacks something of other shards is undone, too, and a later batch borrows that.
+entries are free. A run that lacks something of other shards is undone, too, and a later batch borrows that. After
+too many such *misses*, the transaction needs a turn (`turn`).
 
 In the lane's serial order, a transaction comes after everything that any of its participants has committed before.
 """
@@ -18,16 +19,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum, auto
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Final
 
 from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
 from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
-from quarkparsec.runners.trial import OutOfTime, Trial
-from quarkparsec.shard.candidate import Kind, kind_of
+from quarkparsec.shard.candidate import MISSES_MAX, Kind, kind_by_gas, kind_of, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints, function_of
@@ -35,40 +36,42 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import include_call, run_call
 from quarkparsec.shard.lanes.loan import Loan
 from quarkparsec.shard.lanes.participant import Participant
-from quarkparsec.types import RECIPIENT_BYTES, Gas, LockType, Recipient, ShardKey
-from quarkparsec.wire.borrowing import Need
+from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Outgoing, Submitted
 
-MISSES_MAX: Final = 8
-"""Runs of a transaction in one epoch that may lack something through its own doing. Then it is dry-run instead."""
-
-GAS_LIMITS_BEFORE_DRY_RUN: Final = 4
-"""Likewise, if its abandoned runs have used this many times its gas limit. That leaves it three more
-(`runners.trial`)."""
-
-MISSES_AFTER_DRY_RUN_MAX: Final = 64
-"""Then it waits for the next epoch."""
+_NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
+"""What every run accesses. So none begins while a turn has locked the shard."""
 
 
 class Task:
     """A submitted transaction in the shard that executes it."""
 
-    def __init__(self, index: int, submitted: Submitted, chain_id: int) -> None:
+    def __init__(
+        self, index: int, submitted: Submitted, chain_id: int, *, is_in_turn: bool = False
+    ) -> None:
         self.index: Final = index
         self._chain_id: Final = chain_id
         self.submitted: Final = submitted
-        self.abandoned_gas = submitted.abandoned_gas
+        self.kind: Final = Kind.IN_TURN if is_in_turn else kind_by_gas(submitted.gas_limit)
         self.needs: Final[dict[bytes, LockType]] = {}
         """What it is known to need of other shards."""
         self.places: Final[dict[Recipient, ShardKey]] = {}
         """Where those accounts live, by the latest word. All keys of an account are locked in one place."""
-        self.accessed: Mapping[bytes, LockType] = {}
+        self.accessed: Mapping[bytes, LockType] = _NOTHING_YET
         """What its last run accessed here, if another ticket held some of that."""
-        self.misses = 0
-        """Its runs that lacked something through its own doing."""
+        self.misses = submitted.misses
+        """Counts its abandoned runs, those of earlier epochs included."""
+        self.has_missed = False
+        """Whether a run was abandoned in this epoch."""
         self.is_executed = False
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
+
+    @property
+    def is_likely_unpaid(self) -> bool:
+        """Whether it has missed again and again, and runs in the time of ordinary transactions."""
+        return self.misses > 1 and self.kind is not Kind.IN_TURN
 
     @cached_property
     def transaction(self) -> Transaction:
@@ -90,8 +93,10 @@ class Task:
 
     def refuse(self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None) -> None:
         """This block won't include it. Its pool keeps what its runs have found."""
-        needs = self.known_needs() if self.misses else ()
-        self.refusal = NotExecuted(self.index, obstacle, self.abandoned_gas, needs, reason, key)
+        needs = self.known_needs() if self.has_missed else ()
+        self.refusal = NotExecuted(
+            self.index, obstacle, needs=needs, reason=reason, shard_key=key, misses=self.misses
+        )
 
 
 class Decision(Enum):
@@ -130,40 +135,61 @@ class Decider:
         self._take_number: Final = take_number
         self._has_explained = False
 
-    def has_room_for(self, task: Task) -> bool:
-        """Whether the block has the gas and the time, so that locking for a transaction is worthwhile."""
-        gas_limit = task.submitted.gas_limit
-        return gas_limit <= self._draft.gas_left and not self._time.has_run_out(gas_limit)
+    def obstacle_to(self, task: Task) -> Obstacle | None:
+        """Why the block can't take a transaction any more, so that locking for it isn't worthwhile."""
+        time = self._time
+        if time.puts_off(task.kind):
+            return Obstacle.NO_ROOM
+        is_out = time.has_run_out(task.kind) or (
+            task.is_likely_unpaid and not time.has_unpaid_time
+        )
+        if is_out or task.submitted.gas_limit > self._draft.gas_left:
+            return Obstacle.OUT_OF_TIME
+        return None
 
-    def decide(self, task: Task, ticket: int, loan: Loan, *, is_first: bool) -> Decision:
-        """Execute a transaction under its batch's ticket. `is_first`: whether it is the batch's first one."""
+    def decide(self, task: Task, ticket: int, loan: Loan, *, is_first: bool = True) -> Decision:
+        """Execute a transaction under the ticket of its batch or its turn.
+
+        `is_first`: whether no other transaction of its batch has run before it.
+        """
+        # First of all, because the journal is in the middle of a transaction while a turn fetches.
+        if (verdict := self._locks.foresee(ticket, task.accessed)) is not Verdict.PROCEED:
+            return _HELD_BACK[verdict]
         transaction, frame_key = task.transaction, task.submitted.frame_key
         key = self._draft.true_key(transaction, frame_key)
         if key != frame_key:
             task.refuse(Obstacle.ELSEWHERE, key=key)
             return Decision.REFUSED
-        if (verdict := self._locks.foresee(ticket, task.accessed)) is not Verdict.PROCEED:
-            return _HELD_BACK[verdict]
-        if self._time.is_up_for(transaction):
-            task.refuse(Obstacle.NO_ROOM)
+        if (task.is_likely_unpaid and not self._time.has_unpaid_time) or self._time.is_up_for(
+            task.kind
+        ):
+            task.refuse(Obstacle.OUT_OF_TIME)
             return Decision.REFUSED
-        outcome = self._time.limit(transaction, partial(self._run, task, loan))
+        try:
+            outcome = self._run(task, loan)
+        except ExecutionFault as fault:
+            task.misses += 1
+            task.refuse(Obstacle.NEEDS_TURN, str(fault))
+            return Decision.REFUSED
         if isinstance(outcome, Failed):
-            task.refuse(Obstacle.INVALID if outcome.is_final else Obstacle.NO_ROOM, outcome.reason)
+            task.refuse(
+                Obstacle.INVALID if outcome.is_final else Obstacle.OUT_OF_TIME, outcome.reason
+            )
             return Decision.REFUSED
         lacking = self._lacking(outcome, loan) if isinstance(outcome, Done) else outcome.needs
         if isinstance(outcome, Done) and not lacking:
             return self._judge(task, ticket, loan, outcome)
         self._draft.journal.rollback(0)
-        # Callers of a popular contract change what the next one needs. They mustn't pay for one another, neither
-        # in this epoch nor in each one that they wait.
-        task.misses += is_first or not task.misses
-        if is_first or not task.abandoned_gas:
-            task.abandoned_gas += outcome.gas_used
-        task.need(loan.used() + lacking)
+        if task.is_likely_unpaid:
+            self._time.count_as_unpaid()
+        # Callers of a popular contract change what the next one needs. That needs no turn: each will be first once.
+        if is_first or not task.has_missed:
+            task.misses += misses_of(outcome.gas_used)
+        task.has_missed = True
+        task.need(loan.used() + loan.used_codes() + lacking)
         return self._after_miss(task, lacking)
 
-    def _run(self, task: Task, loan: Loan, out_of_time: OutOfTime | None) -> Outcome:
+    def _run(self, task: Task, loan: Loan) -> Outcome:
         transaction, journal = task.transaction, self._draft.journal
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
@@ -172,11 +198,10 @@ class Decider:
         )
         sender = None if is_here else loan.account(transaction.sender, transaction.origin_key)
         call = Call(0, 0, () if sender is None else (sender,))
-        trial = Trial(Gas(task.abandoned_gas), out_of_time)
         journal.lender = loan
         hashed = journal.hashed = {} if self._is_to_explain(transaction) else None
         try:
-            outcome = run_call(self._draft, call, transaction, task.submitted.frame_key, trial)
+            outcome = run_call(self._draft, call, transaction, task.submitted.frame_key)
         finally:
             journal.lender = journal.hashed = None
         if hashed is not None:
@@ -187,7 +212,7 @@ class Decider:
         return outcome
 
     def _is_to_explain(self, transaction: Transaction) -> bool:
-        """Such a run is slow. So there is one in a round, and never one that could run out of time."""
+        """Such a run is slow. So there is one in a round, and never that of a heavy transaction."""
         return (
             not self._has_explained
             and self._hints.unexplained.get(function_of(transaction)) is not None
@@ -203,13 +228,10 @@ class Decider:
         transaction = task.transaction
         if transaction.sender in task.places:
             task.places[transaction.sender] = transaction.origin_key
-        has_used_much = task.abandoned_gas >= GAS_LIMITS_BEFORE_DRY_RUN * transaction.gas_limit
         if not self._lane_router.can_reach(lacking):
             task.refuse(Obstacle.SHARD_AWAY)
-        elif not task.submitted.had_dry_run and (task.misses >= MISSES_MAX or has_used_much):
-            task.refuse(Obstacle.NEEDS_DRY_RUN)
-        elif task.misses >= MISSES_AFTER_DRY_RUN_MAX:
-            task.refuse(Obstacle.NO_ROOM)
+        elif task.misses >= MISSES_MAX or task.kind is Kind.IN_TURN:
+            task.refuse(Obstacle.NEEDS_TURN)
         return Decision.MISSED if task.refusal is None else Decision.REFUSED
 
     def _judge(self, task: Task, ticket: int, loan: Loan, done: Done) -> Decision:
@@ -242,7 +264,7 @@ class Decider:
         transaction = task.transaction
         parts = self._draft.journal.used_parts()
         has_borrowed = any(copy.recipient != transaction.sender for copy in call.borrowed)
-        if task.misses or (not parts and has_borrowed != bool(self._hints.of(transaction))):
+        if task.has_missed or (not parts and has_borrowed != bool(self._hints.of(transaction))):
             needs = [
                 need
                 for need in loan.used(accessed)
@@ -267,7 +289,8 @@ class Decider:
         context, journal = self._draft.context, self._draft.journal
         # Precompiled contracts are always warm, too. Nobody has read the balance of one that isn't loaded.
         loaded = [each for each in PRECOMPILES[context.fork] if each in journal.entries]
-        return journal.touches((context.coinbase, *sorted(loaded), *transaction.warm_from_start))
+        always = WHOLE_SHARD_KEY, context.coinbase, *sorted(loaded)
+        return journal.touches((*always, *transaction.warm_from_start))
 
 
 _HELD_BACK: Final = {Verdict.RETRY: Decision.GAVE_WAY, Verdict.WAIT: Decision.WAITS}

@@ -59,6 +59,12 @@ class BlockDraft:
         """What the lanes have learned about transactions that keep waiting."""
         self.stuck: set[Hash32] = set()
         """Transactions that need a shard that is away."""
+        self.has_turn = False
+        """Whether the epoch's turn is for the transactions of this shard's pool (`turn`)."""
+        self.wants_turn = False
+        """Whether one of them still waits for a turn."""
+        self.has_run_turn = False
+        """Whether this shard has locked all shards for a turn."""
         self.deferred: dict[Recipient, list[Candidate]] = {}
         """Transactions that lane 1 has left to later lanes, by sender, in nonce order."""
         self.ticket_legs: list[TicketLeg] = []
@@ -126,6 +132,7 @@ class BlockDraft:
     def learn(self, candidate: Candidate) -> None:
         """Record new knowledge about a transaction, for the pool."""
         self.learned[candidate.transaction.hash] = candidate
+        self.wants_turn |= candidate.wants_turn
 
     def newest(self, candidate: Candidate) -> Candidate:
         """The candidate with everything that the lanes have learned about it."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
+from quarkparsec.broker.round_trips import RoundTrips
 from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.prediction import Called, predictor
@@ -44,10 +45,11 @@ class _Formulas(NamedTuple):
 
 
 class Hints:
-    """The hints of one shard, and its stale copies."""
+    """The hints of one shard, its stale copies, and the round-trip times that it has measured."""
 
     def __init__(self) -> None:
         self.stale: Final = StaleCopies()
+        self.round_trips: Final = RoundTrips()
         self._hints: Final[Cache[bytes, tuple[Needs, Needs]]] = Cache(HINTS_MAX)
         """What the last call needed, and that together with what the one before needed: buying and selling differ."""
         self.batch_size: int | None = None

@@ -7,15 +7,16 @@ which keys are resolved. At its turn, a transaction is
 
 - *included*: it has a receipt;
 - *passed over*: its gas limit doesn't fit any more, the time for its kind is up (`block_time`), it needs a shard
-  that is away, or it hasn't been dry-run yet. It waits for another block, and so do the later ones of its sender,
-  because nonces stay in order;
+  that is away, or it needs a turn of lane 2 (`turn`) that this shard hasn't got. It waits for another block, and so
+  do the later ones of its sender, because nonces stay in order;
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
 - *rerouted*, because its contract has another key than was known when it was sent, or has portable code;
 - *given another turn*, because it touched a key outside its label. It is rolled back, and runs again with a larger
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
-A run that is rolled back counts as abandoned, and the pool remembers what it has found out (`runners.trial`).
+A run that is rolled back counts as abandoned, and the pool remembers what it has found out. If this node fails to
+run a transaction, that is passed over, and tries again in a turn of lane 2.
 
 The lane ends when all candidates have had their turns, or when the block's gas or time is used up. The block's body
 has the included transactions in order, so a replay needs neither numbers nor labels.
@@ -24,11 +25,14 @@ has the included transactions in order, so a replay needs neither numbers nor la
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.fees import TRANSACTION_GAS
+from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.errors import ExecutionFault
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.machine import OrderingMachine
 from quarkparsec.ordering.messages import SealBatch, TransactionRequest
@@ -45,9 +49,8 @@ from quarkparsec.ordering.supervisor import Supervisor
 from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.ordering.worker import Worker
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
-from quarkparsec.runners.trial import FIRST_TRIAL, OutOfTime, Trial
-from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.runners.outcome import Done, Failed, NeedKeys
+from quarkparsec.shard.candidate import MISSES_MAX, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints, function_of
@@ -133,8 +136,10 @@ class Turns:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_turn(transaction, pooled.label)
-        if transaction.gas_limit > gas_left or candidate.dry_run is DryRun.WANTED:
+        if transaction.gas_limit > gas_left:
             return self._pass_over(transaction)
+        if candidate.wants_turn and (ending := self._seek_turn(candidate)) is not None:
+            return ending
         to = transaction.to
         may_be_call = candidate.runs_code or self._is_here(candidate)
         if to is not None and may_be_call and draft.journal.runs_code(to):
@@ -144,6 +149,17 @@ class Turns:
             if self._will_borrow(candidate):
                 return self._defer(candidate)
         return self._choose_lane(candidate, pooled.label)
+
+    def _seek_turn(self, candidate: Candidate) -> NoEffect | None:
+        """Ask for the turn of lane 2, or take it. None if the transaction tries the usual way meanwhile."""
+        draft, transaction = self._draft, candidate.transaction
+        # Turns begin with revision 1, when all processes know them.
+        if draft.context.revision < ONLY_GAS_DECIDES or not self._lane_router.can_serve(candidate):
+            return self._wait_for_shards(transaction) if candidate.needs_turn else None
+        if draft.has_turn:
+            return self._defer(candidate)
+        draft.wants_turn = True
+        return self._pass_over(transaction) if candidate.needs_turn else None
 
     def _is_here(self, candidate: Candidate) -> bool:
         return shard_of(candidate.frame_key, self._shard_count) == self._shard_id
@@ -169,13 +185,19 @@ class Turns:
         is_next = transaction.sender not in self._draft.deferred
         if not (is_next and (is_local or lane_router.is_local(candidate))):
             return self._defer(candidate)
-        if self._time.is_up_for(transaction):
+        if self._time.is_up_for(kind_of(transaction)):
             return self._pass_over(transaction)
         return self._execute(candidate, label)
 
     def _execute(self, candidate: Candidate, label: Label) -> Ending:
         draft, transaction = self._draft, candidate.transaction
-        outcome = self._time.limit(transaction, partial(self._run, candidate))
+        try:
+            outcome = execute(
+                draft.journal, transaction, candidate.frame_key, draft.context, draft.gas_left
+            )
+        except ExecutionFault:
+            draft.learn(replace(candidate, misses=MISSES_MAX))
+            return self._pass_over(transaction)
         if isinstance(outcome, Failed):
             draft.refuse(transaction, outcome.reason)
             return self._pass_over(transaction, NoEffect(outcome.reason))
@@ -201,18 +223,6 @@ class Turns:
     def _can_send(self, done: Done) -> bool:
         """Whether the shards are present that get row credits."""
         return self._lane_router.can_reach([credit.need for credit in done.row_credits])
-
-    def _run(self, candidate: Candidate, out_of_time: OutOfTime | None) -> Outcome:
-        draft, abandoned_gas = self._draft, candidate.abandoned_gas
-        is_first = out_of_time is None and not abandoned_gas
-        return execute(
-            draft.journal,
-            candidate.transaction,
-            candidate.frame_key,
-            draft.context,
-            draft.gas_left,
-            FIRST_TRIAL if is_first else Trial(abandoned_gas, out_of_time),
-        )
 
     # --- transactions that are not included
 

@@ -23,7 +23,7 @@ from quarkparsec.chain.legs import Call, Credit, Intervention, WriteSet
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.dispatch import execute_ticketed
 from quarkparsec.runners.outcome import Done, Outcome
-from quarkparsec.runners.trial import Trial
+from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import Account
 from quarkparsec.state.journal import Journal
@@ -39,7 +39,11 @@ def sweep(draft: BlockDraft, state: ShardState) -> None:
 
 
 def run_call(
-    draft: BlockDraft, call: Call, transaction: Transaction, frame_key: ShardKey, trial: Trial
+    draft: BlockDraft,
+    call: Call,
+    transaction: Transaction,
+    frame_key: ShardKey,
+    trial: Trial = FIRST_TRIAL,
 ) -> Outcome:
     """Execute a transaction. The journal's `rollback(0)` can undo it."""
     return execute_ticketed(

@@ -25,7 +25,7 @@ from quarkparsec.types import (
     Slot,
     home_key,
 )
-from quarkparsec.wire.borrowing import EntryCopy, Need, is_code
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code
 from quarkparsec.wire.lanes import MemberWrites, Needs
 
 LOAN_KEYS_MAX: Final = 4_096
@@ -36,7 +36,7 @@ _READ, _WRITE = LockType.READ, LockType.WRITE
 
 
 @dataclass(slots=True)
-class _Lent:
+class Lent:
     """One account of the loan, as the last transaction has left it."""
 
     lender: ShardId
@@ -61,7 +61,7 @@ class Loan:
         self._writable: Final = {need.key: _WRITE for need in needs if need.lock_type is _WRITE}
         asked = {need.key: need.shard_key for need in needs}
         self._lent: Final = {
-            copy.recipient: _lent(lender, asked[copy.recipient], copy)
+            copy.recipient: lent_of(lender, asked[copy.recipient], copy)
             for lender, some in copies.items()
             for copy in some
         }
@@ -78,7 +78,9 @@ class Loan:
 
     # --- what the journal asks for
 
-    def account(self, recipient: Recipient, shard_key: ShardKey | None) -> EntryCopy | None:
+    def account(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> EntryCopy | None:
         """The copy of an account, once. A user may have several, and only the one under the wanted key will do."""
         lent = self._lent.get(recipient)
         if lent is None or recipient in self._taken:
@@ -136,6 +138,13 @@ class Loan:
         locks = self._writable if touches is None else touches
         return tuple([Need(key, place, locks.get(key, _READ)) for key, place in keys])
 
+    def used_codes(self) -> Needs:
+        """The locks with which the transaction could take the same codes again."""
+        lent = self._lent
+        return tuple(
+            [Need(code_key_of(it), lent[it].shard_key) for it in sorted(self._taken_codes)]
+        )
+
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
         """What the transaction has changed without a lock for writing."""
         lacking = []
@@ -160,10 +169,11 @@ class Loan:
             self.writes[lender].append(MemberWrites(position, ticket, tuple(some)))
 
 
-def _lent(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> _Lent:
+def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:
+    """The account of a loan for a copy that was asked for under this key."""
     account, is_delegated = account_of(copy), delegate_of(copy.code) is not None
     is_contract = bool(account and account.has_code) and not (is_delegated or copy.is_reference)
-    return _Lent(
+    return Lent(
         lender,
         account.shard_key if account and is_contract else asked,
         is_contract,
@@ -173,7 +183,7 @@ def _lent(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> _Lent:
     )
 
 
-def _take_back(lent: _Lent, copy: EntryCopy) -> None:
+def _take_back(lent: Lent, copy: EntryCopy) -> None:
     """Change an account of the loan as its lender will (`Journal.take_back`, `Journal.lend`)."""
     encoded, words = copy.account, lent.words
     for slot, word in copy.slots:

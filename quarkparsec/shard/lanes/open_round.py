@@ -97,10 +97,12 @@ def begin_round(
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
     is_ordinary = event.given is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
+    draft = BlockDraft(state.journal(), context)
+    draft.has_turn = event.has_turn
     return OpenRound(
         event.round,
         opening,
-        BlockDraft(state.journal(), context),
+        draft,
         LaneRouter(state.shard_id, event.shard_count, frozenset(event.present)),
         CandidateOrder(candidates, opening.order_seed),
         event.tickets,

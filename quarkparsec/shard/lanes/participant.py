@@ -2,6 +2,9 @@
 
 The lock table decides which ticket holds a key. The participant sends its replies to the tickets' agents. A granted
 lock comes with a copy of what it covers, and a commit brings back the copies that the transaction has changed.
+
+Every ticket also takes a shared lock on the whole shard: an *intention lock*. So a turn (`turn`) excludes all other
+tickets by locking that one key for writing. Then it can fetch copies of anything.
 """
 
 from __future__ import annotations
@@ -11,24 +14,30 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Final
 
+from msgspec.structs import replace
+
 from quarkparsec.broker.lock_table import LockTable
 from quarkparsec.broker.ticket_states import CommandRefused, Granted, Reply
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import apply_write_set
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import RECIPIENT_BYTES, Address, ShardId, Slot
-from quarkparsec.wire.borrowing import EntryCopy, code_key_of, is_slot
+from quarkparsec.types import RECIPIENT_BYTES, Address, LockType, ShardId, ShardKey, Slot
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, EntryCopy, Need, code_key_of, is_slot
 from quarkparsec.wire.lanes import (
     CommitTicket,
+    Fetch,
+    Fetched,
     LaneItem,
     Locked,
-    MemberWrites,
     Needs,
     Outgoing,
     TicketCommand,
     TicketCommitted,
+    TryLock,
 )
+
+_INTENTION: Final = Need(WHOLE_SHARD_KEY, ShardKey(0), LockType.READ)
 
 
 class Participant:
@@ -44,10 +53,19 @@ class Participant:
     def hear(self, source: ShardId, command: TicketCommand) -> list[Outgoing]:
         """Carry out a command of a ticket's agent."""
         self._agents[command.ticket] = source
+        if isinstance(command, TryLock):
+            command = replace(command, needs=(*command.needs, _INTENTION))
         replies = self.locks.apply(command)
         if isinstance(command, CommitTicket):
             self._commit(command, replies)
         return self.answers(replies)
+
+    def fetch(self, source: ShardId, item: Fetch) -> list[Outgoing]:
+        """Send copies to the ticket that has locked the whole shard. Any other Fetch is late."""
+        if self.locks.holders(WHOLE_SHARD_KEY).get(item.ticket) is not LockType.WRITE:
+            return []
+        found = tuple(copies(self._draft.journal, item.needs))
+        return [(source, Fetched(item.ticket, item.attempt, item.number, found))]
 
     def answers(self, replies: Iterable[Reply]) -> list[Outgoing]:
         """Address the lock table's replies to their agents. Refused commands were outdated and get no answer."""
@@ -65,8 +83,7 @@ class Participant:
         )
         if is_committed and command.ticket not in self._committed:
             self._committed.add(command.ticket)
-            group: tuple[CommitTicket | MemberWrites, ...] = (command, *command.by_members)
-            for writes in group:
+            for writes in command.by_members:
                 if writes.returned:
                     leg = WriteSet(writes.position, writes.ticket, writes.returned)
                     apply_write_set(self._draft, leg)
@@ -75,7 +92,8 @@ class Participant:
         """Add the copies to a granted lock. All other replies are sent as they are."""
         if not isinstance(reply, Granted):
             return reply
-        return Locked(reply.ticket, reply.attempt, tuple(copies(self._draft.journal, reply.needs)))
+        needs = tuple([need for need in reply.needs if need.key != WHOLE_SHARD_KEY])
+        return Locked(reply.ticket, reply.attempt, tuple(copies(self._draft.journal, needs)))
 
 
 def copies(lender: Journal, needs: Needs) -> Iterator[EntryCopy]:

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Any, Final
 
+from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.effects import Effects, JobDone, Stopwatch
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.outcome import Done
@@ -32,8 +33,14 @@ from quarkparsec.wire.epoch import LaneEnded, OpenLane
 from quarkparsec.wire.lanes import LaneItem, LaneMessages, Outgoing
 
 TICKET_LANE_BUDGET_MS: Final = 200
-"""After this time, no new ticket starts and no undecided one continues, because the whole cluster waits for the
+"""After this time, no new batch starts and no undecided one continues, because the whole cluster waits for the
 lane."""
+
+LANE_ROUND_TRIPS: Final = 8
+"""On slow hosts or networks, the lane has the time of this many round trips instead: enough for three batches."""
+
+TICKET_LANE_MS_MAX: Final = 10_000
+"""If even this is too short, only turns make progress."""
 
 
 def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> None:
@@ -51,20 +58,23 @@ def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> Non
         )
 
 
+def ticket_lane_ms(round_trip_ms: int, usual_ms: int = TICKET_LANE_BUDGET_MS) -> int:
+    """For how long lane 2 begins batches, if a round trip to the slowest shard takes this long."""
+    return max(usual_ms, min(LANE_ROUND_TRIPS * round_trip_ms, TICKET_LANE_MS_MAX))
+
+
 def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | TransferLane:
     """Create lane 2 or 3 of a round."""
     draft, lane_router = open_round.draft, open_round.lane_router
     if number == Lane.TICKETS:
-        deadline_ms = now_ms + TICKET_LANE_BUDGET_MS
         open_round.time.renew()
         return TicketLane(
             draft,
             lane_router,
             open_round.tickets,
-            deadline_ms,
+            ticket_lane_ms(open_round.hints.round_trips.longest_ms(now_ms)),
             open_round.time,
             open_round.hints,
-            has_old_peers=open_round.opening.rules is None,
         )
     if number == Lane.TRANSFERS:
         return TransferLane(draft, lane_router)
@@ -86,6 +96,7 @@ class LaneRun:
         """The extent of the draft after the last job."""
         self.ordered: Sequence[tuple[Candidate, Done]] = ()
         """The transactions that had a place in this lane then, executed or not."""
+        self._progress = 0
         self._ended: LaneEnded | None = None
         self._start_job(now_ms)
 
@@ -94,10 +105,12 @@ class LaneRun:
         """2 or 3."""
         return self._lane.number
 
-    @property
-    def is_being_stepped(self) -> bool:
-        """Whether a job is running. Otherwise the lane waits for other shards."""
-        return self._job_id is not None
+    def is_working(self) -> bool:
+        """Whether a job is running, or other shards have answered since this was last asked."""
+        if self._job_id is not None:
+            return True
+        before, self._progress = self._progress, self._lane.progress
+        return self._progress > before
 
     def hear(self, now_ms: int, message: LaneMessages) -> None:
         """Take messages from another shard about this lane."""
@@ -142,15 +155,27 @@ class LaneRun:
 
 def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     """The report to the master after a lane."""
-    tips = to_amount(open_round.draft.tips)
+    draft = open_round.draft
+    tips = to_amount(draft.tips)
     shard_id = open_round.lane_router.shard_id
     wants = tuple([lane for lane in _wanted(open_round) if lane > number])
     reaches = tuple(sorted(_reached(open_round))) if wants else ()
     may_be_last = number != Lane.TICKETS and not wants
-    outline = open_round.draft.outline if may_be_last and open_round.opening.rules else b""
+    outline = draft.outline if may_be_last and open_round.opening.rules else b""
     demand, elsewhere = open_round.time.demand, _coinbase_shard(open_round)
     return LaneEnded(
-        shard_id, open_round.round, number, tips, wants, reaches, demand, outline, elsewhere
+        shard_id,
+        open_round.round,
+        number,
+        tips,
+        wants,
+        reaches,
+        demand,
+        outline,
+        elsewhere,
+        heavy_ms=open_round.time.heavy_ms,
+        wants_turn=draft.wants_turn and draft.context.revision >= ONLY_GAS_DECIDES,
+        has_run_turn=draft.has_run_turn,
     )
 
 

@@ -4,6 +4,9 @@ Each destination has one submission at a time. It holds as many transactions as 
 sender, then a second, and so on. A sender's next transactions for another destination wait for the answer, so its
 nonces stay in order. Transfers to other shards are only submitted if a call follows them; the others are left to lane
 3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
+
+If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
+a turn and share their destination with the first of them.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from msgspec.structs import replace
 
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
-from quarkparsec.shard.candidate import Candidate, DryRun
+from quarkparsec.shard.candidate import MISSES_MAX, Candidate, Kind, kind_of
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.types import Recipient, ShardId
@@ -34,10 +37,17 @@ from quarkparsec.wire.lanes import (
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
 """Of several transactions together. So a submission fits in a frame wherever a single transaction does."""
 
+SETBACKS_MAX: Final = 8
+"""A transaction is dropped after this many turns without a result and without progress."""
+
+ALWAYS_NEW: Final = (
+    "dropped unpaid: in every run, it needs more of other shards than a block has time to fetch"
+)
+
 _NEED_BYTES: Final = 64
 _ENDINGS: Final = {
     Obstacle.INVALID: TicketEnding.INVALID,
-    Obstacle.NEEDS_DRY_RUN: TicketEnding.NEEDS_DRY_RUN,
+    Obstacle.NEEDS_TURN: TicketEnding.NEEDS_TURN,
 }
 
 
@@ -53,23 +63,30 @@ class _Sent:
 class Submitter:
     """The submissions of one shard in a round."""
 
-    def __init__(self, draft: BlockDraft, lane_router: LaneRouter, deadline_ms: int) -> None:
+    def __init__(self, draft: BlockDraft, lane_router: LaneRouter, lane_ms: int) -> None:
         self._draft: Final = draft
         self._lane_router: Final = lane_router
-        self._deadline_ms: Final = deadline_ms
+        self._lane_ms: Final = lane_ms
+        self._deadline_ms: int | None = None
         self._numbers: Final = count(1)
         self._ready: Final = defaultdict[ShardId, deque[Recipient]](deque)
         """By destination, the senders whose next transaction can be submitted."""
         self._sent: Final[dict[ShardId, _Sent]] = {}
         self._gas_left: Final = defaultdict[ShardId, int](lambda: draft.context.gas_limit)
         """What each destination's block had left at its last answer."""
-        for sender in draft.deferred:
-            self._line_up(sender)
+        self._served: Final[set[tuple[ShardId, Kind]]] = set()
+        """The kinds of which a destination has executed a transaction of this shard. The others aren't starving."""
+        self._for_turn: Final = deque[Recipient]()
+        for sender, row in draft.deferred.items():
+            if draft.has_turn and self._joins_turn(row):
+                self._for_turn.append(sender)
+            else:
+                self._line_up(sender)
 
     @property
     def is_idle(self) -> bool:
         """Whether everything has been submitted and answered."""
-        return not (self._sent or self._ready)
+        return not (self._sent or self._ready or self._for_turn)
 
     @property
     def wake_ms(self) -> int | None:
@@ -79,6 +96,8 @@ class Submitter:
     def submit(self, now_ms: int) -> list[Outgoing]:
         """Submit what is ready, and repeat what has had no answer for too long."""
         said: list[Outgoing] = []
+        if self._deadline_ms is None:
+            self._deadline_ms = now_ms + self._lane_ms
         for destination, sent in self._sent.items():
             if now_ms - sent.said_ms >= RESEND_MS:
                 sent.said_ms = now_ms
@@ -86,15 +105,15 @@ class Submitter:
         for destination in sorted(self._ready.keys() - self._sent.keys()):
             senders = self._ready.pop(destination)
             if now_ms < self._deadline_ms and (candidates := self._choose(destination, senders)):
-                item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)))
-                self._sent[destination] = _Sent(item, candidates, now_ms)
-                said.append((destination, item))
+                said.append(self._send(now_ms, destination, candidates))
             else:
                 for sender in senders:
                     self._draft.deferred[sender].clear()
                 senders.clear()
             if senders:
                 self._ready[destination] = senders
+        if self._for_turn and not (self._sent or self._ready):
+            said += self._submit_turn(now_ms)
         return said
 
     def hear(self, source: ShardId, answer: SubmitResponse) -> None:
@@ -106,17 +125,64 @@ class Submitter:
         self._gas_left[source] = answer.gas_left
         executed = len(sent.candidates) - len(answer.refusals)
         self._draft.tickets.endings[TicketEnding.EXECUTED] += executed
+        refused = {refusal.index for refusal in answer.refusals}
+        self._served.update(
+            [
+                (source, kind_of(each.transaction))
+                for index, each in enumerate(sent.candidates)
+                if index not in refused
+            ]
+        )
         for refusal in answer.refusals:
-            self._put_off(sent.candidates[refusal.index], refusal)
+            self._put_off(source, sent, refusal)
         for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
             self._line_up(sender)
 
+    def _joins_turn(self, row: Sequence[Candidate]) -> bool:
+        """Whether a sender's next transaction is submitted for the turn."""
+        draft, router = self._draft, self._lane_router
+        if not (takes_tickets(row, router) and row[0].wants_turn):
+            return False
+        first = draft.deferred[self._for_turn[0]][0] if self._for_turn else row[0]
+        joins = router.destination_of(row[0]) == router.destination_of(first)
+        draft.wants_turn |= not joins
+        return joins
+
+    def _submit_turn(self, now_ms: int) -> list[Outgoing]:
+        draft, senders = self._draft, self._for_turn
+        destination = self._lane_router.destination_of(draft.deferred[senders[0]][0])
+        self._gas_left.pop(destination, None)  # the destination must hear if it lacks the gas
+        candidates = self._choose(destination, senders, is_turn=True)
+        draft.wants_turn |= bool(senders)
+        while senders:
+            draft.deferred[senders.pop()].clear()
+        return [self._send(now_ms, destination, candidates, is_turn=True)] if candidates else []
+
+    def _send(
+        self,
+        now_ms: int,
+        destination: ShardId,
+        candidates: list[Candidate],
+        *,
+        is_turn: bool = False,
+    ) -> Outgoing:
+        item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)), is_turn)
+        self._sent[destination] = _Sent(item, candidates, now_ms)
+        return destination, item
+
     def _line_up(self, sender: Recipient) -> None:
         row = self._draft.deferred[sender]
-        if takes_tickets(row, self._lane_router):
+        if not takes_tickets(row, self._lane_router):
+            return
+        if row[0].needs_turn:
+            self._draft.wants_turn = True
+            row.clear()
+        else:
             self._ready[self._lane_router.destination_of(row[0])].append(sender)
 
-    def _choose(self, destination: ShardId, senders: deque[Recipient]) -> list[Candidate]:
+    def _choose(
+        self, destination: ShardId, senders: deque[Recipient], *, is_turn: bool = False
+    ) -> list[Candidate]:
         """Take the transactions of a submission. The senders of which it has none stay in line."""
         router, chosen, again = self._lane_router, list[Candidate](), deque[Recipient]()
         gas, size = self._gas_left[destination], 0
@@ -133,7 +199,8 @@ class Submitter:
                 continue
             gas -= transaction.gas_limit
             chosen.append(row.pop(0))
-            if takes_tickets(row, router) and router.destination_of(row[0]) == destination:
+            is_alike = takes_tickets(row, router) and router.destination_of(row[0]) == destination
+            if is_alike and (is_turn or not row[0].needs_turn):
                 again.append(transaction.sender)
         return chosen
 
@@ -145,33 +212,49 @@ class Submitter:
             transaction.gas_limit,
             candidate.frame_key,
             self._lane_router.needs_of(candidate),
-            candidate.abandoned_gas,
-            candidate.dry_run is DryRun.DONE,
-            candidate.is_overdue,
+            misses=candidate.misses,
+            setbacks=candidate.setbacks,
         )
 
-    def _put_off(self, candidate: Candidate, refusal: NotExecuted) -> None:
-        """Handle a transaction that wasn't executed: refuse it if it is invalid, otherwise keep what its runs have
+    def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:
+        """Handle a transaction that wasn't executed: drop it if it never will be, otherwise keep what its runs have
         found."""
-        draft, transaction, obstacle = self._draft, candidate.transaction, refusal.obstacle
-        draft.tickets.endings[_ENDINGS.get(obstacle, TicketEnding.LATER)] += 1
+        draft, candidate = self._draft, sent.candidates[refusal.index]
+        transaction, obstacle = candidate.transaction, refusal.obstacle
         draft.deferred[transaction.sender].clear()
-        if obstacle is Obstacle.INVALID:
-            draft.refuse(transaction, refusal.reason)
-            return
-        needs = {need.key: need for need in (*candidate.needs, *refusal.needs)}
-        gas_used = refusal.abandoned_gas - candidate.abandoned_gas
-        known = candidate.abandoned(gas_used, tuple(needs.values()))
-        if obstacle is Obstacle.NEEDS_DRY_RUN:
-            known = replace(known, dry_run=DryRun.WANTED)
+        draft.wants_turn |= candidate.wants_turn
+        known = replace(
+            candidate,
+            needs=refusal.needs or candidate.needs,
+            misses=max(candidate.misses, refusal.misses),
+        )
+        if obstacle is Obstacle.NEEDS_TURN:
+            known = replace(known, misses=max(known.misses, MISSES_MAX))
+            if (
+                sent.item.is_turn and not refusal.index
+            ):  # the later ones had only what time was left
+                known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
-            known = replace(known, is_overdue=True)
+            if (source, kind_of(transaction)) not in self._served:
+                known = replace(known, delays=known.delays + 1)
         elif obstacle is Obstacle.SHARD_AWAY:
             draft.stuck.add(transaction.hash)
         elif refusal.shard_key is not None:
             known = replace(known, frame_key=refusal.shard_key, runs_code=True)
-        if known != candidate:
+        is_dropped = known.setbacks >= SETBACKS_MAX
+        ending = TicketEnding.DROPPED if is_dropped else _ENDINGS.get(obstacle, TicketEnding.LATER)
+        draft.tickets.endings[ending] += 1
+        if is_dropped or obstacle is Obstacle.INVALID:
+            draft.refuse(transaction, refusal.reason or ALWAYS_NEW)
+        elif known != candidate:
             draft.learn(known)
+
+
+def _after_turn(candidate: Candidate, progress: int) -> Candidate:
+    """The candidate after a turn without a result."""
+    if progress > candidate.progress:
+        return replace(candidate, progress=progress)
+    return replace(candidate, setbacks=candidate.setbacks + 1)
 
 
 def takes_tickets(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:

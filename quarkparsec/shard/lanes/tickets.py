@@ -1,10 +1,11 @@
 """Lane 2: transactions that need several shards run in batches, under tickets.
 
-Each shard has one TicketLane in a round. It connects the shard's three roles:
+Each shard has one TicketLane in a round. It connects the shard's four roles:
 
     submitter     sends its senders' transactions to the shards that execute them
     batcher       executes what is sent here. The `broker` locks for each batch, the `decider` runs it on that `loan`
-    participant   lends entries to other shards' batches
+    turn          executes what batches can't finish, with all shards locked
+    participant   lends entries to other shards' tickets
 
 Each step takes messages from other shards and returns messages for them. Messages from the shard to itself stay
 inside the step. There is no concurrency.
@@ -20,7 +21,6 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.broker.broker import Broker
-from quarkparsec.broker.single_tickets import SingleTickets
 from quarkparsec.shard.lanes.batcher import Batcher
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.decider import Decider
@@ -29,6 +29,7 @@ from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.participant import Participant
 from quarkparsec.shard.lanes.submitter import Submitter
+from quarkparsec.shard.lanes.turn import Turn
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets
@@ -47,32 +48,33 @@ class TicketLane:
         draft: BlockDraft,
         lane_router: LaneRouter,
         tickets: Tickets,
-        deadline_ms: int,
+        lane_ms: int,
         time: BlockTime,
         hints: Hints,
-        *,
-        has_old_peers: bool = False,
     ) -> None:
-        """`has_old_peers`: whether other shards may run release 0.2, which has no submissions."""
+        """`lane_ms`: for how long batches may begin, and wait for their locks."""
         self._here: Final = lane_router.shard_id
-        broker = self._broker = Broker(tickets, deadline_ms, draft.tickets)
+        broker = self._broker = Broker(tickets, draft.tickets, hints.round_trips)
         participant = self._participant = Participant(draft)
         decider = Decider(draft, participant, lane_router, time, hints, broker.youngest_number)
         self._batcher: Final = Batcher(
-            draft, lane_router, broker, participant.locks, decider, hints
+            draft, lane_router, broker, participant.locks, decider, hints, lane_ms
         )
-        self._submitter: Final = Submitter(draft, lane_router, deadline_ms)
-        self._single: Final = (
-            SingleTickets(broker, self._here, lane_router.shard_of_key, draft.context.gas_limit)
-            if has_old_peers
-            else None
+        self._turn: Final = Turn(
+            draft, lane_router, broker, participant.locks, decider, time, lane_ms
         )
+        self._submitter: Final = Submitter(draft, lane_router, lane_ms)
         self._now_ms = 0
 
     @property
     def has_ended(self) -> bool:
         """Whether the transactions of this shard's senders are all decided."""
         return self._submitter.is_idle and self._broker.is_idle
+
+    @property
+    def progress(self) -> int:
+        """A number that grows while this shard's tickets get the answers that they wait for."""
+        return self._broker.answers
 
     @property
     def wake_ms(self) -> int | None:
@@ -90,10 +92,8 @@ class TicketLane:
             while inbox:
                 self._route(self._hear(*inbox.popleft()), inbox, outbox)
             self._route(self._broker.wake(now_ms) + self._submitter.submit(now_ms), inbox, outbox)
-            if self._single is not None:
-                said, answers = self._single.advance(now_ms)
-                inbox += answers
-                self._route(said, inbox, outbox)
+            if not inbox:
+                self._route(self._turn.advance(now_ms), inbox, outbox)
             if not inbox:
                 self._route(self._batcher.advance(now_ms), inbox, outbox)
             if not inbox:
@@ -102,7 +102,7 @@ class TicketLane:
     def _route(
         self, said: list[Outgoing], inbox: deque[tuple[ShardId, LaneItem]], outbox: list[Outgoing]
     ) -> None:
-        for each in said if self._single is None else self._single.translate(said):
+        for each in said:
             (inbox if each[0] == self._here else outbox).append(each)
 
     def _hear(self, source: ShardId, item: Any) -> list[Outgoing]:
@@ -110,11 +110,11 @@ class TicketLane:
             case lanes.TryLock() | lanes.Prepare() | lanes.CommitTicket() | lanes.Rollback():
                 return self._participant.hear(source, item)
             case lanes.Submit():
-                return self._batcher.hear(source, item)
+                taker = self._turn if item.is_turn else self._batcher
+                return taker.hear(self._now_ms, source, item)
+            case lanes.Fetch():
+                return self._participant.fetch(source, item)
             case lanes.SubmitResponse():
                 self._submitter.hear(source, item)
                 return []
-            case lanes.Execute() if self._single is not None:
-                joined, submission = self._single.take(item)
-                return [(source, joined), *self._batcher.hear(source, submission)]
         return self._broker.hear(self._now_ms, source, item)

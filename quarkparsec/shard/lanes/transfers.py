@@ -60,6 +60,8 @@ class TransferLane:
     """The part of one shard in lane 3 of a round."""
 
     number: Final = Lane.TRANSFERS
+    progress: Final = 0
+    """Lane 3 takes only a few round trips, so the master needn't hear of them."""
 
     def __init__(self, draft: BlockDraft, lane_router: LaneRouter) -> None:
         self._draft: Final = draft

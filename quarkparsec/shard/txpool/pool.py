@@ -34,7 +34,7 @@ from quarkparsec.limits import (
     POOL_LIFETIME_MS,
     POOL_TRANSACTIONS_MAX,
 )
-from quarkparsec.shard.candidate import Candidate, DryRun, Invalid, Kind, kind_of
+from quarkparsec.shard.candidate import Candidate, Invalid, Kind, kind_of
 from quarkparsec.shard.txpool.account_queue import AccountQueue
 from quarkparsec.shard.txpool.eviction import EvictionOrder
 from quarkparsec.shard.txpool.labels import label_of
@@ -50,11 +50,13 @@ from quarkparsec.shard.txpool.rules import (
 )
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Wei, shard_of
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import Work
 
 HEAVY_CANDIDATES_MAX: Final = 64
 """Heavy transactions that a block is offered. A few use up their time, unless they do little."""
+
+TURN_CANDIDATES_MAX: Final = 256
+"""Transactions that a block is offered of senders whose next one needs a turn. No turn has time for more."""
 
 MayHaveRun = Callable[[Transaction], bool]
 """Whether a stale transaction may be in the block that was committed, here or in another shard."""
@@ -158,6 +160,8 @@ class Pool:
         The highest effective tip comes first, then the earliest arrival; each sender's transactions are in nonce
         order. Each kind has its own maximum, so many slow transactions can't keep payments out. Nor can a
         flood of calls keep out those of other contracts: once it has half a block, it comes last among equal tips.
+
+        A transaction that needs a turn may never pay its tip. So its tip doesn't count, but only how long it waits.
         """
         heads = [
             _head(queue, 0, base_fee)
@@ -166,12 +170,17 @@ class Pool:
         ]
         heapify(heads)
         chosen: list[Pooled] = []
-        left = [count_max, count_max // 2, min(count_max, HEAVY_CANDIDATES_MAX)]
+        left = [
+            count_max,
+            count_max // 2,
+            min(count_max, HEAVY_CANDIDATES_MAX),
+            TURN_CANDIDATES_MAX,
+        ]
         share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
         while heads and left[Kind.PAYMENT]:
             tip, turn, queue, index = heads[0]
             item = queue.pending[index]
-            kind = kind_of(item.transaction)
+            kind = Kind.IN_TURN if _waits_for_turn(queue) else kind_of(item.transaction)
             if not left[kind]:
                 heappop(heads)
                 continue
@@ -196,9 +205,10 @@ class Pool:
         if not _is_payable(queue, 0, base_fee):
             return Work.PATIENT
         first = queue.pending[0].candidate
-        if first.transaction.hash in self._stuck or first.dry_run is DryRun.WANTED:
+        if first.transaction.hash in self._stuck:
             return Work.STUCK
-        return Work.HEAVY if kind_of(first.transaction) is Kind.HEAVY else Work.READY
+        is_slow = first.needs_turn or kind_of(first.transaction) is Kind.HEAVY
+        return Work.HEAVY if is_slow else Work.READY
 
     # --- changes
 
@@ -219,6 +229,9 @@ class Pool:
         cost = greatest_cost(transaction)
         check_key(transaction, account, cost)
         held = self._check_place(queue, transaction, cost)
+        if held is not None and kind_of(transaction) is not Kind.PAYMENT:
+            # Otherwise each replacement would get its unpaid runs anew.
+            candidate = replace(candidate, misses=held.candidate.misses)
         self._sequence += 1
         item = Pooled.of(candidate, self.rules, now_ms, self._sequence, epoch)
         self._put(queue, item, held)
@@ -278,14 +291,6 @@ class Pool:
             else:
                 self._learn(item.candidate)
 
-    def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> Pooled | None:
-        """Keep what a dry run has found, and return the transaction if it still waits."""
-        item = self._by_hash.get(transaction_hash)
-        if item is not None:
-            known = item.candidate
-            self._learn(replace(known, needs=needs or known.needs, dry_run=DryRun.DONE))
-        return item
-
     def drop(self, transaction_hash: Hash32) -> None:
         """Drop an invalid transaction. Later ones of its sender wait for a replacement."""
         item = self._by_hash.get(transaction_hash)
@@ -310,7 +315,7 @@ class Pool:
         other_half.sort(key=lambda item: item.transaction.nonce)
         for item in reversed(other_half):  # highest nonces first, so none is moved to queued
             self._remove(item)
-        return tuple(replace(item.candidate, dry_run=DryRun.NONE) for item in other_half)
+        return tuple(item.candidate for item in other_half)
 
     # --- bookkeeping
 
@@ -321,7 +326,7 @@ class Pool:
         if item is None:
             return
         sequence = item.sequence
-        if candidate.abandoned_gas > item.candidate.abandoned_gas:
+        if candidate.misses > item.candidate.misses:
             self._sequence += 1
             sequence = self._sequence
         label = label_of(candidate, self.rules)
@@ -427,7 +432,12 @@ def _head(queue: AccountQueue, index: int, base_fee: Wei) -> tuple[int, int, Acc
     item = queue.pending[index]
     transaction = item.transaction
     tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
-    return -tip, item.sequence, queue, index
+    return (0 if _waits_for_turn(queue) else -tip), item.sequence, queue, index
+
+
+def _waits_for_turn(queue: AccountQueue) -> bool:
+    """Whether a sender's next transaction needs a turn, so that none of the later ones can run without one."""
+    return queue.pending[0].candidate.needs_turn
 
 
 def _is_payable(queue: AccountQueue, index: int, base_fee: Wei) -> bool:

@@ -17,15 +17,13 @@ from cluster.slave.sandbox import Sandbox, Stopped, fork_server
 from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import CALL_TIME_MS_MAX
-from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Failure
-from quarkparsec.wire.queries import CallResponse, DryRunTransaction, NeedsResponse
+from quarkparsec.wire.queries import CallResponse
 from tests.cluster.alive import is_alive
 from tests.cluster.one_loop import settled
 from tests.cluster.sandboxed import (
     CHAIN,
     ENDLESS,
-    GENESIS,
     HOARDING,
     SEVEN,
     creation,
@@ -33,7 +31,6 @@ from tests.cluster.sandboxed import (
     no_other_shard,
     sandbox_pids,
 )
-from tests.simulation.wallet import wallets
 
 AMPLE_MS = 60_000
 
@@ -143,26 +140,6 @@ def test_a_call_with_priority_is_neither_lowered_nor_stopped(
         )
         assert answer is Stopped.FOR_OTHERS
         assert priorities == [ordinary] * 3
-
-    play(scene)
-
-
-def test_a_long_dry_run_keeps_its_priority(monkeypatch: pytest.MonkeyPatch) -> None:
-    sender = wallets(GENESIS.shard_count, 1)[ShardId(0)][0]
-    raw, environment = sender.sign(0, sender.recipient).raw, creation(SEVEN).environment
-    query = DryRunTransaction(0, GENESIS.shard_count, raw, sender.recipient, 0, environment, "")
-
-    async def scene(sandbox: Sandbox, pid: int) -> None:
-        def wake_it() -> bool:
-            os.kill(pid, signal.SIGCONT)
-            return True
-
-        monkeypatch.setattr(sandbox_module, "FAST_PATH_CALL_MS", 1)
-        monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", 0)
-        os.kill(pid, signal.SIGSTOP)  # until the dry run counts as long
-        answer = await sandbox.handle(query, fresh_store(), AMPLE_MS, wake_it, no)
-        assert isinstance(answer, NeedsResponse)
-        assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
     play(scene)
 

@@ -20,7 +20,7 @@ from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import HandOver, StartDryRun
+from quarkparsec.shard.events import HandOver
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.epoch import FromShard, Join
 from quarkparsec.wire.lanes import LaneMessages
@@ -48,9 +48,6 @@ class Alone:
 
     def tell_follower(self, order: ToFollower) -> None:
         raise AssertionError(order)
-
-    def dry_run(self, host: ShardHost, effect: StartDryRun) -> None:
-        raise AssertionError(effect)
 
 
 def open_host(

@@ -78,7 +78,7 @@ def test_the_roots_do_not_depend_on_the_hash_seed() -> None:
     assert printed == {f"{committed_block().hash.hex()}\n"}
 
 
-@pytest.mark.parametrize("in_time", range(5))
+@pytest.mark.parametrize("in_time", range(1, 5))
 def test_a_replay_with_more_time_than_the_proposer_had_gives_the_same_block(
     in_time: int,
 ) -> None:

@@ -10,7 +10,6 @@ import pytest
 
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.shard.lanes.batcher import BATCH_MAX
 from quarkparsec.types import Recipient, home_key
 from quarkparsec.wire import lanes
@@ -228,12 +227,12 @@ def test_they_are_all_executed_although_the_tickets_of_one_shard_stay_older() ->
 
 
 @pytest.mark.parametrize("executing", [(0,), (0, 1)], ids=str)
-def test_none_of_them_is_given_up_while_they_wait_for_many_epochs(
+def test_senders_who_append_to_one_list_all_succeed_although_they_wait_for_several_epochs(
     executing: Sequence[int],
 ) -> None:
     shards, sent = appending(executing, 50 // len(executing))
     assert statuses(shards, sent, deadline_ms=60, delay_ms=2) == [1] * len(sent)
-    assert shards.epoch > ABANDONED_RUNS_MAX
+    assert shards.epoch > 1
 
 
 # --- turns

@@ -6,10 +6,10 @@ The test plays the other shards, which submit, lend and hold locks.
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
-from quarkparsec.broker.broker import OVERDUE_TICKET_MS
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
@@ -20,9 +20,9 @@ from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
-from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
+from quarkparsec.shard.candidate import HEAVY_RUN_MISSES, MISSES_MAX, Kind
 from quarkparsec.shard.lanes import decider as deciders
-from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS, BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
@@ -66,10 +66,10 @@ def user(who: Recipient, balance: int) -> EntryCopy:
 def submitted(to: Recipient, **fields: Any) -> lanes.Submitted:
     """A transaction of the guest."""
     needs = write(GUEST.recipient) + fields.pop("needs", ())
-    known = fields.pop("abandoned_gas", 0), False, fields.pop("is_overdue", False)
+    misses = fields.pop("misses", 0)
     signed = sign(GUEST, fields.pop("nonce", 0), to, **fields)
     return lanes.Submitted(
-        signed.raw, signed.sender, signed.gas_limit, home_key(to), needs, *known
+        signed.raw, signed.sender, signed.gas_limit, home_key(to), needs, misses=misses
     )
 
 
@@ -257,7 +257,7 @@ def test_a_transaction_does_not_run_again_before_the_conflict_is_over(
     assert [shard.step() for _ in range(9)] == [[]] * 9
     assert len(runs) == len(shard.sent(lanes.TryLock)) == 1
     assert shard.rollback(holder) == EXECUTED
-    assert shard.draft.entries[0].abandoned_gas == 0
+    assert len(runs) == 2
 
 
 def test_locks_on_keys_that_it_does_not_access_are_ignored() -> None:
@@ -281,22 +281,19 @@ def test_the_balance_of_a_precompiled_contract_is_read_under_the_locks() -> None
 def test_nothing_runs_after_the_block_time_is_used_up() -> None:
     shard, now_ms = Shard(), [0.0]
     with shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)):
-        assert not shard.time.is_up_for(sign(GUEST, 0, COUNTING, gas_limit=100_000))
+        assert not shard.time.is_up_for(Kind.LIGHT)
         now_ms[0] += BLOCK_TIME_MS
-        assert shard.execute(COUNTING, gas_limit=100_000) == refused(Obstacle.NO_ROOM)
+        assert shard.execute(COUNTING, gas_limit=100_000) == refused(Obstacle.OUT_OF_TIME)
     assert shard.is_untouched()
     assert shard.time.demand is Demand.UNMET
 
 
-@pytest.mark.parametrize("is_overdue", [False, True])
 @pytest.mark.parametrize("hindrance", ["a silent lender", "an older ticket"])
-def test_a_transaction_waits_until_the_deadline_and_longer_if_it_is_overdue(
-    hindrance: str, is_overdue: bool
-) -> None:
-    shard, end_ms = Shard(), DEADLINE_MS + is_overdue * OVERDUE_TICKET_MS
+def test_a_transaction_waits_until_the_deadline(hindrance: str) -> None:
+    shard, end_ms = Shard(), DEADLINE_MS
     shard.hold(OLDER, LOCAL, prepared=True)
     shard.unanswered = (lanes.TryLock,) if hindrance == "a silent lender" else ()
-    shard.execute(PAYING, is_overdue=is_overdue)
+    shard.execute(PAYING)
     shard.now_ms = end_ms - 1
     assert (shard.step(), shard.lane.wake_ms) == ([], end_ms)
     shard.now_ms = end_ms
@@ -304,11 +301,32 @@ def test_a_transaction_waits_until_the_deadline_and_longer_if_it_is_overdue(
     assert shard.lane.has_ended
 
 
-def test_after_the_deadline_only_the_first_overdue_transaction_is_executed() -> None:
+def test_the_time_of_a_shard_begins_when_its_first_submission_arrives() -> None:
     shard = Shard()
-    shard.now_ms = DEADLINE_MS
-    answers = [shard.execute(COUNTING, is_overdue=each) for each in (False, True, True)]
-    assert answers == [refused(Obstacle.OUT_OF_TIME), EXECUTED, refused(Obstacle.OUT_OF_TIME)]
+    shard.now_ms = 10 * DEADLINE_MS
+    assert shard.execute(COUNTING) == EXECUTED
+    shard.now_ms += DEADLINE_MS
+    assert shard.execute(COUNTING) == refused(Obstacle.OUT_OF_TIME)
+
+
+def test_transactions_that_keep_missing_have_only_a_share_of_the_time() -> None:
+    shard, now_ms = Shard(ALL_SHARDS - {home_of(AWAY)}), [0.0]
+
+    def slowly(*arguments: Any) -> Outcome:
+        now_ms[0] += UNPAID_TIME_MS
+        return run_call(*arguments)
+
+    with (
+        shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)),
+        patch.object(deciders, "run_call", slowly),
+    ):
+        answers = [shard.execute(GENEROUS, gas_limit=100_000, misses=2) for _ in range(2)]
+        assert shard.execute(COUNTING, gas_limit=100_000) == EXECUTED
+    assert [refusal.obstacle for ((refusal,),) in answers] == [
+        Obstacle.SHARD_AWAY,
+        Obstacle.OUT_OF_TIME,
+    ]
+    assert now_ms == [2 * UNPAID_TIME_MS]
 
 
 def test_a_transaction_that_does_not_fit_is_invalid_or_postponed_and_its_successor_waits() -> None:
@@ -318,7 +336,7 @@ def test_a_transaction_that_does_not_fit_is_invalid_or_postponed_and_its_success
         (NotExecuted(0, Obstacle.INVALID, 0, reason=reason), NotExecuted(1, Obstacle.NO_ROOM, 0))
     ]
     large = submitted(COUNTING, gas_limit=30_000_001)
-    assert shard.submit(large, after) == refused(Obstacle.NO_ROOM, Obstacle.NO_ROOM)
+    assert shard.submit(large, after) == refused(Obstacle.OUT_OF_TIME, Obstacle.NO_ROOM)
     assert shard.is_untouched()
 
 
@@ -332,24 +350,17 @@ def test_a_transaction_is_postponed_if_no_number_is_left_for_it(tickets: int) ->
 # --- what is missing
 
 
-def test_a_transaction_that_misses_in_every_epoch_fails_in_the_end_and_pays() -> None:
-    spent, limit = 0, 300_000
-    while spent < ABANDONED_RUNS_MAX * limit:
-        shard = Shard(ALL_SHARDS - {home_of(AWAY)})
-        ((refusal,),) = shard.execute(GENEROUS, abandoned_gas=spent, gas_limit=limit)
-        assert refusal.abandoned_gas > spent
-        spent = refusal.abandoned_gas
+def test_a_run_that_has_used_much_gas_counts_as_several_misses() -> None:
+    shard, costly = Shard(ALL_SHARDS - {home_of(AWAY)}), contract_at(0, 9)
+    shard.scene.contract(costly, assemble("0 500000 MSTORE") + paying(AWAY, 5), balance=9)
+    found = [shard.execute(to)[0][0].misses for to in (GENEROUS, costly)]
+    assert found == [1, HEAVY_RUN_MISSES]
+
+
+def test_a_transaction_that_has_missed_too_often_needs_a_turn() -> None:
     shard = Shard()
-    assert shard.execute(GENEROUS, abandoned_gas=spent, gas_limit=limit) == EXECUTED
-    (receipt,), (entry,) = shard.draft.receipts, shard.draft.entries
-    assert (receipt.status, receipt.gas_used, entry.abandoned_gas) == (0, limit, spent)
-    assert shard.balance_back() == ETHER - limit * PRICE
-
-
-def test_a_transaction_whose_runs_have_used_much_gas_waits_for_a_dry_run() -> None:
-    shard, spent = Shard(), deciders.GAS_LIMITS_BEFORE_DRY_RUN * 100_000 - 1
-    ((refusal,),) = shard.execute(GENEROUS, abandoned_gas=spent, gas_limit=100_000)
-    assert refusal.obstacle is Obstacle.NEEDS_DRY_RUN
+    ((refusal,),) = shard.execute(GENEROUS, misses=MISSES_MAX - 1, gas_limit=100_000)
+    assert refusal.obstacle is Obstacle.NEEDS_TURN
     assert {need.key for need in refusal.needs} == {GUEST.recipient, AWAY, code_key_of(AWAY)}
     assert shard.is_untouched()
 
@@ -415,7 +426,7 @@ def test_a_call_of_a_contract_that_lives_elsewhere_is_rerouted() -> None:
 # --- errors
 
 
-def test_an_internal_error_costs_all_gas_and_does_not_delay_others(
+def test_an_internal_error_leaves_the_transaction_out_and_costs_nothing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def breaks(_: CallData) -> bytes:
@@ -424,11 +435,12 @@ def test_an_internal_error_costs_all_gas_and_does_not_delay_others(
     monkeypatch.setitem(PRAGUE, IDENTITY, Precompile(lambda _: 15, breaks))
     shard = Shard()
     shard.scene.contract(POISONOUS, assemble("7 0 SSTORE 0 0 0 0 0 4 GAS CALL STOP"))
-    poisonous = submitted(POISONOUS)
-    assert shard.submit(poisonous, submitted(COUNTING, nonce=1)) == EXECUTED
-    failed, after = shard.draft.receipts
-    assert (failed.status, failed.gas_used, after.status) == (0, poisonous.gas_limit, 1)
-    assert (shard.scene.slot(POISONOUS, 0), shard.positions) == (0, [1, 2])
+    ((refusal,),) = shard.execute(POISONOUS)
+    assert refusal.obstacle is Obstacle.NEEDS_TURN
+    assert "ZeroDivisionError('in a precompiled contract')" in refusal.reason
+    assert shard.is_untouched()
+    assert [type(each.error) for each in shard.scene.journal.faults] == [ZeroDivisionError] * 2
+    assert shard.execute(COUNTING) == EXECUTED
 
 
 def test_a_fault_of_the_replica_does_not_fail_the_transaction(

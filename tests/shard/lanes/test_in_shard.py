@@ -10,6 +10,7 @@ from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.effects import Stopwatch
+from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
@@ -166,7 +167,7 @@ def test_a_transaction_that_turns_out_to_need_another_shard_is_rolled_back_and_d
         deploy.transaction,
         (Need(contract, home_key(contract), LockType.WRITE),),
     )
-    assert deferred.abandoned_gas > 21_000
+    assert deferred.misses == 1
     assert lane.draft.learned == {deploy.transaction.hash: deferred}
     assert after.transaction.nonce == 1
     assert lane.scene.journal.changes() == {}
@@ -362,7 +363,7 @@ def test_an_endless_loop_runs_out_of_gas_and_the_others_still_run() -> None:
     assert lane.included() == [endless.transaction.raw, other.transaction.raw]
 
 
-def test_an_internal_error_costs_all_gas_and_does_not_delay_others(
+def test_an_internal_error_leaves_the_transaction_out_and_does_not_delay_others(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def breaks(_: CallData) -> bytes:
@@ -376,11 +377,31 @@ def test_an_internal_error_costs_all_gas_and_does_not_delay_others(
     poison, after = lane.candidate(0, CONTRACT, runs_code=True), lane.candidate(1, recipient(9))
     other = lane.candidate(0, recipient(9), value=2, sender=OTHER_SENDER)
     lane.run(poison, after, other)
-    assert lane.included() == [each.transaction.raw for each in (poison, after, other)]
-    failed = lane.draft.receipts[0]
-    assert (failed.status, failed.gas_used) == (0, poison.transaction.gas_limit)
+    assert lane.included() == [other.transaction.raw]
+    assert lane.draft.newest(poison).needs_turn
     assert lane.scene.slot(CONTRACT, 0) == 0
-    assert lane.scene.entry(SENDER).nonce == 2
+    assert (lane.scene.entry(SENDER).nonce, lane.scene.entry(SENDER).balance) == (0, ETHER)
+
+
+@pytest.mark.parametrize(
+    "error", [MemoryError(), OSError(12, "no addresses left for an arena")], ids=repr
+)
+def test_after_a_fault_of_the_interpreter_the_plain_one_gives_the_result(
+    monkeypatch, error
+) -> None:
+    rules = forks.RULES["prague"]
+
+    def fails_in_the_end(frame) -> None:
+        rules.run(frame)
+        raise error
+
+    usual, faulty = Lane(), Lane()
+    usual.run(usual.candidate(0, CONTRACT))
+    monkeypatch.setitem(forks.RULES, "prague", rules._replace(run=fails_in_the_end))
+    faulty.run(call := faulty.candidate(0, CONTRACT))
+    assert faulty.draft.receipts == usual.draft.receipts != []
+    assert faulty.scene.journal.changes() == usual.scene.journal.changes()
+    assert faulty.scene.journal.faults == [(call.transaction.hash, error)]
 
 
 # --- order

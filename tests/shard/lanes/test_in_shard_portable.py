@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.host import Host
 from tests.runners.python_machine import program, slot
 from tests.runners.python_token import MINT, PAY, TAKE
@@ -32,14 +33,14 @@ def test_rows_of_other_shards_are_borrowed() -> None:
     assert (market.balance(ALICE), market.balance(DORA)) == (60, 40)
 
 
-def test_a_hint_knows_the_rows_of_the_last_call_and_is_forgotten_if_it_is_needless() -> None:
+def test_a_hint_knows_the_rows_of_the_last_call_and_is_forgotten_if_it_is_needless(runs) -> None:
     """So a repeated call runs only once, and calls among neighbours soon need no ticket."""
     market = Market()
     for owner in (ALICE, EVE):
         market.send(owner, MINT, owner, 100)
     settled = [market.send(DORA, TAKE, owner, 10) for owner in (ALICE, ALICE, EVE, EVE)]
     entries = [each.block(home_of(DORA.recipient)).entries[0] for each in settled]
-    assert [entry.abandoned_gas > 0 for entry in entries] == [True, False, False, False]
+    assert [runs[keccak(entry.raw)] for entry in entries] == [2, 1, 1, 1]
     assert [len(each.calls) for each in settled] == [1, 1, 1, 0]
 
 

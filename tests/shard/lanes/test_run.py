@@ -16,7 +16,9 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import (
+    LANE_ROUND_TRIPS,
     TICKET_LANE_BUDGET_MS,
+    TICKET_LANE_MS_MAX,
     lane_ended,
     new_lane,
     take_early,
@@ -125,12 +127,22 @@ def test_a_lane_is_opened_by_its_number() -> None:
             new_lane(opened(), number, 1_000)
 
 
-def test_the_time_limit_for_tickets_starts_when_the_lane_opens() -> None:
-    open_round = opened(call(1))
-    assert new_lane(open_round, 2, 1_000).step(1_000 + TICKET_LANE_BUDGET_MS - 1, [])
-    late = new_lane(opened(call(1)), 2, 1_000)
-    assert late.step(1_000 + TICKET_LANE_BUDGET_MS, []) == []
-    assert late.has_ended
+@pytest.mark.parametrize(
+    ("round_trip_ms", "lane_ms"),
+    [(1, TICKET_LANE_BUDGET_MS), (100, 100 * LANE_ROUND_TRIPS), (10**6, TICKET_LANE_MS_MAX)],
+)
+def test_the_time_for_tickets_follows_the_measured_round_trips(round_trip_ms, lane_ms) -> None:
+    """The second call waits for the answer to the first, because it has another destination."""
+    submitted = []
+    for answered_ms in (lane_ms - 1, lane_ms):
+        open_round = opened(call(1), call(2))
+        open_round.hints.round_trips.note(1_000, ShardId(1), round_trip_ms)
+        lane = new_lane(open_round, 2, 1_000)
+        ((destination, first),) = lane.step(1_000, [])
+        answer = lanes.SubmitResponse(first.number, 10**7, ())
+        said = lane.step(1_000 + answered_ms, [(destination, answer)])
+        submitted.append([shard for shard, item in said if item != first])
+    assert submitted == [[2], []]
 
 
 def test_early_messages_are_delivered_once_and_only_to_their_lane() -> None:

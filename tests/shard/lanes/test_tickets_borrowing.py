@@ -7,12 +7,10 @@ from random import Random
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
 
 from quarkparsec.broker.broker import TicketCounts, TicketEnding
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
-from quarkparsec.shard.candidate import Candidate, DryRun
-from quarkparsec.shard.lanes.decider import MISSES_MAX
+from quarkparsec.shard.candidate import MISSES_MAX, Candidate
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import LockType, Recipient, ShardId, home_key
 from quarkparsec.wire import lanes
@@ -295,7 +293,7 @@ def test_the_address_of_a_new_contract_is_locked_only_by_its_creator(to: Recipie
     assert {len(nonces) for nonces in creators.values()} == {1}
 
 
-# --- dry runs
+# --- many misses
 
 
 def relay(*callees: Recipient) -> dict[Recipient, bytes]:
@@ -303,21 +301,20 @@ def relay(*callees: Recipient) -> dict[Recipient, bytes]:
     return {at: calling(after) for at, after in pairwise(callees)} | {callees[-1]: COUNTER}
 
 
-def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_dry_run() -> None:
-    """No block tries it meanwhile, nor the next transaction of its sender."""
+def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_turn() -> None:
+    """No block without a turn tries it, nor the next transaction of its sender."""
     callees = [contract_at(key % 4, key) for key in range(4, 8 + 2 * MISSES_MAX)]
     shards = Neighbours(relay(*callees))
     call, after = sign(ALICE, 0, callees[0]), sign(ALICE, 1, BOB.recipient, value=1)
-    first = replace(shards.candidate(call), dry_run=DryRun.NONE)
-    settled = shards.run(first, after)
+    settled = shards.run(call, after)
     assert settled.places(call) == settled.places(after) == []
     (waiting,) = settled.learned
-    assert waiting.dry_run is DryRun.WANTED
+    assert waiting.needs_turn
     assert 0 < len({need.recipient for need in waiting.needs}) <= MISSES_MAX + 1
-    settled = shards.run(waiting, after)
+    settled = shards.run(waiting, after, turn=1)
     assert settled.places(call) == settled.places(after) == []
     assert settled.learned == [], "it hasn't run"
-    settled = shards.run(replace(waiting, dry_run=DryRun.DONE), after)
+    settled = shards.run(waiting, after)
     assert settled.done(call).receipt.status == settled.done(after).receipt.status == 1
     assert shards.slot(callees[-1], 0) == 1
 
@@ -326,7 +323,7 @@ def test_all_accounts_that_a_call_looks_at_are_found_in_one_run() -> None:
     people = [wallet.recipient for wallet in (*PEOPLE[1], *PEOPLE[2], *PEOPLE[3])]
     shards = Neighbours({NEAR: watching(*people)})
     call = sign(ALICE, 0, NEAR)
-    settled = shards.run(replace(shards.candidate(call), dry_run=DryRun.NONE))
+    settled = shards.run(call)
     assert settled.done(call).receipt.status == 1
     assert [shards.slot(NEAR, slot) for slot in range(1, 10)] == [ETHER] * 9
 

@@ -1,7 +1,4 @@
-"""Lane 2 on real states: a call that succeeds on one plain EVM succeeds here, too. It neither stalls nor is given up.
-
-No call is helped by a dry run, because that can fail, or be outdated.
-"""
+"""Lane 2 on real states: a call that succeeds on one plain EVM succeeds here, too. It never stalls."""
 
 from __future__ import annotations
 

@@ -12,7 +12,6 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
-from quarkparsec.runners.trial import Trial
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.types import Recipient, ShardId, Slot, home_key
@@ -20,7 +19,7 @@ from tests.runners.dict_state import DictState
 from tests.shard.lanes.test_tickets_shuffled import (
     CONTRACTS,
     NETWORKS,
-    PEERS,
+    TURNS,
     WALLETS,
     WISHES,
     Wish,
@@ -64,10 +63,10 @@ def home_of_state(shards: Neighbours, who: Recipient) -> int:
     return shards.contracts.get(who, home_key(who)) % len(shards.states)
 
 
-@PEERS
+@TURNS
 @given(WISHES, NETWORKS)
 def test_several_shards_do_the_same_as_one(
-    has_old_peers: bool, wishes: Sequence[Wish], network: tuple[int, float, float]
+    turn: int | None, wishes: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
     """The second round has the hints and the stale copies of the first."""
     shards, one = fresh(), alone()
@@ -78,7 +77,7 @@ def test_several_shards_do_the_same_as_one(
             random=Random(seed),
             lost=lost,
             repeated=repeated,
-            has_old_peers=has_old_peers,
+            turn=turn,
         )
         check_against(one, shards, settled)
 
@@ -88,8 +87,7 @@ def check_against(one: Journal, shards: Neighbours, settled: Settled) -> None:
     seen = {*CONTRACTS, *[wallet.recipient for wallet in WALLETS], DEPLOYER}
     for entry, receipt in serial_order(settled):
         transaction = decode_transaction(entry.raw, entry.sender)
-        trial = Trial(entry.abandoned_gas)
-        done = execute(one, transaction, entry.frame_key, shards.context(), None, trial)
+        done = execute(one, transaction, entry.frame_key, shards.context())
         assert isinstance(done, Done)
         assert (done.status, done.logs) == (receipt.status, receipt.logs)
         assert (done.gas_used, done.contract) == (receipt.gas_used, receipt.contract)

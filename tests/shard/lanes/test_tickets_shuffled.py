@@ -77,9 +77,7 @@ NETWORKS: Final = st.tuples(
 QUARTER: Final = settings(max_examples=settings().max_examples // 4)
 """For rounds with many transactions."""
 
-PEERS: Final = pytest.mark.parametrize(
-    "has_old_peers", [False, True], ids=["batches", "old peers"]
-)
+TURNS: Final = pytest.mark.parametrize("turn", [None, 1], ids=["batches", "a turn beside batches"])
 
 Wish = tuple[str, int, int]
 
@@ -124,17 +122,15 @@ def check_legs(settled: Settled) -> None:
         assert places == sorted(places)
 
 
-@PEERS
+@TURNS
 @given(WISHES, NETWORKS)
 def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
-    has_old_peers: bool, wishes: Sequence[Wish], network: tuple[int, float, float]
+    turn: int | None, wishes: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
     shards = fresh()
     seed, lost, repeated = network
     candidates = signed(shards, wishes)
-    settled = shards.run(
-        *candidates, random=Random(seed), lost=lost, repeated=repeated, has_old_peers=has_old_peers
-    )
+    settled = shards.run(*candidates, random=Random(seed), lost=lost, repeated=repeated, turn=turn)
     check_legs(settled)
     done = dict.fromkeys((wallet.recipient for wallet in WALLETS), 0)
     for candidate in candidates:
@@ -144,10 +140,10 @@ def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
     assert settled.invalid == []
 
 
-@PEERS
+@TURNS
 @given(WISHES, NETWORKS, st.integers(0, 4_000))
 def test_no_transaction_is_half_done_when_a_lane_runs_out_of_time(
-    has_old_peers: bool,
+    turn: int | None,
     wishes: Sequence[Wish],
     network: tuple[int, float, float],
     deadline_ms: int,
@@ -161,43 +157,41 @@ def test_no_transaction_is_half_done_when_a_lane_runs_out_of_time(
         lost=lost,
         repeated=repeated,
         deadline_ms=deadline_ms,
-        has_old_peers=has_old_peers,
+        turn=turn,
     )
     check_legs(settled)
     left = [each for each in candidates if not settled.places(each.transaction)]
-    again = shards.run(*left, has_old_peers=has_old_peers)
+    again = shards.run(*left, turn=turn)
     check_legs(again)
     assert again.invalid == settled.invalid == []
 
 
-@PEERS
+@TURNS
 @QUARTER
 @given(st.integers(0, 2**32), st.sampled_from([0.0, 0.3]))
 def test_a_hot_contract_serves_all_callers_in_one_epoch(
-    has_old_peers: bool, seed: int, repeated: float
+    turn: int | None, seed: int, repeated: float
 ) -> None:
     shards = fresh()
     hot = contract_at(2, 2)
     calls = [sign(wallet, nonce, hot) for wallet in WALLETS for nonce in (0, 1)]
-    settled = shards.run(
-        *calls, random=Random(seed), repeated=repeated, has_old_peers=has_old_peers
-    )
+    settled = shards.run(*calls, random=Random(seed), repeated=repeated, turn=turn)
     receipts = [settled.done(call).receipt for call in calls]
     assert [receipt.status for receipt in receipts] == [1] * len(calls)
     assert shards.slot(hot, 0) == len(calls)
     assert shards.balance(hot) == ETHER - 5 * len(calls)
 
 
-@PEERS
+@TURNS
 @QUARTER
 @given(st.integers(0, 2**32))
 def test_without_losses_every_transaction_is_executed_in_one_epoch(
-    has_old_peers: bool, seed: int
+    turn: int | None, seed: int
 ) -> None:
     """Calls in a circle: each one pays a sender whose own call is in progress."""
     shards = fresh()
     calls = [sign(WALLETS[index], 0, contract_at((index + 1) % 4, 2)) for index in range(8)]
-    settled = shards.run(*calls, random=Random(seed), has_old_peers=has_old_peers)
+    settled = shards.run(*calls, random=Random(seed), turn=turn)
     used = {call.sender: settled.done(call).receipt.gas_used for call in calls}
     paid = [WALLETS[3 * ((index + 1) % 4) % 8].recipient for index in range(8)]
     for wallet in WALLETS:

@@ -11,7 +11,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import POOL_ACCOUNT_PENDING_MAX, POOL_ACCOUNT_QUEUED_MAX, POOL_LIFETIME_MS
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, DryRun
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, MISSES_MAX, Candidate
 from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Capacity, Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules
@@ -320,7 +320,7 @@ def test_a_transaction_with_abandoned_runs_comes_after_others_at_the_same_price(
     vain, patient = signed(ALICE), signed(BOB)
     for transaction in (vain, patient):
         add(pool, transaction)
-    known = Candidate(vain, KEY, needs=(Need(CAROL, KEY),), abandoned_gas=Gas(50_000))
+    known = Candidate(vain, KEY, needs=(Need(CAROL, KEY),), misses=1)
     pool.follow({}, (), [known])
     assert chosen(pool) == [(BOB, 0), (ALICE, 0)]
     assert _found(pool, vain).candidate == known
@@ -355,37 +355,30 @@ def test_the_most_urgent_transaction_decides_how_urgent_the_work_is() -> None:
     assert pool.work_of(BOB, Wei(1)) == Work.READY
 
 
-def waiting_for_a_dry_run(*needs: Need) -> tuple[Pool, Transaction]:
-    """A pool with one transaction of Alice."""
-    pool, transaction = Pool(RULES), signed(ALICE)
-    add(pool, transaction)
-    pool.follow({}, (), [Candidate(transaction, KEY, needs=needs, dry_run=DryRun.WANTED)])
-    return pool, transaction
+def with_a_hog(count: int) -> Pool:
+    """A pool with so many heavy transactions of Alice that pay well. The first one needs a turn."""
+    pool = Pool(AdmissionRules(7, "prague", Gas(HEAVY_GAS_MIN), Gas(HEAVY_GAS_MIN), COINBASE))
+    sent = [signed(ALICE, nonce, gas_limit=HEAVY_GAS_MIN, price=900) for nonce in range(count)]
+    for each in sent:
+        add(pool, each)
+    pool.follow({}, (), [Candidate(sent[0], KEY, misses=MISSES_MAX)])
+    return pool
 
 
-def test_a_transaction_is_no_work_for_a_block_before_its_dry_run_is_over() -> None:
-    found = (Need(BOB, KEY), Need(CAROL, KEY))
-    pool, transaction = waiting_for_a_dry_run(Need(BOB, KEY))
-    assert pool.work_of(ALICE, Wei(1)) == Work.STUCK
-    item = pool.end_dry_run(transaction.hash, found)
-    assert item is not None
-    assert pool.work_of(ALICE, Wei(1)) == Work.READY
-    (waiting,) = pool.candidates(Wei(1), 9)
-    assert waiting.candidate == Candidate(transaction, KEY, False, found, Gas(0), DryRun.DONE)
+def test_the_tip_of_a_sender_that_waits_for_a_turn_keeps_nobody_out() -> None:
+    pool = with_a_hog(HEAVY_CANDIDATES_MAX)
+    add(pool, signed(BOB, gas_limit=HEAVY_GAS_MIN, price=5))
+    assert chosen(pool, count_max=1_000) == [
+        (BOB, 0),
+        *[(ALICE, nonce) for nonce in range(HEAVY_CANDIDATES_MAX)],
+    ]
 
 
-def test_a_dry_run_without_a_result_keeps_what_is_known() -> None:
-    pool, transaction = waiting_for_a_dry_run(Need(BOB, KEY))
-    pool.end_dry_run(transaction.hash, ())
-    assert pool.work_of(ALICE, Wei(1)) == Work.READY
-    assert _found(pool, transaction).candidate.needs == (Need(BOB, KEY),)
-
-
-def test_the_dry_run_of_a_transaction_that_has_left_changes_nothing() -> None:
-    pool, transaction = waiting_for_a_dry_run()
-    pool.drop(transaction.hash)
-    assert pool.end_dry_run(transaction.hash, (Need(BOB, KEY),)) is None
-    assert len(pool) == 0
+@pytest.mark.parametrize(("gas_limit", "work"), [(100_000, Work.HEAVY), (21_000, Work.READY)])
+def test_a_replacement_needs_a_turn_too_unless_it_is_a_payment(gas_limit: int, work: Work) -> None:
+    pool = with_a_hog(1)
+    add(pool, signed(ALICE, gas_limit=gas_limit, price=2_000))
+    assert pool.work(Wei(1)) == work
 
 
 class PoolMachine(RuleBasedStateMachine):
@@ -463,9 +456,3 @@ def test_a_split_takes_out_the_other_halfs_transactions_in_nonce_order() -> None
     assert given[0].transaction == raised
     assert [item.transaction.sender for item in pool] == [BOB]
     assert pool.size_bytes == len(signed(BOB).raw)
-
-
-def test_the_other_half_does_not_wait_for_a_dry_run_that_this_one_has_begun() -> None:
-    pool, _ = waiting_for_a_dry_run()
-    (given,) = pool.take_other_half(ShardId(0), 2)
-    assert given.dry_run is DryRun.NONE

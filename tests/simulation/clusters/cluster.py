@@ -1,6 +1,5 @@
 """A further cluster of a simulation, with a master, shards and a network of its own. Its processes crash, too."""
 
-from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
@@ -9,7 +8,7 @@ from quarkparsec.effects import STOPPED
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.events import HandOver, SplitDatabase, StartDryRun
+from quarkparsec.shard.events import HandOver, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Settling, Splitting
 from quarkparsec.store import MemoryStore
@@ -85,9 +84,6 @@ class Cluster:
             self._halves.divide(process, effect)
         elif isinstance(effect, HandOver):
             self._halves.hand_over(process, effect)
-        elif isinstance(effect, StartDryRun):
-            ended = partial(self._end_dry_run, effect.candidate.transaction.hash)
-            process.at(self.now_ms + 1, process.do, ended)
         else:
             self.node.announced(effect)
 
@@ -100,9 +96,6 @@ class Cluster:
                 machine.shard_state.root == summary.shard_header().state_root,
                 "a follower's state is another",
             )
-
-    def _end_dry_run(self, transaction_hash, machine):
-        return machine.dry_run_ended(self.now_ms, transaction_hash, ())
 
     def _restart_soon(self, process, within_ms=50):
         def restart():

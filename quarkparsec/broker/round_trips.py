@@ -1,0 +1,39 @@
+"""Round-trip times to other shards, from which lane 2 takes its deadlines.
+
+An answer also waits for locks and for jobs, which clients can prolong. So, as in TCP's BBR, the shortest of the last
+few times counts.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from typing import Final
+
+from quarkparsec.types import ShardId
+
+SAMPLES: Final = 4
+"""For each shard: those of about two batches."""
+
+SAMPLE_LIFETIME_MS: Final = 60_000
+"""A shard that hasn't answered for this long doesn't count."""
+
+
+class RoundTrips:
+    """What one shard has measured."""
+
+    def __init__(self) -> None:
+        self._times_ms: Final = defaultdict[ShardId, deque[int]](lambda: deque(maxlen=SAMPLES))
+        self._heard_ms: Final[dict[ShardId, int]] = {}
+
+    def note(self, now_ms: int, shard_id: ShardId, took_ms: int) -> None:
+        """A shard has answered."""
+        self._times_ms[shard_id].append(took_ms)
+        self._heard_ms[shard_id] = now_ms
+
+    def longest_ms(self, now_ms: int) -> int:
+        """The round-trip time to the slowest shard; 0 if none is known."""
+        heard = self._heard_ms.items()
+        recent = [
+            shard_id for shard_id, heard_ms in heard if now_ms - heard_ms < SAMPLE_LIFETIME_MS
+        ]
+        return max([min(self._times_ms[shard_id]) for shard_id in recent], default=0)

@@ -1,0 +1,129 @@
+"""The loan of a turn (`turn`). All shards are locked, so it can fetch whatever a run asks for, when it asks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Set
+from typing import Final
+
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.loan import Lent, Loan, lent_of
+from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.types import Recipient, ShardId, ShardKey, Slot, home_key
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
+from quarkparsec.wire.lanes import Needs
+
+BORROWED_CODE_BYTES_MAX: Final = 12 * 2**20
+"""Code that one transaction brings to a shard for the first time: 500 contracts of the largest size. Its block has
+to carry that, and must fit in a frame."""
+
+Copies = Mapping[ShardId, Iterable[EntryCopy]]
+
+Fetcher = Callable[[Mapping[ShardId, Needs]], Copies | None]
+"""Gets copies from other shards, and returns when they have arrived. None if the turn has no time for that."""
+
+
+class FetchingLoan(Loan):
+    """A loan that grows while its transactions run. When it can't fetch any more, it is like any other loan."""
+
+    def __init__(self, lane_router: LaneRouter, fetcher: Fetcher) -> None:
+        super().__init__(dict.fromkeys(lane_router.present, ()), {})
+        self._lane_router: Final = lane_router
+        self._fetcher: Final = fetcher
+        self._changed: Final[set[Recipient]] = set()
+        """Accounts whose lenders have outdated values until the commit."""
+        self.used_in_time: Set[bytes] | None = None
+        """The keys that the running transaction had used when a fetch was first refused; None until then. What it
+        used afterwards may follow from stand-ins."""
+
+    @property
+    def has_too_much_code(self) -> bool:
+        """Whether the running transaction has borrowed more code than a block can carry."""
+        return (
+            sum([len(self._lent[each].code) for each in self._taken_codes])
+            > BORROWED_CODE_BYTES_MAX
+        )
+
+    def fetch(self, needs: Mapping[ShardId, Needs]) -> bool:
+        """Add copies of these keys to the loan. Returns False if the turn can't fetch any more."""
+        if self.used_in_time is not None:
+            return False
+        copies = None if self.has_too_much_code else self._fetcher(needs)
+        if copies is None:
+            self.used_in_time = {need.key for need in self.used() + self.used_codes()}
+            return False
+        asked = {need.recipient: need.shard_key for some in needs.values() for need in some}
+        for lender, some in copies.items():
+            for copy in some:
+                self._add(lent_of(lender, asked[copy.recipient], copy))
+        return True
+
+    # --- what the journal asks for
+
+    def account(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> EntryCopy | None:
+        """A transaction gets one copy of an account. So a reference is followed here, and not by the journal."""
+        if self._is_in_use(recipient):
+            return super().account(recipient, shard_key)
+        key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
+        keys: list[bytes] = [recipient] if slot is None else [recipient, recipient + slot]
+        found: list[ShardKey] = []
+        while key not in found and (self._has(recipient, key) or self._fetch_at(key, keys)):
+            found.append(key)
+            copy = self._lent[recipient].copy
+            if copy.is_reference and (contract := account_of(copy)) is not None:
+                key = contract.shard_key
+            elif copy.is_reference and shard_key is None:  # an earlier run has guessed wrong
+                key = home_key(recipient)
+        return super().account(recipient, found[-1] if found else shard_key)
+
+    def word(self, recipient: Recipient, slot: Slot) -> int | None:
+        lent = self._lent[recipient]
+        if slot not in lent.words:
+            if lent.copy.account:
+                self._fetch_at(lent.shard_key, [recipient + slot])
+            else:  # it has no storage, even if an earlier transaction has only just deleted it
+                lent.words[slot] = 0
+        return super().word(recipient, slot)
+
+    def code(self, recipient: Recipient) -> bytes:
+        if recipient in self._taken and not (lent := self._lent[recipient]).code:
+            self._fetch_at(lent.shard_key, [code_key_of(recipient)])
+        return super().code(recipient)
+
+    # --- after a run
+
+    def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
+        """Nothing: a turn may write everywhere."""
+        return ()
+
+    def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
+        returned = tuple(returned)
+        self._changed.update([copy.recipient for copy in returned])
+        super().settle(position, ticket, returned)
+
+    # --- fetching
+
+    def _has(self, recipient: Recipient, shard_key: ShardKey) -> bool:
+        lent = self._lent.get(recipient)
+        return lent is not None and (lent.is_contract or lent.shard_key == shard_key)
+
+    def _is_in_use(self, recipient: Recipient) -> bool:
+        """Whether the loan's copy of an account mustn't be replaced by one from another place."""
+        return recipient in self._taken or recipient in self._changed
+
+    def _fetch_at(self, shard_key: ShardKey, keys: Iterable[bytes]) -> bool:
+        router = self._lane_router
+        needs = router.elsewhere([Need(key, shard_key) for key in keys])
+        return bool(needs) and self.fetch({router.shard_of_key(shard_key): needs})
+
+    def _add(self, fetched: Lent) -> None:
+        """Keep what has arrived. What the loan has of the same account is at least as new."""
+        recipient = fetched.copy.recipient
+        if not (self._has(recipient, fetched.shard_key) or self._is_in_use(recipient)):
+            self._lent[recipient] = fetched
+            return
+        lent = self._lent[recipient]
+        lent.code = lent.code or fetched.code
+        for slot, word in fetched.words.items():
+            lent.words.setdefault(slot, word)

@@ -1,0 +1,236 @@
+"""Turns on real states: what no batch can finish gets the result of one plain EVM, or is dropped unpaid."""
+
+from __future__ import annotations
+
+import gc
+from random import Random
+
+import pytest
+from greenlet import greenlet
+from msgspec.structs import replace
+
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.runners.evm.precompiles.table import PRAGUE
+from quarkparsec.runners.evm.rules import Precompile
+from quarkparsec.runners.lua.machine import PREFIX
+from quarkparsec.shard.candidate import MISSES_MAX
+from quarkparsec.shard.lanes import fetching_loan
+from quarkparsec.shard.lanes.submitter import ALWAYS_NEW, SETBACKS_MAX
+from quarkparsec.shard.lanes.turn import FETCHES, TOO_MUCH_CODE
+from quarkparsec.types import Demand, Recipient
+from quarkparsec.wire import lanes
+from tests.runners.assembler import assemble
+from tests.shard.lanes import test_decider as deciding
+from tests.shard.lanes.test_tickets_borrowing import relay, said
+from tests.shard.lanes.test_tickets_progress import statuses
+from tests.shard.neighbours import ETHER, PEOPLE, Neighbours, contract_at, sign
+from tests.shard.programs import word_of
+
+ALICE = PEOPLE[0][0]
+EVERYBODY = [wallet for group in PEOPLE for wallet in group]
+TABLE = contract_at(2, 9)
+SLOW = {"deadline_ms": 200, "delay_ms": 50}
+"""With round trips of 100 ms, a turn has only the fetches that it is owed."""
+
+VISITING = assemble("0 CALLDATALOAD DUP1 SLOAD 1 ADD DUP1 SWAP2 SSTORE 0 MSTORE 32 0 RETURN")
+"""Counts the visits of the slot that it is given, and returns their number."""
+
+
+def walking(links: int, start: str = "0", slots: int = 2**256) -> bytes:
+    """Visits slots of the table. Each follows from the last one and its count. Stores where it has ended.
+
+    With large slots, which look like those of a mapping, no stand-in is right.
+    """
+    visit = f"32 32 32 0 0 {word_of(TABLE)} GAS CALL POP 64 0 SHA3 {slots - 1} AND 0 MSTORE "
+    return assemble(f"{start} 0 MSTORE " + visit * links + "0 MLOAD ORIGIN SSTORE")
+
+
+def end_of_walk(counts: dict[int, int], links: int, slots: int = 2**256) -> int:
+    """What `walking` does, in Python."""
+    slot = 0
+    for _ in range(links):
+        counts[slot] = counts.get(slot, 0) + 1
+        hashed = keccak(slot.to_bytes(32, "big") + counts[slot].to_bytes(32, "big"))
+        slot = int.from_bytes(hashed, "big") % slots
+    return slot
+
+
+def in_turn(shards: Neighbours, transaction):
+    return replace(shards.candidate(transaction), misses=MISSES_MAX)
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize(
+    "network", [{}, {"lost": 0.1, "repeated": 0.2}, SLOW], ids=["quick", "faulty", "slow"]
+)
+def test_walks_that_disturb_each_other_all_end_as_they_would_one_after_the_other(network, seed):
+    walkers = [contract_at(key) for key in (0, 1, 3)]
+    shards = Neighbours({TABLE: VISITING, **dict.fromkeys(walkers, walking(12, slots=512))})
+    sent = [sign(each, 0, walkers[n % 3], gas_limit=400_000) for n, each in enumerate(EVERYBODY)]
+    assert statuses(shards, sent, random=Random(seed), **network) == [1] * len(sent)
+    counts = {}
+    ends = [end_of_walk(counts, 12, 512) for _ in sent]
+    found = [shards.slot(each.to, int.from_bytes(each.sender, "big")) for each in sent]
+    assert sorted(found) == sorted(ends)
+    assert {slot: shards.slot(TABLE, slot) for slot in counts} == counts
+
+
+def test_a_turn_runs_each_transaction_once_and_fetches_each_key_once(runs):
+    walker = contract_at(1)
+    shards = Neighbours({TABLE: VISITING, walker: walking(40)})
+    sent = [sign(each, 0, walker, gas_limit=2_000_000) for each in PEOPLE[0]]
+    settled = shards.run(*[in_turn(shards, each) for each in sent], turn=0)
+    assert [settled.done(each).receipt.status for each in sent] == [1, 1, 1]
+    assert [runs[each.hash] for each in sent] == [1, 1, 1]
+    slots = [
+        need.key
+        for fetch in said(settled, lanes.Fetch)
+        for need in fetch.needs
+        if len(need.key) == 52
+    ]
+    assert len(slots) == len(set(slots)) == 1 + 3 * 39
+
+
+def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several():
+    links = (SETBACKS_MAX + 4) * FETCHES[0]
+    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(links)})
+    assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=6_000_000)], **SLOW) == [1]
+    assert shards.epoch > SETBACKS_MAX
+
+
+def until_dropped(shards: Neighbours, transaction, **network):
+    candidate = shards.candidate(transaction)
+    for _ in range(4 * SETBACKS_MAX):
+        settled = shards.run(candidate, **network)
+        assert settled.places(transaction) == []
+        if settled.invalid:
+            assert (shards.balance(ALICE.recipient), shards.nonce(ALICE.recipient)) == (ETHER, 0)
+            return settled.invalid[0].reason
+        (candidate,) = settled.learned
+    raise AssertionError("it is never dropped")
+
+
+def test_a_walk_that_is_new_in_every_block_gets_more_fetches_until_it_ends():
+    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES[-1] - 8, "NUMBER")})
+    assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)], **SLOW) == [1]
+
+
+def test_a_longer_walk_that_is_new_in_every_block_is_dropped_unpaid():
+    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES[-1] + 8, "NUMBER")})
+    call = sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)
+    assert until_dropped(shards, call, **SLOW) == ALWAYS_NEW
+
+
+def test_a_call_that_needs_more_code_than_a_block_can_carry_is_dropped_unpaid(monkeypatch):
+    monkeypatch.setattr(fetching_loan, "BORROWED_CODE_BYTES_MAX", 100)
+    callees = [contract_at(key % 4, key) for key in range(4, 400)]
+    call = sign(ALICE, 0, callees[0], gas_limit=20_000_000)
+    shards = Neighbours(relay(*callees))
+    assert until_dropped(shards, call) == TOO_MUCH_CODE
+
+
+def test_a_transaction_that_this_node_cannot_run_is_dropped_with_the_error(monkeypatch):
+    def breaks(_):
+        raise MemoryError
+
+    monkeypatch.setitem(
+        PRAGUE, Recipient((4).to_bytes(20, "big")), Precompile(lambda _: 15, breaks)
+    )
+    shards = Neighbours({contract_at(0): assemble("0 0 0 0 0 4 GAS CALL")})
+    reason = until_dropped(shards, sign(ALICE, 0, contract_at(0)))
+    assert reason.startswith("this node has failed to run")
+    assert reason.endswith("MemoryError()")
+
+
+@pytest.mark.parametrize("key", range(4))
+def test_a_turn_follows_a_reference_to_where_the_contract_lives(runs, key):
+    callee = contract_at(1)
+    shards = Neighbours(relay(contract_at(0), callee), keys={callee: key})
+    call = sign(ALICE, 0, contract_at(0))
+    assert shards.run(in_turn(shards, call), turn=0).done(call).receipt.status == 1
+    assert (shards.slot(callee, 0, key), runs[call.hash]) == (1, 1)
+
+
+def test_a_turn_that_needs_an_absent_shard_waits_without_a_setback():
+    shards = Neighbours(relay(contract_at(0), contract_at(3)))
+    settled = shards.run(
+        in_turn(shards, sign(ALICE, 0, contract_at(0))), turn=0, present=(0, 1, 2)
+    )
+    (waiting,) = settled.learned
+    assert (waiting.setbacks, settled.blocks[0].stuck) == (0, {waiting.transaction.hash})
+
+
+# --- one shard, with the test as the others
+
+
+def stopped_in_a_turn(code: bytes | None = None) -> deciding.Shard:
+    """A shard whose turn has stopped in the middle of a transaction, and waits for a copy."""
+    shard = deciding.Shard()
+    if code is not None:
+        callee = contract_at(0, 9)
+        forward = f"36 0 0 CALLDATACOPY 0 0 36 0 0 {word_of(callee)} GAS CALL"
+        shard.scene.contract(deciding.GENEROUS, assemble(forward))
+        shard.scene.contract(callee, code)
+    shard.step(
+        (deciding.FROM, lanes.Submit(7, (deciding.submitted(deciding.GENEROUS, data=LOOK),), True))
+    )
+    (fetch,) = shard.sent(lanes.Fetch)
+    sender = deciding.user(deciding.GUEST.recipient, ETHER)
+    shard.step((deciding.FROM, lanes.Fetched(fetch.ticket, 1, 1, (sender,))))
+    assert [each.needs[0].key for each in shard.sent(lanes.Fetch, 3)] == [deciding.AWAY]
+    return shard
+
+
+@pytest.mark.parametrize("ticket", [deciding.OLDER, deciding.YOUNGER])
+def test_nothing_is_lent_or_executed_while_a_turn_waits_for_a_copy(ticket):
+    shard = stopped_in_a_turn()
+    shard.hold(ticket, deciding.LOCAL, prepared=False)
+    assert shard.execute(deciding.COUNTING) == shard.sent(lanes.Locked) == []
+    copy = deciding.user(deciding.AWAY, ETHER)
+    answers = shard.step((3, lanes.Fetched(deciding.TICKET, 1, 2, (copy,))))
+    assert answers == deciding.EXECUTED * 2
+    assert len(shard.sent(lanes.Locked)) == 1
+
+
+def test_a_shard_fetches_only_for_the_ticket_that_has_locked_it_whole():
+    shard = deciding.Shard()
+    shard.hold(deciding.OLDER, deciding.LOCAL, prepared=True)
+    shard.step(
+        (deciding.OTHER_SHARD, lanes.Fetch(deciding.OLDER, 1, 1, deciding.read(deciding.LOCAL)))
+    )
+    assert shard.sent(lanes.Fetched) == []
+
+
+def test_a_turn_without_room_in_the_block_locks_nothing_and_raises_the_base_fee():
+    shard = deciding.Shard()
+    shard.draft.gas_used = shard.draft.context.gas_limit - 50_000
+    turn = lanes.Submit(1, (deciding.submitted(deciding.COUNTING),), True)
+    assert shard.step((deciding.FROM, turn)) == deciding.refused(lanes.Obstacle.NO_ROOM)
+    assert (shard.sent(lanes.TryLock), shard.time.demand) == ([], Demand.UNMET)
+
+
+def stopped_runs() -> int:
+    gc.collect()
+    return sum(
+        isinstance(each, greenlet) and bool(each) and each.parent is not None
+        for each in gc.get_objects()
+    )
+
+
+LUA = (
+    PREFIX
+    + b"""
+contract { "function look(address who)" }
+function look(who) write(this, "seen", balance(who)) end
+"""
+)
+LOOK = keccak(b"look(address)")[:4] + deciding.AWAY.rjust(32, b"\0")
+
+
+@pytest.mark.parametrize("language", ["EVM", "Lua"])
+def test_an_aborted_round_leaves_no_stopped_run_behind(language):
+    before = stopped_runs()
+    shard = stopped_in_a_turn(None if language == "EVM" else LUA)
+    assert stopped_runs() == before + 1
+    del shard
+    assert stopped_runs() == before
