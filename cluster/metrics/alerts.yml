@@ -35,6 +35,18 @@ groups:
           description: >-
             Read the leading master's log, and check whether its disk hangs. Then restart it.
 
+      # A cluster that has handed the chain over may still have transactions in its pools.
+      - alert: TransactionStarves
+        expr: >-
+          max by (job, shard) (quarkparsec_pool_wait_seconds) >= 30
+          unless on (job) max by (job) (quarkparsec_following) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "A transaction in shard {{ $labels.shard }} could run, but has waited for {{ $value | humanizeDuration }}"
+          description: >-
+            `quarkparsec status` names it, and any shard that is away. Otherwise check the load of the hosts, and
+            spread it with `quarkparsec reshard` and `quarkparsec rebalance`. See docs/monitoring.md.
+
       # It goes on firing while a master restarts.
       - alert: ProducerLied
         expr: max without (instance) (max_over_time(quarkparsec_producer_lied[1m])) == 1

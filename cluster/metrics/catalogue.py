@@ -66,6 +66,7 @@ class Metric(Enum):
     TICKET_RETRIES_TOTAL = "counter", "process", "Runs and attempts that lane 2 has repeated."
     POOL_TRANSACTIONS = "gauge", "process shard state", "Waiting transactions: pending or queued."
     POOL_FULL_RATIO = "gauge", "process shard", "How full a pool is, by number or by size."
+    POOL_WAIT_SECONDS = "gauge", "process shard", "Longest wait of a transaction that could run."
 
     # --- shards
     SHARD_UP = "gauge", "shard slave", "1 if a shard takes part in the epochs."

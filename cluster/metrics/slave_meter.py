@@ -57,18 +57,24 @@ class SlaveMeter:
         self._retries += tickets.retries
 
     def measure(
-        self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
+        self,
+        sizes_bytes: Mapping[ShardId, int],
+        pools: Mapping[ShardId, Pool],
+        waits_ms: Mapping[ShardId, int],
     ) -> Iterator[Measurement]:
-        """Everything about this slave, given the sizes of its open replicas, and the pools of those that lead."""
+        """Everything about this slave, given the sizes of its open replicas, and the pools of those that lead, with
+        the longest wait in each."""
         name = self._folder.name
         yield from measure_process(name)
         yield from measure_disk(self._folder)
         yield from self.measure_shards(sizes_bytes, pools)
+        for shard_id, wait_ms in waits_ms.items():
+            yield Metric.POOL_WAIT_SECONDS.at(wait_ms / 1000, name, shard_id)
 
     def measure_shards(
         self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
     ) -> Iterator[Measurement]:
-        """The same without the process and its disk."""
+        """The same without the process, its disk and the waits: a development chain mines when it is told to."""
         name = self._folder.name
         yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():

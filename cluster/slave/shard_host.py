@@ -34,10 +34,12 @@ from quarkparsec.shard.events import (
 )
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
+from quarkparsec.shard.txpool.starvation import StarvationDetector
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 
 
 class Siblings(Protocol):
@@ -81,6 +83,7 @@ class ShardHost(OpenShard):
         self.machine: Final = ShardMachine(
             genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms()
         )
+        self.starvation: Final = StarvationDetector(self.machine.pool)
         self._term: Final = group.term
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
@@ -107,6 +110,13 @@ class ShardHost(OpenShard):
 
     def shard(self, shard_count: int) -> Shard:
         return Shard(self._genesis, self.shard_id, self.machine.pool, self.store, shard_count)
+
+    def report(self) -> ReplicaReport:
+        """What the master hears of this shard once a second."""
+        head = self.machine.root_head
+        next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
+        starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
+        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, head.epoch, "", starving)
 
     def regroup(self, group: ShardGroup) -> bool:
         """Learn which replicas there are. Returns False if this host can't lead them: it has to be opened again."""

@@ -248,7 +248,8 @@ class ShardRegistry:
         replicas: list[OpenShard] = [*self.hosts.values(), *self.replicas.open()]
         sizes_bytes = {each.shard_id: each.store.size_bytes() for each in replicas}
         pools = {shard_id: host.machine.pool for shard_id, host in self.hosts.items()}
-        return Measurements(list(self._meter.measure(sizes_bytes, pools)))
+        waits_ms = {shard_id: host.starvation.longest_ms for shard_id, host in self.hosts.items()}
+        return Measurements(list(self._meter.measure(sizes_bytes, pools, waits_ms)))
 
     def report_if_down(self, shard_id: ShardId) -> None:
         """Answer a message from the master to a shard that isn't open: if the shard is down, report it again."""
@@ -392,7 +393,7 @@ class ShardRegistry:
     def _report(self, shard_id: ShardId) -> ReplicaReport:
         host, words = self.hosts.get(shard_id), self._down_shards.words(shard_id)
         if host is not None:
-            return ReplicaReport(shard_id, ReplicaStage.LEADING, host.epoch)
+            return host.report()
         if words:
             return ReplicaReport(shard_id, ReplicaStage.STOPPED, 0, words)
         return self.replicas.report(shard_id)

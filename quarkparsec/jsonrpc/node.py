@@ -53,7 +53,7 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import MemberStatus
+from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
@@ -242,6 +242,13 @@ class ClusterView(NamedTuple):
     """Other clusters that follow this gateway."""
     genesis_hash: bytes = bytes(32)
     genesis_shard_count: int = 1
+
+    def starving(self, shard_id: ShardId) -> Starving | None:
+        """The transaction that has starved longest in a shard. A follower makes no blocks, so it starves none."""
+        if self.network.follows:
+            return None
+        replicas = self.member_status.replicas[shard_id : shard_id + 1]
+        return next((each.starving for some in replicas for each in some if each.starving), None)
 
 
 class CachedReader(Protocol):

@@ -1,13 +1,15 @@
 """What the public port answers to GET: a page that says what this is, and whether the cluster works.
 
-`/health` is for load balancers and container managers: 200 if the chain commits new blocks and every shard takes
-part, and otherwise 503 with the reason. A follower must also have a source, and keep up with it.
+`/health` is for load balancers and container managers: 200 if the chain commits new blocks, every shard takes
+part and no transaction starves, and otherwise 503 with the reason. A follower must also have a source, and keep up
+with it.
 """
 
 from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import Node
 
@@ -53,12 +55,17 @@ def _trouble(node: Node) -> str:
     except Unavailable as error:
         return str(error)
     shards = (f"shard {each.shard_id}: {each.trouble}" for each in view.shards if each.trouble)
+    starved = (
+        f"shard {each.shard_id}: transaction {data(starving.transaction_hash)} could run, "
+        f"but has waited for {starving.waited_s} s"
+        for each in view.shards
+        if (starving := view.starving(each.shard_id))
+    )
     network = view.network
     behind = (
         f"this follower is catching up: block {head} of {network.highest}"
         if network.is_syncing
         else ""
     )
-    return (
-        view.trouble or next(shards, "") or (network.trouble or behind if network.follows else "")
-    )
+    following = network.trouble or behind if network.follows else ""
+    return view.trouble or next(shards, "") or next(starved, "") or following

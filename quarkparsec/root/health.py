@@ -84,6 +84,7 @@ class HealthTracker:
                 max(0, head - each.epoch) if each.stage.is_working else 0,
                 None,
                 each.words,
+                each.starving,
             )
             for each in replicas
         }

@@ -39,6 +39,13 @@ class ReplicaStage(Enum):
         return self in (ReplicaStage.LEADING, ReplicaStage.FOLLOWING)
 
 
+class Starving(Struct, frozen=True, array_like=True):
+    """A transaction that could run, and has waited far too long (shard/txpool/starvation.py)."""
+
+    transaction_hash: bytes
+    waited_s: CountField
+
+
 class ReplicaReport(Struct, frozen=True, array_like=True):
     """What one replica of a slave does."""
 
@@ -48,6 +55,8 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
     """The last root block that it has applied, if it is open."""
     words: str = ""
     """What it waits for, if anything."""
+    starving: Starving | None = None
+    """If it leads: the transaction of its pool that has starved longest."""
 
 
 class Condition(Struct, frozen=True, array_like=True):
@@ -83,6 +92,7 @@ class ReplicaView(Struct, frozen=True, array_like=True):
     """If it isn't working: since when, in seconds since 1970."""
     words: str
     """The reason, if it is known."""
+    starving: Starving | None = None
 
 
 class ProcessView(Struct, frozen=True, array_like=True):

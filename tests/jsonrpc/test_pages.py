@@ -2,11 +2,25 @@
 
 from __future__ import annotations
 
+import pytest
+
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.pages import page
+from quarkparsec.wire.member_status import MemberStatus, ReplicaStage, ReplicaView, Starving
+from quarkparsec.wire.network import NetworkStatus
 from tests.jsonrpc.cluster import MemoryCluster
 
 HOST = "127.0.0.1:8545"
+STARVING_IN_SHARD_1 = MemberStatus(
+    [],
+    [
+        [ReplicaView("slave-0", ReplicaStage.LEADING, 0, None, "")],
+        [
+            ReplicaView("slave-0", ReplicaStage.FOLLOWING, 0, None, ""),
+            ReplicaView("slave-1", ReplicaStage.LEADING, 0, None, "", Starving(b"\xab" * 32, 31)),
+        ],
+    ],
+)
 
 
 def test_the_first_page_says_what_this_is_and_how_to_use_it(cluster: MemoryCluster) -> None:
@@ -26,6 +40,23 @@ def test_a_cluster_is_healthy_until_something_is_in_trouble(cluster: MemoryClust
     assert page(cluster, "/health", HOST) == (503, "shard 3: slave-1 can't be reached\n")
     cluster.trouble = "the disk is full"
     assert page(cluster, "/health", HOST) == (503, "the disk is full\n")
+
+
+def test_a_producer_is_not_healthy_while_a_transaction_starves(cluster: MemoryCluster) -> None:
+    cluster.member_status = STARVING_IN_SHARD_1
+    words = f"shard 1: transaction 0x{'ab' * 32} could run, but has waited for 31 s\n"
+    assert page(cluster, "/health", HOST) == (503, words)
+    cluster.shard_troubles[3] = "slave-1 can't be reached"
+    assert page(cluster, "/health", HOST) == (503, "shard 3: slave-1 can't be reached\n")
+
+
+def test_what_is_left_in_the_pool_of_a_follower_does_not_starve(
+    cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.member_status = STARVING_IN_SHARD_1
+    view = cluster.cluster_view()._replace(network=NetworkStatus(follows=True))
+    monkeypatch.setattr(cluster, "cluster_view", lambda: view)
+    assert page(cluster, "/health", HOST) == (200, "ok\n")
 
 
 def test_a_cluster_without_a_known_head_is_not_healthy(cluster: MemoryCluster) -> None:

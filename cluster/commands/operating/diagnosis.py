@@ -22,6 +22,7 @@ def diagnose(view: View, now_s: float) -> list[str]:
         *_standstills(view),
         *_following(view),
         *(_absence(view, each, now_s) for each in view["processes"] if each["awaySince"]),
+        *_starvation(view),
         *_missing_replicas(view),
         *_idle_replicas(view),
         *_late_masters(view),
@@ -31,7 +32,10 @@ def diagnose(view: View, now_s: float) -> list[str]:
 
 def since(moment: str | None, now_s: float) -> str:
     """How long ago a moment was, in one unit."""
-    seconds = max(0, int(now_s) - int(moment or "0x0", 16))
+    return _duration(max(0, int(now_s) - int(moment or "0x0", 16)))
+
+
+def _duration(seconds: int) -> str:
     for size, unit in _UNITS:
         if seconds >= size:
             return f"{seconds // size} {unit}"
@@ -89,6 +93,23 @@ def _standstills(view: View) -> Iterator[str]:
             shards.setdefault(shard["trouble"], []).append(int(shard["shardId"], 16))
     for words, numbers in shards.items():
         yield f"No new blocks in {_shards(numbers).lower()}: {words}"
+
+
+def _starvation(view: View) -> Iterator[str]:
+    """Shards in which a transaction starves, and the worst case. A gateway of release 0.3.0 tells none."""
+    found = {
+        int(shard["shardId"], 16): shard["starving"]
+        for shard in view["shards"]
+        if shard.get("starving")
+    }
+    if found:
+        seconds, name = max(
+            (int(each["seconds"], 16), each["transactionHash"]) for each in found.values()
+        )
+        yield (
+            f"Transactions starve in {_shards(list(found)).lower()}: {name} could run, "
+            f"but has waited for {_duration(seconds)}. Unless a shard is away, check the load of the hosts."
+        )
 
 
 def _absence(view: View, process: View, now_s: float) -> str:

@@ -18,7 +18,17 @@ from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.types import Hash32
 
 _PROGRESS: Final = frozenset(
-    {"epoch", "supply", "feesPending", "sweptPercent", "processes", "replicas", "lag", "block"}
+    {
+        "epoch",
+        "supply",
+        "feesPending",
+        "sweptPercent",
+        "processes",
+        "replicas",
+        "starving",
+        "lag",
+        "block",
+    }
 )
 """Members of qp_getCluster's answer that change all the time."""
 

@@ -51,6 +51,7 @@ _SHARD: Final = record(
         "sweptPercent": QUANTITY,
         "term": QUANTITY,
         "replicas": list_of(_REPLICA),
+        "starving": or_null(record({"transactionHash": HASH, "seconds": QUANTITY})),
     }
 )
 

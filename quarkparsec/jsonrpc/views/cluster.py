@@ -11,7 +11,7 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import ClusterView
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
-from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_view
+from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_view, starving_view
 from quarkparsec.jsonrpc.views.network import network_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
@@ -44,6 +44,7 @@ def cluster_view(
                 "sweptPercent": quantity(shard.swept_percent),
                 "term": quantity(shard.term),
                 "replicas": replicas_view(shard.replicas, seen.get(shard.shard_id, ())),
+                "starving": starving_view(cluster.starving(shard.shard_id)),
             }
             for shard in cluster.shards
         ],

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from quarkparsec.codec.quantities import quantity
+from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import SlaveStatus
-from quarkparsec.wire.member_status import ProcessView, ReplicaView
+from quarkparsec.wire.member_status import ProcessView, ReplicaView, Starving
 
 
 def processes_view(processes: Iterable[ProcessView]) -> list[dict[str, Any]]:
@@ -31,6 +31,16 @@ def replicas_view(
     """A shard's replicas, in the order of the topology. The leading master may not have `seen` all of them yet."""
     by_slave = {each.slave: each for each in seen}
     return [_replica_view(each, by_slave.get(each.name)) for each in replicas]
+
+
+def starving_view(starving: Starving | None) -> dict[str, str] | None:
+    """A transaction that could run, and how long it has waited."""
+    if starving is None:
+        return None
+    return {
+        "transactionHash": data(starving.transaction_hash),
+        "seconds": quantity(starving.waited_s),
+    }
 
 
 def _replica_view(slave: SlaveStatus, seen: ReplicaView | None) -> dict[str, Any]:

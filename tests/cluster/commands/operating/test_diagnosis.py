@@ -181,3 +181,13 @@ def test_the_rules_are_shown_with_their_changes_and_a_switch_that_waits() -> Non
     assert "true blocks" not in shown
     old = {**cluster(replicas=1), "epoch": "0x9", "rules": {**rules, "trueBlocks": False}}
     assert "true blocks begin with the first block after every" in drawn(old)
+
+
+def test_the_transaction_that_has_starved_longest_is_named() -> None:
+    view = cluster()
+    for shard, name, seconds in zip(view["shards"], ("0xaa", "0xbb"), (31, 130), strict=True):
+        shard["starving"] = {"transactionHash": name, "seconds": hex(seconds)}
+    (problem,) = diagnose(view, NOW_S)
+    assert problem.startswith(
+        "Transactions starve in shards 0 and 1: 0xbb could run, but has waited for 2 min."
+    )

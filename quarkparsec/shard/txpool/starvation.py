@@ -1,0 +1,43 @@
+"""Starvation detection: how long the transactions of a pool have waited although a block could have included them.
+
+A transaction *could run* if it is its sender's next one, is pending, and pays the base fee. Its wait counts from
+then, not from its arrival. So a nonce gap, a fee cap below the base fee, or a long queue that moves is no starvation.
+
+The pool is sampled, about once a second. That costs admissions and commits nothing, and needs no blocks: a chain that
+has stalled is noticed, too.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.types import Hash32, Wei
+from quarkparsec.wire.member_status import Starving
+
+STARVING_MS: Final = 30_000
+"""A transaction starves once it has waited this long. That is hundreds of epochs, and several failovers."""
+
+
+class StarvationDetector:
+    """Watches one pool."""
+
+    def __init__(self, pool: Pool) -> None:
+        self._pool: Final = pool
+        self._since_ms: dict[Hash32, int] = {}
+        """Since when each transaction could run."""
+        self.longest_ms = 0
+        """The longest wait at the last look."""
+
+    def look(self, now_ms: int, base_fee: Wei, next_block_ms: int) -> Starving | None:
+        """Sample the pool. Returns the transaction that has waited longest, if it starves.
+
+        `next_block_ms`: the chain's settings allow no block before this time, so no wait begins earlier.
+        """
+        known, begin_ms = self._since_ms.get, max(now_ms, next_block_ms)
+        since_ms = {each: known(each, begin_ms) for each in self._pool.runnable(base_fee)}
+        self._since_ms = since_ms
+        self.longest_ms = max(0, now_ms - min(since_ms.values(), default=now_ms))
+        if self.longest_ms < STARVING_MS:
+            return None
+        return Starving(min(since_ms, key=since_ms.__getitem__), self.longest_ms // 1000)

@@ -1,0 +1,73 @@
+"""A transaction's wait counts from when it could run."""
+
+from __future__ import annotations
+
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.starvation import STARVING_MS, StarvationDetector
+from quarkparsec.types import Nonce, Wei
+from quarkparsec.wire.member_status import Starving
+from tests.shard.txpool.test_pool import ALICE, BOB, RICH, RULES, add, signed
+
+CHEAP, DEAR = Wei(100), Wei(101)
+"""The highest base fee that the transactions here pay, and one more."""
+HOUR_MS = 3_600_000
+
+
+def watched(*transactions) -> tuple[Pool, StarvationDetector]:
+    """A pool that was first looked at when the time was 0."""
+    pool = Pool(RULES)
+    for each in transactions:
+        add(pool, each)
+    detector = StarvationDetector(pool)
+    assert detector.look(0, CHEAP, 0) is None
+    return pool, detector
+
+
+def test_a_transaction_starves_after_thirty_seconds_until_it_is_executed() -> None:
+    pool, detector = watched(signed())
+    assert detector.look(29_999, CHEAP, 0) is None
+    assert detector.longest_ms == 29_999
+    assert detector.look(30_000, CHEAP, 0) == Starving(signed().hash, 30)
+    pool.update(ALICE, Nonce(1), RICH)
+    assert detector.look(31_000, CHEAP, 0) is None
+    assert detector.longest_ms == 0
+
+
+def test_the_transaction_that_has_waited_longest_is_named() -> None:
+    pool, detector = watched(signed(ALICE, 0), signed(ALICE, 1), signed(BOB))
+    pool.update(ALICE, Nonce(1), RICH)
+    detector.look(1_000, CHEAP, 0)
+    assert detector.look(40_000, CHEAP, 0) == Starving(signed(BOB).hash, 40)
+
+
+def test_the_wait_begins_when_a_nonce_gap_closes() -> None:
+    pool, detector = watched(signed(nonce=1))
+    assert detector.look(HOUR_MS, CHEAP, 0) is None
+    pool.update(ALICE, Nonce(1), RICH)
+    assert detector.look(HOUR_MS + 1_000, CHEAP, 0) is None
+    assert detector.look(HOUR_MS + 31_000, CHEAP, 0) == Starving(signed(nonce=1).hash, 30)
+
+
+def test_the_wait_begins_again_when_the_base_fee_has_fallen() -> None:
+    _, detector = watched(signed())
+    assert detector.look(1_000, DEAR, 0) is None
+    assert detector.look(HOUR_MS, DEAR, 0) is None
+    assert detector.look(HOUR_MS + 1_000, CHEAP, 0) is None
+    assert detector.look(HOUR_MS + 31_000, CHEAP, 0) == Starving(signed().hash, 30)
+
+
+def test_a_long_queue_that_moves_does_not_starve() -> None:
+    pool, detector = watched(*(signed(nonce=nonce) for nonce in range(10)))
+    for nonce in range(1, 10):
+        assert detector.look(nonce * 20_000, CHEAP, 0) is None
+        pool.update(ALICE, Nonce(nonce), RICH)
+        assert detector.look(nonce * 20_000, CHEAP, 0) is None
+
+
+def test_the_wait_begins_with_the_first_block_that_the_settings_allow() -> None:
+    pool, detector = watched()
+    add(pool, signed())
+    assert detector.look(1_000, CHEAP, 60_000) is None
+    assert detector.longest_ms == 0
+    assert detector.look(60_000 + STARVING_MS - 1, CHEAP, 120_000) is None
+    assert detector.look(60_000 + STARVING_MS, CHEAP, 120_000) == Starving(signed().hash, 30)
