@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+from collections.abc import Mapping
 from typing import Final
 
 from quarkparsec.audit.legs import EpochLegs
@@ -13,7 +13,7 @@ from quarkparsec.runners.trial import is_given_up
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.store import MemoryStore, Reader
-from quarkparsec.types import Epoch, Recipient, ShardId
+from quarkparsec.types import Epoch, ShardId
 from tests.serializability.comparison import Comparison
 from tests.serializability.conflicts import ConflictGraph, find_cycle
 from tests.serializability.replicas import Replicas
@@ -35,13 +35,13 @@ class Audit:
         contents: Mapping[ShardId, MemoryStore],
         *,
         is_plain: bool,
-        restless: Set[Recipient] = frozenset(),
+        counts_tokens: bool = True,
     ) -> None:
         """`is_plain`: whether a single plain chain must give the same results.
 
-        `restless`: contracts that are built to need something new in every run. Only calls of these may be given up.
+        `counts_tokens`: whether all words in rows and spread contracts are tokens, and must add up to 0.
         """
-        self._restless: Final = restless
+        self._counts_tokens: Final = counts_tokens
         self.roots: Final = [root]
         self.replicas: Final = Replicas(genesis, contents)
         self.graph: Final = ConflictGraph()
@@ -91,7 +91,7 @@ class Audit:
     def _check_not_given_up(self, step: Step) -> None:
         """One plain EVM runs every transaction to its end, whether that succeeds or not."""
         transaction, done = step.transaction, step.done
-        if transaction is None or done is None or transaction.to in self._restless:
+        if transaction is None or done is None:
             return
         require(
             not is_given_up(transaction, done.abandoned_gas),
@@ -132,8 +132,10 @@ class Audit:
     def _check_money(self, root: RootBlock) -> None:
         money = self.replicas.own_balances() + root.fees_pending
         require(money == root.supply, "money is lost or made")
-        # The simulation's token has a debt for everything that it has minted.
-        require(self.replicas.sum_of_rows() == 0, "tokens are lost or made")
+        if (
+            self._counts_tokens
+        ):  # the simulation's token has a debt for everything that it has minted
+            require(self.replicas.sum_of_rows() == 0, "tokens are lost or made")
 
 
 def in_live_order(steps: list[Step], live_order: list[Place] | None) -> list[Step]:

@@ -61,6 +61,11 @@ class Clients:
         for sender in world.random.sample(list(self._to_send), self._crowd):
             self._send_of(sender)
 
+    def send_all(self) -> None:
+        """All clients send now."""
+        for sender in self._to_send:
+            self._send_of(sender)
+
     def check(self) -> None:
         """At the end of the run, every gateway knows where the called contracts live."""
         called = {each.to for each in self.transactions if each.to is not None}

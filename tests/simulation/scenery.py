@@ -25,6 +25,7 @@ from tests.simulation.contracts import (
     TILL_CODE,
 )
 from tests.simulation.restless import ORACLE, ORACLE_STORAGE, oracle_of, restless, restless_of
+from tests.simulation.walks import tables_and_walkers
 from tests.simulation.wallet import CHAIN_ID, GWEI, wallets
 
 WALLETS_PER_SHARD: Final = 3
@@ -59,16 +60,19 @@ def genesis_of(
     is_free: bool = False,
     has_hogs: bool = False,
     spreads: bool = False,
+    has_tables: bool = False,
     keys: tuple[Recipient, ...] = (),
 ) -> Genesis:
     """A genesis with one group per shard: a few rich accounts, a ledger, a relay and a factory.
 
     With `groups`, there is a group for each shard that will exist after the splits. `keys`: the producer and the
-    owner. With `spreads`, contracts can be spread, and a counter is.
+    owner. With `spreads`, contracts can be spread, and a counter is. With `has_tables`, there are
+    tables to walk through, and the accounts can afford a load that goes on.
     """
     groups = groups or shard_count
+    money = 10**24 if has_tables else 10**18
     alloc = {
-        wallet.recipient: GenesisEntry(home_key(wallet.recipient), 0, 10**18, b"", {})
+        wallet.recipient: GenesisEntry(home_key(wallet.recipient), 0, money, b"", {})
         for members in wallets(groups, WALLETS_PER_SHARD).values()
         for wallet in members
     }
@@ -82,6 +86,8 @@ def genesis_of(
             alloc[oracle_of(group)] = GenesisEntry(ShardKey(group), 1, 0, ORACLE, ORACLE_STORAGE)
     if spreads:
         alloc[TALLY] = GenesisEntry(ShardKey(1), 1, 0, TALLY_CODE, {}, Spread.STORAGE)
+    if has_tables:
+        alloc |= tables_and_walkers(groups)
     return Genesis(
         chain_id=CHAIN_ID,
         fork="prague",
@@ -119,6 +125,7 @@ def contents_of(
     is_free: bool = False,
     has_hogs: bool = False,
     spreads: bool = False,
+    has_tables: bool = False,
     keys: tuple[Recipient, ...] = (),
 ) -> tuple[MemoryStore, tuple[MemoryStore, ...]]:
     """New disks for the master and each shard."""
@@ -131,6 +138,7 @@ def contents_of(
         is_free=is_free,
         has_hogs=has_hogs,
         spreads=spreads,
+        has_tables=has_tables,
         keys=keys,
     )
     master = MemoryStore()

@@ -55,6 +55,8 @@ class Traffic(NamedTuple):
     """Whether some clients use more than they pay for, and jobs seem to take long."""
     spreads: bool = False
     """Whether the chain has spread contracts."""
+    has_tables: bool = False
+    """Whether it has the contracts of `walks`."""
 
     @property
     def groups(self) -> int:

@@ -39,7 +39,6 @@ from tests.simulation.network import Network
 from tests.simulation.operator import Operator
 from tests.simulation.process import Process
 from tests.simulation.rehearsals import DryRuns
-from tests.simulation.restless import restless_of
 from tests.simulation.rule_changes import RuleChanger
 from tests.simulation.scenery import WALLETS_PER_SHARD, contents_of, genesis_of
 from tests.simulation.traffic import (
@@ -99,6 +98,7 @@ class World:
     """Whether every waiting payment must soon be executed. One in the pool of a follower never is."""
     sends_every_ms = (30, 300)
     """How often a client may send what has no receipt yet."""
+    liveness_ms = LIVENESS_MS
     keys = ()
     """The producer and the owner of the genesis file."""
 
@@ -146,6 +146,7 @@ class World:
             is_free=is_free,
             has_hogs=traffic.has_hogs,
             spreads=traffic.spreads,
+            has_tables=traffic.has_tables,
             keys=self.keys,
         )
         self._greed: Final = greed if traffic.has_hogs else None
@@ -173,6 +174,7 @@ class World:
             is_free=not genesis.base_fee,
             has_hogs=traffic.has_hogs,
             spreads=traffic.spreads,
+            has_tables=traffic.has_tables,
             keys=self.keys,
         )
         self.master = Process(
@@ -186,8 +188,8 @@ class World:
         beginnings = {ShardId(index): store for index, store in enumerate(contents)}
         for shard_id, store in beginnings.items():
             self._put(shard_id, Disk(store))
-        first, restless = RootStore(master).head(), set(map(restless_of, range(traffic.groups)))
-        audit = Audit(genesis, first, beginnings, is_plain=traffic.is_plain, restless=restless)
+        first, counts = RootStore(master).head(), not traffic.has_tables
+        audit = Audit(genesis, first, beginnings, is_plain=traffic.is_plain, counts_tokens=counts)
         self.checker = Checker(audit, self.master.disk, self._disks)
         self._applied: dict[str, tuple[Any, int]] = {}
         """Process → its machine, and the last root block that this has applied."""
@@ -227,7 +229,7 @@ class World:
         while self.events < self._safety_events and self._queue and not self._is_done():
             self._next()
         self._heal()
-        deadline_ms = self.now_ms + LIVENESS_MS
+        deadline_ms = self.now_ms + self.liveness_ms
         while not self._is_done():
             if self.now_ms > deadline_ms or not self._queue:
                 raise Violation(f"no liveness: {self._missing()}")

@@ -1,0 +1,113 @@
+"""Slow processors and a slow network. A job takes simulated time for the gas that it executes, and its stopwatch
+shows that."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from random import Random
+from typing import Any, Final, NamedTuple
+from unittest.mock import patch
+
+from quarkparsec.effects import Stopwatch
+from quarkparsec.runners import dispatch
+from quarkparsec.runners.evm.frame import UNWATCHED_GAS_MAX
+from quarkparsec.runners.outcome import Failed
+from tests.simulation.network import Network
+from tests.simulation.process import Process
+
+JOB_MS: Final = 0.2
+RUN_MS: Final = 0.1
+GAS_MS: Final = 500 / 2**24
+"""What a job, a run of a transaction, and a unit of the slowest gas take on a usual processor."""
+
+
+class Slowness(NamedTuple):
+    """How slow a cluster is."""
+
+    factor: int = 1
+    """How many times longer a job takes than on a usual processor."""
+    round_trip_ms: int = 0
+    is_one_shard: bool = False
+    """Whether only the last shard is that slow, and the others wait for it."""
+    is_crowded: bool = False
+    """Whether the processors are fast, but busy with other processes. Then a job's CPU time is the usual one."""
+
+
+def draw_slowness(seed: int) -> Slowness:
+    """Any five seeds in a row have every slow combination of a processor and a network."""
+    random = Random(f"slowness {seed}")
+    factor, round_trip_ms = ((100, 100), (10, 0), (1, 100), (100, 0), (10, 100))[seed % 5]
+    return Slowness(factor, round_trip_ms, random.random() < 0.3, random.random() < 0.5)
+
+
+class Processor:
+    """Adds up the work of the running job, in the time of a usual processor."""
+
+    def __init__(self) -> None:
+        self.worked_ms = 0.0
+
+    def stopwatch(self, factor: int, *, is_crowded: bool) -> Stopwatch:
+        """For a job that begins now."""
+        self.worked_ms = JOB_MS
+        own_factor = 1 if is_crowded else factor
+        return Stopwatch(lambda: factor * self.worked_ms, lambda: own_factor * self.worked_ms)
+
+    @contextmanager
+    def counting(self) -> Iterator[None]:
+        """Count all runs of transactions."""
+        self._evm, self._transfer = dispatch.the_evm(), dispatch.transfer
+        with patch.multiple(dispatch, the_evm=lambda: self._run, transfer=self._pay):
+            yield
+
+    def _pay(self, *arguments: Any) -> Any:
+        self.worked_ms += RUN_MS
+        return self._transfer(*arguments)
+
+    def _run(self, journal: Any, transaction: Any, block: Any, terms: Any, trial: Any) -> Any:
+        """A run that looks at the time has used as much gas since its last look as it may have."""
+        began_ms, gas, is_late = self.worked_ms + RUN_MS, 0, trial.out_of_time
+
+        def look() -> bool:
+            nonlocal gas
+            self.worked_ms = began_ms + gas * GAS_MS
+            gas = min(gas + UNWATCHED_GAS_MAX, transaction.gas_limit)
+            return is_late()
+
+        watched = trial._replace(out_of_time=is_late and look)
+        outcome = self._evm(journal, transaction, block, terms, watched)
+        used = 0 if isinstance(outcome, Failed) else outcome.gas_used
+        self.worked_ms = max(self.worked_ms, began_ms + used * GAS_MS)
+        return outcome
+
+
+class SlowProcess(Process):
+    """A process whose writes and jobs begin when the one before has taken its time."""
+
+    def __init__(self, world: Any, name: str, disk: Any, boot: Any) -> None:
+        super().__init__(world, name, disk, boot)
+        self._queue: Final[deque[Callable[[], Any]]] = deque()
+
+    def in_turn(self, work: Callable[[], Any]) -> None:
+        self._queue.append(work)
+        if len(self._queue) == 1:
+            self.at(self._world.now_ms, self._work)
+
+    def _work(self) -> None:
+        world = self._world
+        result, took_ms = world.timed(self, self._queue[0])
+        self.at(world.now_ms + took_ms, self._end, result)
+
+    def _end(self, result: Any) -> None:
+        self._queue.popleft()
+        if self._queue:
+            self.at(self._world.now_ms, self._work)
+        self._feed(result)
+
+
+class SlowNetwork(Network):
+    """Every message takes half a round trip longer."""
+
+    def _arrival_ms(self, sender: Process, receiver: Process) -> int:
+        return super()._arrival_ms(sender, receiver) + self._world.slowness.round_trip_ms // 2
