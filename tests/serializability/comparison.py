@@ -55,7 +55,7 @@ class Comparison:
         assert done is not None
         logs = tuple((log.recipient, log.topics, log.data) for log in done.logs)
         ours = Ending(done.status == 1, done.gas_used, logs, done.output)
-        theirs = self._plain.send(transaction, done.abandoned_gas)
+        theirs = self._plain.send(transaction)
         require(
             ours == theirs,
             f"{step.place}: a plain chain says {theirs}, the cluster {ours}",

@@ -1,7 +1,6 @@
 """A plain Ethereum chain without shards: unmodified py-evm, one state, one transaction at a time.
 
-Given the cluster's transactions in fingerprint order, it must give the same results. It knows only one thing about
-sharding: a transaction that was given up pays for all its gas. `audit` checks which ones may be given up.
+Given the cluster's transactions in fingerprint order, it must give the same results.
 """
 
 from __future__ import annotations
@@ -16,12 +15,10 @@ from eth.vm.forks.prague import PragueState
 from eth.vm.forks.prague.transactions import PragueTransactionBuilder
 from eth_utils import ValidationError
 
-from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.runners.trial import is_given_up
-from quarkparsec.types import Hash32, Recipient, Slot, Wei
+from quarkparsec.types import Hash32, Recipient, Slot
 from tests.serializability.violation import Violation
 
 Logs = tuple[tuple[bytes, tuple[bytes, ...], bytes], ...]
@@ -55,35 +52,14 @@ class PlainChain:
         """Set the block that transactions see. `hashes` are those of the earlier blocks, newest first."""
         self._state.execution_context = _context(self._genesis, header, hashes)
 
-    def send(self, transaction: Transaction, abandoned_gas: int = 0) -> Ending:
-        """Execute a transaction. `abandoned_gas`: what its abandoned runs used in the cluster."""
-        if is_given_up(transaction, abandoned_gas):
-            self._state.set_nonce(transaction.sender, transaction.nonce + 1)
-            self._charge(transaction, transaction.gas_limit)
-            return Ending(False, transaction.gas_limit, (), b"")
-        return self._run(transaction)
-
     def move(self, source: Recipient, amount: int, target: Recipient) -> None:
         """Move money without a transaction."""
         for who, gain in ((source, -amount), (target, amount)) if amount else ():
             self._state.set_balance(who, self._state.get_balance(who) + gain)
         self._state.lock_changes()
 
-    def _charge(self, transaction: Transaction, gas: int) -> None:
-        """Charge the sender for gas that wasn't used here."""
-        state, base_fee = self._state, Wei(self._state.base_fee)
-        price, coinbase = (
-            effective_gas_price(transaction, base_fee),
-            state.coinbase,
-        )
-        for who, amount in (
-            (transaction.sender, -gas * price),
-            (coinbase, gas * (price - base_fee)),
-        ):
-            state.set_balance(who, state.get_balance(who) + amount)
-        state.lock_changes()
-
-    def _run(self, transaction: Transaction) -> Ending:
+    def send(self, transaction: Transaction) -> Ending:
+        """Execute a transaction."""
         state = self._state
         try:
             computation = state.apply_transaction(PragueTransactionBuilder.decode(transaction.raw))

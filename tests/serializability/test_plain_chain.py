@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from quarkparsec.runners.trial import ABANDONED_RUNS_MAX
 from quarkparsec.types import ShardId
 from tests.serializability.plain_chain import PlainChain
 from tests.serializability.small_history import history
@@ -31,19 +30,3 @@ def test_fees_are_burned_and_tips_go_to_the_coinbase() -> None:
     assert plain.balance(genesis_of(SHARD_COUNT, 0, 0).coinbase) == 21_000 * TIP
     assert base_fee <= GWEI
     assert plain.nonce(ALICE.recipient) == 1
-
-
-def test_only_a_transaction_that_is_given_up_pays_for_abandoned_runs() -> None:
-    plain, limit = chain(), 30_000
-    most = ABANDONED_RUNS_MAX * limit
-    for nonce, (abandoned_gas, expected) in enumerate(
-        [(0, (True, 21_000)), (most - 1, (True, 21_000)), (most, (False, limit))]
-    ):
-        payment = ALICE.sign(nonce, BOB.recipient, value=5, gas_limit=limit)
-        ending = plain.send(payment, abandoned_gas)
-        assert (ending.succeeded, ending.gas_used) == expected
-    base_fee = history().roots[1].header.base_fee
-    spent = 10**18 - plain.balance(ALICE.recipient)
-    assert spent == 2 * 5 + (42_000 + limit) * (base_fee + TIP)
-    assert plain.balance(genesis_of(SHARD_COUNT, 0, 0).coinbase) == (42_000 + limit) * TIP
-    assert plain.nonce(ALICE.recipient) == 3

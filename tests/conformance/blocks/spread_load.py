@@ -2,6 +2,7 @@
 
 Every other deployer asks for spread contracts in its access lists, and every other user for all its creations. So
 half of the relays, programs and exchanges are spread. OpenZeppelin's contracts and Uniswap join them, from npm.
+So do tables, spread and unspread, in which each walk changes what the next one has to read.
 """
 
 import json
@@ -17,16 +18,21 @@ from benchmarks.workloads.uniswap_code import creation_code, install_uniswap
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON, part_of
 from tests.clients.toolbox import HERE, installed_packages
-from tests.conformance.blocks.load import Load
+from tests.conformance.blocks.load import ETHER, Load, Wallet
 from tests.processes.payers import ask
 from tests.processes.running_cluster import ROOT
+from tests.runners.assembler import deploying
+from tests.simulation.walks import STEPS_MAX, WALKER, draw_walk, gas_of, new_table
 
 OPEN_ZEPPELIN = "@openzeppelin/contracts@5.4.0"
 SOURCE = ROOT / "tests" / "conformance" / "blocks" / "libraries.sol"
 NEVER = 2**64
 GAS = 300_000
+TABLE_SLOTS = 64
+"""Few, because the specification hashes the whole state for every block."""
 
 
 def compile_libraries(folder):
@@ -79,6 +85,12 @@ class SpreadLoad(Load):
         self._targets += [part_of(each, bytes(32)) for each in self._relays[:4]]
         self._creators = cycle(self._users)
         self._coins, self._vault, self._deed, self._router = [], None, None, None
+        self._keepers = [Wallet.living_on(shard, f"keeper {seed}") for shard in range(3)]
+        """Each creates an unspread table and a walker."""
+        self._tables, self._walkers = (
+            [create_address(one.address, nonce) for one in self._keepers] for nonce in range(2)
+        )
+        self._spread_table = None
 
     def set_up(self):
         receipts = super().set_up()
@@ -113,11 +125,44 @@ class SpreadLoad(Load):
             ["storage"] * 5,
             ["nothing"] * 4 + ["storage"] * 4,
         )
-        return receipts
+        return receipts + self._set_up_tables()
+
+    def walk_together(self):
+        """Every sender takes a long walk from the same slot, half of them in the spread table. Doesn't wait."""
+        ways = cycle(((self._spread_table, ()), (self._walkers[0], self._tables)))
+        self._send(
+            [
+                self._sign(
+                    one, to, _words((STEPS_MAX, 0, 1, *tables)), gas_of(STEPS_MAX, len(tables))
+                )
+                for one, (to, tables) in zip(self._senders, ways, strict=False)
+            ]
+        )
+
+    def is_walk(self, receipt):
+        """Every walk has enough gas, so it must succeed."""
+        return receipt["to"] in {
+            "0x" + each.hex() for each in (self._spread_table, *self._walkers)
+        }
+
+    def _set_up_tables(self):
+        table = new_table(TABLE_SLOTS)
+        self._spread_table = self._create(table)
+        payer = self._deployers[0]
+        self._send([self._sign(payer, one.address, value=ETHER) for one in self._keepers])
+        receipts = self._succeed()
+        self._send(
+            [
+                self._sign(one, b"", code, 2_000_000, at_home=True)
+                for one in self._keepers
+                for code in (table, deploying(WALKER))
+            ]
+        )
+        return receipts + self._succeed()
 
     def _kinds(self):
         kinds = {self._coin_transfer: 3, self._vault_call: 3, self._claim: 2, self._uniswap: 2}
-        return super()._kinds() | kinds
+        return super()._kinds() | kinds | {self._walk: 5}
 
     # --- kinds of transactions
 
@@ -145,6 +190,11 @@ class SpreadLoad(Load):
         return self._call(
             sender, self._router, swap, *terms, 2, *self._dice.sample(self._coins, 2)
         )
+
+    def _walk(self, sender):
+        to = self._dice.choice((self._spread_table, self._dice.choice(self._walkers)))
+        data, gas = draw_walk(self._dice, self._tables if to in self._walkers else ())
+        return self._sign(sender, to, data, self._dice.choice((gas, gas, HEAVY_GAS_MIN)))
 
     # --- internals
 

@@ -61,6 +61,7 @@ class Story:
                 self._settle()
             self._send()
             self._let_happen(event)
+            self.load.walk_together()
             self._send()
             self._settle()
             self._operator.wait_until_swept()
@@ -98,6 +99,8 @@ def check_that_the_load_was_hard(story, blocks):
     assert sorted(each["hash"] for each in listed) == sorted(story.load.sent)
     assert {each["type"] for each in listed} == {"0x0", "0x1", "0x2", "0x4"}
     assert {each["status"] for shown in blocks for each in shown.receipts} == {"0x0", "0x1"}
+    walks = [each for shown in blocks for each in shown.receipts if story.load.is_walk(each)]
+    assert {each["status"] for each in walks} == {"0x1"}
     mixed = [shown for shown in blocks if shown.is_interleaved]
     assert {story.rules(shown.number)["shards"] for shown in mixed} == {2, 4, 8}
     assert {story.rules(shown.number)["fork"] for shown in mixed} == {"cancun", "prague", "osaka"}
