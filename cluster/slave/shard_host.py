@@ -30,14 +30,14 @@ from quarkparsec.shard.events import (
     DatabaseSplit,
     HandOver,
     SplitDatabase,
-    StartDryRun,
 )
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
+from quarkparsec.shard.txpool.starvation import StarvationDetector
 from quarkparsec.types import Hash32, ShardId
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 
 
 class Siblings(Protocol):
@@ -54,9 +54,6 @@ class Siblings(Protocol):
 
     def tell_follower(self, order: ToFollower) -> None:
         """Send a message to another replica of a shard."""
-
-    def dry_run(self, host: ShardHost, effect: StartDryRun) -> None:
-        """Begin a dry run. In the end, call the host's `end_dry_run`."""
 
 
 class ShardHost(OpenShard):
@@ -81,6 +78,7 @@ class ShardHost(OpenShard):
         self.machine: Final = ShardMachine(
             genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms()
         )
+        self.starvation: Final = StarvationDetector(self.machine.pool)
         self._term: Final = group.term
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
@@ -108,6 +106,13 @@ class ShardHost(OpenShard):
     def shard(self, shard_count: int) -> Shard:
         return Shard(self._genesis, self.shard_id, self.machine.pool, self.store, shard_count)
 
+    def report(self) -> ReplicaReport:
+        """What the master hears of this shard once a second."""
+        head = self.machine.root_head
+        next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
+        starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
+        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, head.epoch, "", starving)
+
     def regroup(self, group: ShardGroup) -> bool:
         """Learn which replicas there are. Returns False if this host can't lead them: it has to be opened again."""
         is_alone = len(group.replicas) == 1
@@ -121,11 +126,6 @@ class ShardHost(OpenShard):
         """Put a transaction into the pool. Returns its hash. Raises Rejected."""
         self.driver.run(lambda: self.machine.admit(now_ms(), candidate))
         return candidate.transaction.hash
-
-    def end_dry_run(self, transaction_hash: Hash32, needs: tuple[Need, ...]) -> None:
-        """Tell the shard what a transaction needs of others. Does nothing if the shard has stopped."""
-        with contextlib.suppress(Unavailable):
-            self.driver.run(lambda: self.machine.dry_run_ended(now_ms(), transaction_hash, needs))
 
     async def caught_up(self) -> None:
         """Wait until every acknowledged transaction is visible here. Raises Unavailable.
@@ -177,8 +177,6 @@ class ShardHost(OpenShard):
             self._siblings.hand_over(effect)
         elif isinstance(effect, ToFollower):
             self._siblings.tell_follower(effect)
-        elif isinstance(effect, StartDryRun):
-            self._siblings.dry_run(self, effect)
 
     def _split(self, effect: SplitDatabase) -> None:
         if self._siblings.is_elsewhere(

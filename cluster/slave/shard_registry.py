@@ -39,7 +39,7 @@ from quarkparsec.replication.leader import FollowerSaid
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import HandOver, StartDryRun
+from quarkparsec.shard.events import HandOver
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down, FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -64,7 +64,6 @@ class ShardRegistry:
         identity: Identity,
         name: str,
         send: Callable[[FromShard | LaneMessages], None],
-        dry_run: Callable[[ShardHost, StartDryRun], None],
         peers: Peers,
         request_master: SendRequest,
     ) -> None:
@@ -73,7 +72,6 @@ class ShardRegistry:
         self._identity: Final = identity
         self._name: Final = name
         self._send: Final = send
-        self.dry_run: Final = dry_run
         self.folders: Final = ShardFolders(identity.folder / name)
         self._meter: Final = SlaveMeter(self.folders.path)
         self._peers: Final = peers
@@ -248,7 +246,8 @@ class ShardRegistry:
         replicas: list[OpenShard] = [*self.hosts.values(), *self.replicas.open()]
         sizes_bytes = {each.shard_id: each.store.size_bytes() for each in replicas}
         pools = {shard_id: host.machine.pool for shard_id, host in self.hosts.items()}
-        return Measurements(list(self._meter.measure(sizes_bytes, pools)))
+        waits_ms = {shard_id: host.starvation.longest_ms for shard_id, host in self.hosts.items()}
+        return Measurements(list(self._meter.measure(sizes_bytes, pools, waits_ms)))
 
     def report_if_down(self, shard_id: ShardId) -> None:
         """Answer a message from the master to a shard that isn't open: if the shard is down, report it again."""
@@ -392,7 +391,7 @@ class ShardRegistry:
     def _report(self, shard_id: ShardId) -> ReplicaReport:
         host, words = self.hosts.get(shard_id), self._down_shards.words(shard_id)
         if host is not None:
-            return ReplicaReport(shard_id, ReplicaStage.LEADING, host.epoch)
+            return host.report()
         if words:
             return ReplicaReport(shard_id, ReplicaStage.STOPPED, 0, words)
         return self.replicas.report(shard_id)
