@@ -21,6 +21,7 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, ReportFinding
 from quarkparsec.migration.blocks import current_legs
+from quarkparsec.runners.trial import abandonment_fault
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
@@ -151,6 +152,8 @@ class BodyAudit:
     def _check_transaction(
         self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
     ) -> None:
+        if words := abandonment_fault(stored.entry.abandoned_gas, rules):
+            self._report(f"transaction {place.position} {words}")
         raw = stored.entry.raw
         try:
             transaction = decode_transaction(

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.rules import ONLY_GAS_DECIDES, ChainRules, revision_of
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.types import Gas
 
@@ -38,3 +39,10 @@ FIRST_TRIAL: Final = Trial()
 def is_given_up(transaction: Transaction, abandoned_gas: int) -> bool:
     """Whether the abandoned runs used so much gas that the transaction isn't run again."""
     return abandoned_gas >= ABANDONED_RUNS_MAX * transaction.gas_limit
+
+
+def abandonment_fault(abandoned_gas: int, rules: ChainRules | None) -> str:
+    """Why an entry with this abandoned gas can't be in a block with these rules; "" if it can."""
+    if abandoned_gas and revision_of(rules) >= ONLY_GAS_DECIDES:
+        return f"was given up or has abandoned gas, which revision {ONLY_GAS_DECIDES} of the rules forbids"
+    return ""

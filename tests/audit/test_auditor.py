@@ -247,6 +247,15 @@ def _alter_transaction(
     )
 
 
+def abandoned_gas(made: Books) -> None:
+    _alter_transaction(
+        made,
+        lambda stored: structs.replace(
+            stored, entry=structs.replace(stored.entry, abandoned_gas=1)
+        ),
+    )
+
+
 def _alter_receipt(made: Books, change: Callable[[Receipt], Receipt]) -> None:
     _alter_transaction(
         made,
@@ -324,6 +333,7 @@ TAMPERINGS = [
     Tampering(a_change_for_the_past, "root chain", "recorded too late"),
     Tampering(other_rules_in_a_shard, "block", "other rules than its root block"),
     Tampering(a_transaction_beyond_the_rules, "block", "gas limit too high"),
+    Tampering(abandoned_gas, "block", "was given up or has abandoned gas"),
     Tampering(another_outline, "block", "the outline in the root block"),
     Tampering(no_root_block, "root chain", "is missing"),
     Tampering(a_broken_link, "root chain", "parent_hash is"),

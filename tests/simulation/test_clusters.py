@@ -55,8 +55,9 @@ def test_so_they_do_with_a_token_whose_rows_are_on_all_shards(seed):
     )
 
 
-def honest_blocks(stop=None):
-    return [honest_block(number) for number in range(1, stop or len(honest().checker.roots))]
+def honest_blocks(stop=None, *, is_old=False):
+    stop = stop or len(honest(is_old=is_old).checker.roots)
+    return [honest_block(number, is_old=is_old) for number in range(1, stop)]
 
 
 def judged(evidence):
@@ -69,14 +70,14 @@ def judged(evidence):
     return judge.check(Evidence.decode(evidence.encode()))
 
 
-def forged(name):
+def forged(name, *, is_old=False):
     """The honest blocks up to the first epoch that the forgery can use, and that one as it is forged."""
-    for number in range(1, len(honest().checker.roots)):
-        epoch = Epoch(number)
+    for number in range(1, len(honest(is_old=is_old).checker.roots)):
+        epoch = Epoch(number, is_old=is_old)
         if epoch.blocks and (root := FORGERIES[name][0](epoch)):
             assert root.hash != epoch.honest.hash
             return [
-                *honest_blocks(number),
+                *honest_blocks(number, is_old=is_old),
                 signed(root, [epoch.blocks[each].body for each in root.participants]),
             ]
     pytest.fail(f"no epoch has what {name!r} needs")
@@ -93,6 +94,21 @@ def test_a_forgery_is_caught_by_name_and_proved_to_another_node(name):
     assert node.chain.head_number() == len(blocks) - 1 == node.evidence.block - 1
     assert blocks[-1].root not in stage.shown_blocks
     assert judged(node.evidence) == node.evidence
+
+
+def follow_old(name):
+    """A follower of a chain of revision 0, once it has the forged block or has refused it."""
+    blocks, stage = forged(name, is_old=True), Stage(honest().genesis)
+    assert blocks[-1].root.rules.revision == 0
+    Script(stage, "old", blocks)
+    node = Cluster(stage, "B", ["old"]).node
+    stage.run(lambda: node.evidence or node.chain.head_number() == len(blocks))
+    return node
+
+
+def test_under_revision_0_a_call_may_be_given_up_but_a_payment_may_not():
+    assert follow_old("a call that is given up").evidence is None
+    assert "but runs no code" in follow_old("a payment that is given up").evidence.reason
 
 
 def test_there_are_more_than_twenty_forgeries():

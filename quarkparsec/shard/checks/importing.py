@@ -7,8 +7,8 @@ end, the header must be the one in the signed root block.
 Only a check that names the lie makes a block invalid. Any other error is this node's own. A false copy in a leg is
 found by the shard that has lent or executed the account, so the other shard must survive it: its form is checked.
 
-A producer may give a transaction up if it runs too long (`runners.trial`), and only the producer has seen the clock.
-So that is refused only for a payment to an account that has never had code.
+Before revision 1 of the rules, a producer may give a transaction up (`runners.trial`), and only the producer has seen
+the clock. There, that is refused only for a payment to an account that has never had code.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from quarkparsec.chain.legs import Call, Credit, Intervention, Legs, TicketLeg, 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
-from quarkparsec.runners.trial import is_given_up
+from quarkparsec.runners.trial import abandonment_fault, is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
 from quarkparsec.shard.checks.legs import LegAgreement
@@ -134,6 +134,8 @@ class _Import:
             _blame(due, "ran under a key of another shard")
         if due.borrowed:
             self._check_places(due)
+        if words := abandonment_fault(trial.abandoned_gas, self._opening.rules):
+            _blame(due, words)
         if is_given_up(transaction, trial.abandoned_gas) and self._is_payment(due):
             _blame(due, "was given up, but runs no code")
 

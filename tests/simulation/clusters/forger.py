@@ -17,6 +17,7 @@ from quarkparsec.network.batch import Batch
 from quarkparsec.network.sources import Answer
 from quarkparsec.root.blocks import root_header
 from quarkparsec.root.network.successor import plan_of
+from quarkparsec.root.store import RootStore, term_batch
 from quarkparsec.shard.blocks.building import build_block, with_list_parts
 from quarkparsec.shard.blocks.replay import own_faults, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
@@ -29,18 +30,31 @@ from tests.simulation.faults import Faults
 from tests.simulation.traffic import draw_traffic
 
 
+class _OldWorld(NetworkWorld):
+    """Its producer has run an older release, and is never told that all processes are new."""
+
+    def boot(self, disk):
+        if not RootStore(disk).term():
+            disk.write(term_batch(1), sync=True)
+        return super().boot(disk)
+
+
+def honest(*, is_old=False):
+    """A finished run on four shards, with all kinds of transactions. An old one has revision 0 of the rules."""
+    return _finished(_OldWorld if is_old else NetworkWorld)
+
+
 @cache
-def honest():
-    """A finished run on four shards, with all kinds of transactions."""
+def _finished(kind):
     drawn = (draw_traffic(Random(seed)) for seed in count())
-    world = NetworkWorld(2, Faults(), next(each for each in drawn if each.shard_count == 4))
+    world = kind(2, Faults(), next(each for each in drawn if each.shard_count == 4))
     world.run()
     return world
 
 
-def honest_block(number):
+def honest_block(number, *, is_old=False):
     """A block of that run, signed."""
-    world = honest()
+    world = honest(is_old=is_old)
     root = world.checker.roots[number]
     bodies = [BlockStore(world.shards[each].disk).body(number) for each in root.participants]
     return signed(root, bodies)
@@ -55,8 +69,8 @@ def signed(root, bodies, name="A"):
 class Epoch:
     """An honest epoch, whose `blocks` a forgery changes before it calls `root`."""
 
-    def __init__(self, number):
-        world = honest()
+    def __init__(self, number, *, is_old=False):
+        world = self._world = honest(is_old=is_old)
         self.genesis, self._chain = world.genesis, world.node.chain
         self.honest, self.parent = self._chain.require(number), self._chain.require(number - 1)
         self._disks = {each: process.disk for each, process in world.shards.items()}
@@ -129,7 +143,7 @@ class Epoch:
         )
 
     def _replay(self, shard_id, block):
-        state = _states_after(self.parent.number)[shard_id]
+        state = _states_after(self._world, self.parent.number)[shard_id]
         opening = open_block_again(
             self.genesis, block.header.parent_hash, block, state.shard_count, self._chain.hash_of
         )
@@ -141,8 +155,7 @@ class Epoch:
 
 
 @cache
-def _states_after(number):
-    world = honest()
+def _states_after(world, number):
     chain, disks = world.node.chain, {each: process.disk for each, process in world.shards.items()}
     replay = ClusterReplay(world.genesis, chain, disks, lambda _: MemoryStore(), Findings(), 0)
     for each in range(1, number + 1):

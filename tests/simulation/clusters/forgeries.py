@@ -254,23 +254,34 @@ def a_transaction_under_a_foreign_key(epoch):
     return block and epoch.root()
 
 
-@forgery("given up, but runs no code")
-def a_payment_that_is_given_up(epoch):
-    """It replaces the epoch's other work."""
+def _give_up(epoch, to):
+    """One transaction replaces the epoch's other work."""
     block = epoch.blocks.get(0)
     if block is None or not block.in_shard_count:
         return None
     old = decode_transaction(block.entries[0].raw)
-    raw = wallet_of(old.sender).sign(old.nonce, thief(0), 1).raw
-    epoch.blocks = {
-        0: replace(
-            block,
-            legs=Legs((Call(1, 1, ()),)),
-            fees=0,
-            entries=(BodyEntry(raw, old.sender, 0, 8 * 21_000),),
-        )
-    }
+    new = wallet_of(old.sender).sign(old.nonce, to, 1)
+    entry = BodyEntry(new.raw, old.sender, 0, 8 * new.gas_limit)
+    epoch.blocks = {0: replace(block, legs=Legs((Call(1, 1, ()),)), fees=0, entries=(entry,))}
     return epoch.root()
+
+
+@forgery("was given up or has abandoned gas")
+def a_call_that_is_given_up(epoch):
+    return _give_up(epoch, ledger_of(0))
+
+
+@forgery("was given up or has abandoned gas")
+def abandoned_gas_that_changes_no_result(epoch):
+    shard_id, block = first(epoch, lambda block: block.legs.calls)
+    if block:
+        with_entry(epoch, shard_id, block.in_shard_count, abandoned_gas=1)
+    return block and epoch.root()
+
+
+@forgery("was given up or has abandoned gas")
+def a_payment_that_is_given_up(epoch):
+    return _give_up(epoch, thief(0))
 
 
 # --- loans

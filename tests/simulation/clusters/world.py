@@ -38,12 +38,14 @@ class NetworkWorld(World):
         """The producers that are still to come."""
         self._pause = Random(f"handovers {seed}")
         self.has_waits = not self._handovers
-        super().__init__(
-            seed, Machines(root=lambda _, disk: self.node.boot(disk)), faults, traffic
-        )
+        super().__init__(seed, Machines(root=lambda _, disk: self.boot(disk)), faults, traffic)
         self.node = Node(self, self, "A")
         self.others = Cluster(self, "B", ["A"]), Cluster(self, "C", ["B", "A"])
         self.at(self.now_ms + self._pause.randint(1, 3_000), self._operate)
+
+    def boot(self, disk):
+        """The first producer's machine."""
+        return self.node.boot(disk)
 
     @property
     def pools(self):
