@@ -12,7 +12,6 @@ from unittest.mock import patch
 
 from quarkparsec.effects import Stopwatch
 from quarkparsec.runners import dispatch
-from quarkparsec.runners.evm.frame import UNWATCHED_GAS_MAX
 from quarkparsec.runners.outcome import Failed
 from tests.simulation.network import Network
 from tests.simulation.process import Process
@@ -65,20 +64,10 @@ class Processor:
         self.worked_ms += RUN_MS
         return self._transfer(*arguments)
 
-    def _run(self, journal: Any, transaction: Any, block: Any, terms: Any, trial: Any) -> Any:
-        """A run that looks at the time has used as much gas since its last look as it may have."""
-        began_ms, gas, is_late = self.worked_ms + RUN_MS, 0, trial.out_of_time
-
-        def look() -> bool:
-            nonlocal gas
-            self.worked_ms = began_ms + gas * GAS_MS
-            gas = min(gas + UNWATCHED_GAS_MAX, transaction.gas_limit)
-            return is_late()
-
-        watched = trial._replace(out_of_time=is_late and look)
-        outcome = self._evm(journal, transaction, block, terms, watched)
-        used = 0 if isinstance(outcome, Failed) else outcome.gas_used
-        self.worked_ms = max(self.worked_ms, began_ms + used * GAS_MS)
+    def _run(self, *arguments: Any) -> Any:
+        """A run that stops for a fetch is charged to the job in which it ends."""
+        outcome = self._evm(*arguments)
+        self.worked_ms += RUN_MS + (0 if isinstance(outcome, Failed) else outcome.gas_used) * GAS_MS
         return outcome
 
 
