@@ -70,6 +70,9 @@ class EpochPlan(NamedTuple):
     turn: ShardId | None = None
     """The shard whose transactions get the epoch's turn."""
 
+    turn_gas: int = 0
+    """The gas that every shard keeps free for it."""
+
     @property
     def present(self) -> tuple[ShardId, ...]:
         """The shards that can be reached in this epoch, in ascending order."""

@@ -41,6 +41,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         encode_rules(plan.rules),
         plan.blocks.get(shard_id),
         shard_id == plan.turn,
+        plan.turn_gas,
     )
 
 

@@ -79,6 +79,8 @@ class SlowWork(NamedTuple):
     """The shards that execute heavy transactions."""
     turn: ShardId | None = None
     """The shard whose transactions get the turn."""
+    turn_gas: int = 0
+    """The gas that it has asked for."""
 
 
 class Pace:
@@ -93,8 +95,8 @@ class Pace:
         self._rotation = 0
         self._had_turn = False
         """Whether the last epoch that wasn't light was planned with a turn."""
-        self._wanting: Final[dict[ShardId, None]] = {}
-        """The shards that have asked for a turn, in that order."""
+        self._wanting: Final[dict[ShardId, int]] = {}
+        """The shards that have asked for a turn, in that order, with the gas that they have last asked for."""
         self._reports: Collection[LaneEnded] = ()
         """What the participants of the last attempt have said after its last lane."""
         self._confirmations = 0
@@ -107,10 +109,11 @@ class Pace:
         is_cautious = now_ms < self._cautious_until_ms
         turn = None if is_cautious and self._had_turn else self._next_turn(present)
         self._had_turn = turn is not None
-        if not is_cautious:
-            return SlowWork(frozenset(present), turn)
         if turn is not None:
-            return SlowWork(turn=turn)
+            takes_heavy = frozenset(() if is_cautious else present)
+            return SlowWork(takes_heavy, turn, self._wanting.pop(turn))
+        if not is_cautious:
+            return SlowWork(frozenset(present))
         together: dict[str, list[ShardId]] = {}
         for shard_id in present:
             together.setdefault(topology.holder(shard_id), []).append(shard_id)
@@ -118,10 +121,7 @@ class Pace:
         return SlowWork(frozenset(some[self._rotation % len(some)] for some in together.values()))
 
     def _next_turn(self, present: Collection[ShardId]) -> ShardId | None:
-        shard_id = next((each for each in self._wanting if each in present), None)
-        if shard_id is not None:
-            del self._wanting[shard_id]
-        return shard_id
+        return next((each for each in self._wanting if each in present), None)
 
     def opened(self, now_ms: int) -> None:
         """An attempt has begun."""
@@ -130,8 +130,9 @@ class Pace:
     def lanes_ended(self, reports: Collection[LaneEnded]) -> None:
         """The participants of the attempt have ended their last lane."""
         self._reports = reports
-        for shard_id in sorted([each.shard_id for each in reports if each.wants_turn]):
-            self._wanting.setdefault(shard_id)
+        self._wanting.update(
+            sorted([(each.shard_id, each.turn_gas) for each in reports if each.wants_turn])
+        )
 
     def committed(self, now_ms: int, transactions: int) -> None:
         """An epoch with so many transactions has ended."""
@@ -277,7 +278,7 @@ class Schedule:
         clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
         slow = self._pace.slow_work(now_ms, self._members.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        return plan._replace(rules=rules, turn=slow.turn)
+        return plan._replace(rules=rules, turn=slow.turn, turn_gas=slow.turn_gas)
 
     def next_round(self, head: RootBlock) -> Round:
         """The next attempt at the epoch after `head`."""

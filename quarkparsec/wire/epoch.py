@@ -146,6 +146,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
     has_run_turn: bool = False
     """Whether it has locked all shards for a turn in this epoch."""
 
+    turn_gas: CountField = 0
+    """The highest gas limit of the transactions that wait for a turn."""
+
 
 class Committed(Struct, frozen=True, tag=True):
     """The shard has applied all root blocks up to `epoch`. `work`: what waits now."""
@@ -251,6 +254,9 @@ class Open(Struct, frozen=True, tag=True):
 
     has_turn: bool = False
     """Whether the epoch's turn is for the transactions of this shard's pool."""
+
+    turn_gas: CountField = 0
+    """The gas that the block keeps free for the epoch's turn, whichever shard has that."""
 
 
 class OpenLane(Struct, frozen=True, tag=True):

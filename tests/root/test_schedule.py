@@ -151,6 +151,18 @@ def test_shards_get_turns_in_the_order_in_which_they_have_asked() -> None:
     assert [slow_work(made, START_MS).turn for _ in range(4)] == [3, 0, 1, None]
 
 
+def test_a_turn_gets_the_gas_that_its_shard_has_last_asked_for() -> None:
+    made = pace(50)
+    for shard_id, gas in ((3, 100_000), (0, 50_000), (3, 900_000)):
+        made.lanes_ended([report(shard_id, wants_turn=True, turn_gas=gas)])
+    chosen = [slow_work(made, START_MS) for _ in range(3)]
+    assert [(each.turn, each.turn_gas) for each in chosen] == [
+        (3, 900_000),
+        (0, 50_000),
+        (None, 0),
+    ]
+
+
 def test_an_epoch_with_a_turn_is_followed_by_light_ones_for_as_long() -> None:
     made = pace(50)
     made.lanes_ended([report(has_run_turn=True, wants_turn=True)])

@@ -63,6 +63,10 @@ class BlockDraft:
         """Whether the epoch's turn is for the transactions of this shard's pool (`turn`)."""
         self.wants_turn = False
         """Whether one of them still waits for a turn."""
+        self.turn_gas = 0
+        """The highest gas limit of those that lane 1 has seen."""
+        self.kept_gas = 0
+        """What no other transaction gets until the turn of this epoch has begun here, or lane 2 is over."""
         self.has_run_turn = False
         """Whether this shard has locked all shards for a turn."""
         self.deferred: dict[Recipient, list[Candidate]] = {}
@@ -77,8 +81,8 @@ class BlockDraft:
 
     @property
     def gas_left(self) -> int:
-        """The gas that the block has left."""
-        return self.context.gas_limit - self.gas_used
+        """The gas that the block has left, apart from what it keeps for a turn."""
+        return max(0, self.context.gas_limit - self.gas_used - self.kept_gas)
 
     @property
     def extent(self) -> Extent:

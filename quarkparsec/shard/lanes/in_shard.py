@@ -18,8 +18,8 @@ which keys are resolved. At its turn, a transaction is
 A run that is rolled back counts as abandoned, and the pool remembers what it has found out. If this node fails to
 run a transaction, that is passed over, and tries again in a turn of lane 2.
 
-The lane ends when all candidates have had their turns, or when the block's gas or time is used up. The block's body
-has the included transactions in order, so a replay needs neither numbers nor labels.
+The lane ends when all candidates have had their turns. The block's body has the included transactions in order, so
+a replay needs neither numbers nor labels.
 """
 
 from __future__ import annotations
@@ -29,7 +29,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
@@ -68,7 +67,6 @@ IN_JOURNAL: Final = None
 
 NOTHING: Final[Values] = {}
 
-LANE_IS_OVER: Final = NoEffect("the lane is over")
 PASSED_OVER: Final = NoEffect("passed over in this block")
 DEFERRED: Final = NoEffect("deferred to a later lane")
 INCLUDED: Final = Success(NOTHING)
@@ -127,19 +125,16 @@ class Turns:
     def take(self, pooled: Pooled, _: Values) -> Ending:
         """Execute a transaction at its turn. All keys of its label are resolved."""
         draft = self._draft
-        gas_left = draft.gas_left
-        if gas_left < TRANSACTION_GAS:
-            return LANE_IS_OVER
         candidate = draft.newest(pooled.candidate)
         transaction = candidate.transaction
         if transaction.sender in self._passed_over:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_turn(transaction, pooled.label)
-        if transaction.gas_limit > gas_left:
-            return self._pass_over(transaction)
         if candidate.wants_turn and (ending := self._seek_turn(candidate)) is not None:
             return ending
+        if transaction.gas_limit > draft.gas_left:
+            return self._pass_over(transaction)
         to = transaction.to
         may_be_call = candidate.runs_code or self._is_here(candidate)
         if to is not None and may_be_call and draft.journal.runs_code(to):
@@ -156,6 +151,7 @@ class Turns:
         # Turns begin with revision 1, when all processes know them.
         if draft.context.revision < ONLY_GAS_DECIDES or not self._lane_router.can_serve(candidate):
             return self._wait_for_shards(transaction) if candidate.needs_turn else None
+        draft.turn_gas = max(draft.turn_gas, transaction.gas_limit)
         if draft.has_turn:
             return self._defer(candidate)
         draft.wants_turn = True

@@ -98,7 +98,7 @@ def begin_round(
     is_ordinary = event.given is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
     draft = BlockDraft(state.journal(), context)
-    draft.has_turn = event.has_turn
+    draft.has_turn, draft.kept_gas = event.has_turn, event.turn_gas
     return OpenRound(
         event.round,
         opening,

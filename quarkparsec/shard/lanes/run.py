@@ -77,6 +77,7 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
             open_round.hints,
         )
     if number == Lane.TRANSFERS:
+        draft.kept_gas = 0
         return TransferLane(draft, lane_router)
     raise InvalidInput(f"lane {number} is never opened")
 
@@ -176,6 +177,7 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
         heavy_ms=open_round.time.heavy_ms,
         wants_turn=draft.wants_turn and draft.context.revision >= ONLY_GAS_DECIDES,
         has_run_turn=draft.has_run_turn,
+        turn_gas=draft.turn_gas,
     )
 
 

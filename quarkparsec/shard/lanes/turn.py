@@ -2,7 +2,7 @@
 
 A batch must know beforehand what a transaction needs. If others keep changing that, or if the lane's time is always
 up too soon, it never succeeds. Such a transaction asks for a *turn*, and the master gives at most one in an epoch
-(`root.schedule`).
+(`root.schedule`). In that epoch, all blocks keep its gas free, because other transactions come before it.
 
 The ticket of a turn locks all shards as a whole. It has no deadline for that, so wound-wait lets it win in the end.
 From then on nothing changes, and one run is enough: it stops at each key that it lacks, and goes on when the copy has
@@ -33,7 +33,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.fetching_loan import Copies, FetchingLoan
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.loan import Wanted
-from quarkparsec.types import Demand, LockType, Recipient, ShardId, ShardKey
+from quarkparsec.types import LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResponse
 
@@ -87,10 +87,8 @@ class Turn:
         self._tasks = [
             Task(*each, chain_id, is_in_turn=True) for each in enumerate(item.transactions)
         ]
-        if self._tasks[0].submitted.gas_limit > self._draft.gas_left:
-            # Others keep filling the blocks. Only a higher base fee makes them leave room.
-            self._time.demand = Demand.UNMET
-            return []
+        if self._tasks[0].submitted.gas_limit > self._draft.gas_left + self._draft.kept_gas:
+            return []  # it wasn't waiting yet when its shard asked for this turn
         ticket = self._broker.oldest_number()
         if ticket is None:
             return []
@@ -117,6 +115,7 @@ class Turn:
         """Begin the run, or resume it with the copies that have arrived."""
         self._time.switch_to(Kind.IN_TURN)
         if self._run is None:
+            self._draft.kept_gas = 0
             self._began_ms, self._run = now_ms, greenlet(_run_all)
             self._locks.position = max(self._locks.position, agent.position)
             needs = self._run.switch(

@@ -201,12 +201,24 @@ def test_a_shard_fetches_only_for_the_ticket_that_has_locked_it_whole():
     assert shard.sent(lanes.Fetched) == []
 
 
-def test_a_turn_without_room_in_the_block_locks_nothing_and_raises_the_base_fee():
+def test_a_turn_without_room_in_the_block_locks_nothing_and_leaves_the_base_fee_alone():
     shard = deciding.Shard()
     shard.draft.gas_used = shard.draft.context.gas_limit - 50_000
     turn = lanes.Submit(1, (deciding.submitted(deciding.COUNTING),), True)
     assert shard.step((deciding.FROM, turn)) == deciding.refused(lanes.Obstacle.NO_ROOM)
-    assert (shard.sent(lanes.TryLock), shard.time.demand) == ([], Demand.UNMET)
+    assert (shard.sent(lanes.TryLock), shard.time.demand) == ([], Demand.MET)
+
+
+def test_only_the_turn_gets_the_gas_that_is_kept_for_it():
+    shard, call = deciding.Shard(), deciding.submitted(deciding.COUNTING)
+    shard.draft.kept_gas = shard.draft.context.gas_limit
+    refused = shard.step((deciding.FROM, lanes.Submit(1, (call,))))
+    assert refused == deciding.refused(lanes.Obstacle.OUT_OF_TIME)
+    shard.step((deciding.FROM, lanes.Submit(2, (call,), True)))
+    (fetch,) = shard.sent(lanes.Fetch)
+    sender = deciding.user(deciding.GUEST.recipient, ETHER)
+    copy = lanes.Fetched(fetch.ticket, 1, 1, (sender,))
+    assert shard.step((deciding.FROM, copy)) == deciding.EXECUTED
 
 
 def stopped_runs() -> int:

@@ -67,7 +67,9 @@ class Processor:
     def _run(self, *arguments: Any) -> Any:
         """A run that stops for a fetch is charged to the job in which it ends."""
         outcome = self._evm(*arguments)
-        self.worked_ms += RUN_MS + (0 if isinstance(outcome, Failed) else outcome.gas_used) * GAS_MS
+        self.worked_ms += (
+            RUN_MS + (0 if isinstance(outcome, Failed) else outcome.gas_used) * GAS_MS
+        )
         return outcome
 
 
