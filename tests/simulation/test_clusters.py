@@ -107,7 +107,7 @@ def follow_old(name):
 
 
 def test_under_revision_0_a_call_may_be_given_up_but_a_payment_may_not():
-    assert follow_old("a call that is given up").evidence is None
+    assert not (evidence := follow_old("a call that is given up").evidence), str(evidence)
     assert "but runs no code" in follow_old("a payment that is given up").evidence.reason
 
 

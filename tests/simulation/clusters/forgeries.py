@@ -260,7 +260,7 @@ def _give_up(epoch, to):
     if block is None or not block.in_shard_count:
         return None
     old = decode_transaction(block.entries[0].raw)
-    new = wallet_of(old.sender).sign(old.nonce, to, 1)
+    new = wallet_of(old.sender).sign(old.nonce, to, 1, tip=0)
     entry = BodyEntry(new.raw, old.sender, 0, 8 * new.gas_limit)
     epoch.blocks = {0: replace(block, legs=Legs((Call(1, 1, ()),)), fees=0, entries=(entry,))}
     return epoch.root()
