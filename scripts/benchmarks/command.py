@@ -19,6 +19,7 @@ COMMANDS: Final = {
     "engine": "engine.command:engine",
     "gas": "gas.command:gas",
     "growth": "growth.command:growth",
+    "hindered": "hindered:hindered",
     "lua": "lua:lua",
     "network": "network:network",
     "ordering": "engine.ordering:ordering",

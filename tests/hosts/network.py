@@ -1,4 +1,4 @@
-"""A network of hosts on this machine, whose links can be cut.
+"""A network of hosts on this machine, whose links can be cut or delayed.
 
 Each host is a network namespace, and a router connects them. The test itself runs on a host of its own, so nothing
 changes outside, and several tests can use the same addresses at once. A cut drops packets without a word, as a broken
@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import itertools
 import os
 import secrets
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -28,6 +30,7 @@ CLIENT: Final = 100
 """The number of the test's own host."""
 
 _ROUTER: Final = "10.0.0.254"
+_DELAY: Final = Path(__file__).with_name("delay.py")
 _DYING_S: Final = 0.02
 _CLONE_NEWNET: Final = 0x40000000
 """From <linux/sched.h>."""
@@ -121,6 +124,24 @@ class Network:
     ) -> Iterator[None]:
         """Separate two hosts, or one from all others."""
         with self.cut(host, other, port), self.cut(other, host, port):
+            yield
+
+    @contextmanager
+    def delayed(self, round_trip_ms: int) -> Iterator[None]:
+        """Delay all packets between the hosts, each by half of this. The test's own aren't delayed."""
+        router = ["ip", "netns", "exec", self._space("router")]
+        command = [*router, sys.executable, _DELAY, "delay", str(round_trip_ms / 2)]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        with subprocess.Popen(command, **pipes) as delaying, contextlib.ExitStack() as undoing:
+            assert delaying.stdout.readline() == b"ready\n"
+            unfiltered = "for each in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $each; done"
+            self._ip(*router[1:], "sh", "-c", unfiltered)  # packets come back on another device
+            self._in_router("link", "set", "delay", "up", "txqueuelen", "10000")
+            self._in_router("route", "add", "default", "dev", "delay", "table", "7")
+            for source, target in itertools.permutations(self.hosts, 2):
+                rule = "iif", f"to-{source}", "to", address(target), "table", "7"
+                self._in_router("rule", "add", *rule)
+                undoing.callback(self._in_router, "rule", "del", *rule)
             yield
 
     # --- within

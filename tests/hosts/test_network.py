@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from itertools import starmap
 
@@ -69,6 +70,15 @@ def test_a_cut_in_one_direction_lets_the_other_one_through(network: Network) -> 
 def test_a_cut_port_leaves_the_others_alone(network: Network) -> None:
     with network.cut_both_ways(1, port=PORTS[0]):
         assert [greets(1, port) for port in PORTS] == [False, True]
+
+
+def test_a_delay_holds_back_the_packets_between_hosts(network: Network) -> None:
+    """The handshake and the greeting take a round trip each. A busy machine only adds to that."""
+    with network.delayed(200), network.on(2):
+        began = time.monotonic()
+        with socket.create_connection((address(1), PORTS[0]), timeout=60) as connection:
+            assert connection.recv(5) == b"hello"
+        assert time.monotonic() - began >= 0.4
 
 
 def test_nothing_is_left_at_the_end() -> None:

@@ -1,4 +1,5 @@
-"""Transactions that take as long as possible, or never end: their senders pay, and others hardly wait."""
+"""Transactions that take as long as possible, or never end: only gas decides their results, and others hardly
+wait."""
 
 from __future__ import annotations
 
@@ -6,10 +7,14 @@ from collections import Counter
 from typing import Any, Final
 
 import pytest
+from benchmarks.workloads import walks
 from eth_account.signers.local import LocalAccount
+from web3 import Web3
 
+from quarkparsec.shard.lanes.submitter import ALWAYS_NEW
+from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient
-from tests.patience import PATIENCE_S
+from tests.patience import PATIENCE_S, wait_for
 from tests.processes.payers import Payers
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_wallets import ALICE, BOB, CAROL, DAVE, ERIN, FEES, send
@@ -67,7 +72,7 @@ def test_endless_loops_pay_for_all_their_gas_and_hardly_delay_payments(
     assert "is excluded" not in said_by_master(cluster)
 
 
-def test_a_contract_that_needs_something_new_in_every_run_is_given_up_and_pays(
+def test_a_contract_that_takes_a_new_path_in_every_block_succeeds_in_a_turn(
     cluster: RunningCluster,
 ) -> None:
     w3: Any = cluster.web3()
@@ -76,12 +81,35 @@ def test_a_contract_that_needs_something_new_in_every_run_is_given_up_and_pays(
     code = BURN + restless(Recipient(bytes.fromhex(oracle[2:])))
     at_home = [{"address": BOB.address, "storageKeys": []}]
     contract = send(w3, BOB, data=deploying(code), accessList=at_home, **FEES)["contractAddress"]
-    before = w3.eth.get_balance(BOB.address)
     with Payers(cluster, CAROL) as payers:
         receipt = wait(w3, start(w3, BOB, to=contract, gas=GAS, **FEES))
-    assert (receipt["status"], receipt["gasUsed"]) == (0, GAS)
-    assert before - w3.eth.get_balance(BOB.address) == GAS * receipt["effectiveGasPrice"]
+    assert receipt["status"] == 1
     payers.check()
+
+
+@pytest.mark.parametrize("walking_gas", [GAS, GAS // 2], ids=["reads", "computing and reads"])
+def test_a_call_that_needs_something_new_in_every_turn_is_dropped_unpaid(cluster, walking_gas):
+    w3: Any = cluster.web3()
+    spread = [{"address": Web3.to_checksum_address(SPREAD_ADDRESS), "storageKeys": []}]
+    created = send(
+        w3,
+        ALICE,
+        data=walks.creation_code(walking_gas),
+        accessList=spread,
+        gas=walks.DEPLOY_GAS,
+        **FEES,
+    )
+    before = w3.eth.get_balance(DAVE.address), w3.eth.get_transaction_count(DAVE.address)
+    with Payers(cluster, CAROL) as payers:
+        sent = start(w3, DAVE, to=created["contractAddress"], gas=GAS, **DEAR).to_0x_hex()
+
+        def status():
+            return w3.provider.make_request("qp_getTransactionStatus", [sent])["result"]
+
+        assert wait_for(lambda: status().get("reason"), "it is never dropped", 0.2) == ALWAYS_NEW
+    assert (w3.eth.get_balance(DAVE.address), w3.eth.get_transaction_count(DAVE.address)) == before
+    payers.check()
+    assert "is excluded" not in said_by_master(cluster)
 
 
 def home_of(account: LocalAccount) -> int:

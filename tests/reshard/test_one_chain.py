@@ -7,6 +7,7 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from quarkparsec.shard.lanes.fetching_loan import FetchingLoan
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Recipient
 from tests.plants import Symptom, expect
@@ -96,6 +97,6 @@ def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
 
 def test_a_valid_call_that_is_dropped_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     PATCHES["gives stand-ins the home key"].plant(monkeypatch)
-    PATCHES["fetches nothing"].plant(monkeypatch)
+    monkeypatch.setattr(FetchingLoan, "_fetch_at", lambda *_: False)
     dropped = Symptom(r"one shard says Ending\(status=1.* many say None")
     expect(dropped, lambda _: compare(*FAR_CALL), range(1))

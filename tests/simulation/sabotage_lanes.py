@@ -20,7 +20,6 @@ from quarkparsec.shard.lanes import participant as participants
 from quarkparsec.shard.lanes.batcher import Batcher
 from quarkparsec.shard.lanes.decider import Decider, Decision
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.fetching_loan import FetchingLoan
 from quarkparsec.shard.lanes.legs import apply_write_set, run_call
 from quarkparsec.shard.lanes.loan import Loan, Wanted
 from quarkparsec.shard.lanes.participant import Participant, copies
@@ -360,5 +359,4 @@ PATCHES: Final[dict[str, Patch]] = {
     "leaves words out of legs": Patch(Loan, "word", _leaves_words_out_of_legs),
     "commits runs on stale copies": Patch(Decider, "_run", _commits_runs_on_stale_copies),
     "tells readers no position": Patch(Agent, "commit", _tells_readers_no_position),
-    "fetches nothing": Patch(FetchingLoan, "_fetch_at", _never),
 }

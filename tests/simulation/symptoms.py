@@ -13,7 +13,7 @@ OTHER_WRITES: Final = Symptom("returned something else than was taken back")
 OTHER_CREDITS: Final = Symptom(r"shipped other credits than shard \d+ took")
 OTHER_REPLAY: Final = Symptom(r"another block \d+ comes out of a replay")
 INCOMPLETE_LEG: Final = Symptom("a block holds a transaction that it can't hold: NeedKeys")
-GIVEN_UP: Final = Symptom("a transaction is given up that one plain EVM would run")
+NEEDLESS_TURN: Final = Symptom("an ordinary transaction needs a turn")
 LEFT_OUT: Final = Symptom("a shard that is there is left out")
 NO_LIVENESS: Final = Symptom("no liveness")
 OTHER_RESULT: Final = Symptom("a plain chain says")
@@ -44,7 +44,7 @@ SYMPTOMS: Final = {
     "commits twice": Symptom("aren't in their serial order"),
     "loses writes": OTHER_WRITES,
     "lends stale copies": STALE_COPY,
-    "locks only for reading": GIVEN_UP,
+    "locks only for reading": NEEDLESS_TURN,
     "returns only the first writes": OTHER_WRITES,
     "doesn't update the loan": STALE_COPY,
     "commits without locks": STALE_COPY,
@@ -56,7 +56,7 @@ SYMPTOMS: Final = {
     "executes repeated submissions": OTHER_WRITES,
     "never rolls back": OTHER_REPLAY,
     "asks no homes": INCOMPLETE_LEG,
-    "prepares too early": GIVEN_UP,
+    "prepares too early": NEEDLESS_TURN,
     "ignores wounds": LEFT_OUT,
     "wounds prepared tickets": LEFT_OUT,
     "reuses ticket numbers": Symptom("a ticket number was used twice"),
@@ -67,7 +67,7 @@ SYMPTOMS: Final = {
     "accepts old credits": OTHER_CREDITS,
     "accepts everything": MISPLACED_CREDIT,
     "ends without answers": OTHER_CREDITS,
-    "gives stand-ins the home key": GIVEN_UP,
+    "gives stand-ins the home key": NEEDLESS_TURN,
     "answers before commits arrive": OTHER_WRITES,
     "leaves words out of legs": INCOMPLETE_LEG,
     "commits runs on stale copies": INCOMPLETE_LEG,

@@ -15,6 +15,7 @@ from heapq import heappop, heappush
 from random import Random
 from typing import Any, Final
 
+from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.genesis import Genesis, Shuffle
 from quarkparsec.effects import STOPPED, Stopwatch
 from quarkparsec.root import states as root_states
@@ -149,6 +150,7 @@ class World:
             keys=self.keys,
         )
         self._greed: Final = greed if traffic.has_hogs else None
+        self._has_walks: Final = traffic.has_hogs or traffic.has_tables
         self._machines: Final = machines
         self._build(traffic)
         self.clients: Final = Clients(self, traffic.to_send, Random(f"gateways {seed}"))
@@ -319,6 +321,9 @@ class World:
                 self._lookups.committed()
         elif isinstance(effect, shard_events.BlockCommitted):
             self.checker.shard_announced(self._shard_id(process), effect.block)
+            # A turn would hide every bug that keeps batches from finding what a transaction needs.
+            has_missed = effect.tickets and effect.tickets.endings.get(TicketEnding.NEEDS_TURN)
+            require(self._has_walks or not has_missed, "an ordinary transaction needs a turn")
         elif isinstance(effect, root_states.Excluded):
             require(not self._is_calm, f"a shard that is there is left out: {effect.reason}")
         elif isinstance(effect, shard_events.SplitDatabase):

@@ -1,0 +1,58 @@
+"""Calls that need something new in every run: walks through a spread contract, which begin anew in each block."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from benchmarks.assembler import assemble
+from cluster.commands.loadtest.workload import (
+    Action,
+    ByShard,
+    Contract,
+    Population,
+    Script,
+    Workload,
+)
+from quarkparsec.limits import OSAKA_TRANSACTION_GAS_MAX
+from quarkparsec.state.spreading import SPREAD_ADDRESS
+from quarkparsec.types import ShardId
+
+DEPLOY_GAS: Final = 15_000_000
+_FILLED_SLOTS: Final = 600
+"""So that most of its parts exist. Of one that doesn't, a shard knows all words at once."""
+_LAST_GAS: Final = 10_000
+"""A walk ends when it has only this much left."""
+
+
+def creation_code(walking_gas: int) -> bytes:
+    """Of a contract that computes until it has only `walking_gas` left, and then walks until that is used up.
+
+    Each slot follows from the word in the last one, and the first from the block's seed and the caller.
+    """
+    compute = assemble(f"JUMPDEST 64 0 SHA3 POP GAS {walking_gas} LT 0 JUMPI")
+    start = compute + assemble("PREVRANDAO CALLER XOR 0 MSTORE")
+    step = "0 MLOAD SLOAD 32 MSTORE 64 0 SHA3 0 MSTORE"
+    code = start + assemble(f"JUMPDEST {step} GAS {_LAST_GAS} LT {len(start)} JUMPI")
+    fill = assemble(f"{_FILLED_SLOTS} JUMPDEST DUP1 DUP1 SSTORE 1 SWAP1 SUB DUP1 3 JUMPI")
+    return fill + assemble(f"{len(code)} DUP1 {len(fill) + 11} 0 CODECOPY 0 RETURN") + code
+
+
+@dataclass(frozen=True)
+class Walks(Workload):
+    """The senders of all shards call that contract."""
+
+    gas_limit: int = OSAKA_TRANSACTION_GAS_MAX
+    walking_gas: int = OSAKA_TRANSACTION_GAS_MAX
+
+    @property
+    def name(self) -> str:
+        return "walks that begin anew in each block"
+
+    def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
+        spread = Contract(creation_code(self.walking_gas), DEPLOY_GAS, listed=(SPREAD_ADDRESS,))
+        return spread if shard_id == min(senders) else None
+
+    def script(self, shard_id: ShardId, population: Population) -> Script:
+        (contract,) = population.contracts.values()
+        return lambda *_: Action(contract, self.gas_limit)
