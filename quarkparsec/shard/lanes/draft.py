@@ -65,6 +65,8 @@ class BlockDraft:
         """Whether one of them still waits for a turn."""
         self.turn_gas = 0
         """The highest gas limit of those that lane 1 has seen."""
+        self.turn_sequences: Final[dict[Recipient, int]] = {}
+        """By their senders, their sequence numbers in the pool."""
         self.kept_gas = 0
         """What no other transaction gets until the turn of this epoch has begun here, or lane 2 is over."""
         self.has_run_turn = False

@@ -131,7 +131,7 @@ class Turns:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_turn(transaction, pooled.label)
-        if candidate.wants_turn and (ending := self._seek_turn(candidate)) is not None:
+        if candidate.wants_turn and (ending := self._seek_turn(candidate, pooled)) is not None:
             return ending
         if transaction.gas_limit > draft.gas_left:
             return self._pass_over(transaction)
@@ -145,7 +145,7 @@ class Turns:
                 return self._defer(candidate)
         return self._choose_lane(candidate, pooled.label)
 
-    def _seek_turn(self, candidate: Candidate) -> NoEffect | None:
+    def _seek_turn(self, candidate: Candidate, pooled: Pooled) -> NoEffect | None:
         """Ask for the turn of lane 2, or take it. None if the transaction tries the usual way meanwhile."""
         draft, transaction = self._draft, candidate.transaction
         # Turns begin with revision 1, when all processes know them.
@@ -153,6 +153,7 @@ class Turns:
             return self._wait_for_shards(transaction) if candidate.needs_turn else None
         draft.turn_gas = max(draft.turn_gas, transaction.gas_limit)
         if draft.has_turn:
+            draft.turn_sequences.setdefault(transaction.sender, pooled.sequence)
             return self._defer(candidate)
         draft.wants_turn = True
         return self._pass_over(transaction) if candidate.needs_turn else None

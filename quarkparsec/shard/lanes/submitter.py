@@ -6,7 +6,8 @@ nonces stay in order. Transfers to other shards are only submitted if a call fol
 3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
 If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
-a turn and share their destination with the first of them.
+a turn and share their destination with the one that has waited longest. Neither tips nor the shuffle count for
+that, or some would never be first.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from collections import defaultdict, deque
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import count
+from math import inf
 from typing import Final
 
 from msgspec.structs import replace
@@ -77,8 +79,11 @@ class Submitter:
         self._served: Final[set[tuple[ShardId, Kind]]] = set()
         """The kinds of which a destination has executed a transaction of this shard. The others aren't starving."""
         self._for_turn: Final = deque[Recipient]()
-        for sender, row in draft.deferred.items():
-            if draft.has_turn and self._joins_turn(row):
+        senders, sequences = list(draft.deferred), draft.turn_sequences
+        if sequences:
+            senders.sort(key=lambda each: sequences.get(each, inf))
+        for sender in senders:
+            if draft.has_turn and self._joins_turn(draft.deferred[sender]):
                 self._for_turn.append(sender)
             else:
                 self._line_up(sender)

@@ -13,17 +13,23 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.lua.machine import PREFIX
-from quarkparsec.shard.candidate import MISSES_MAX
+from quarkparsec.shard.candidate import DELAYS_MAX, MISSES_MAX
 from quarkparsec.shard.lanes import fetching_loan
-from quarkparsec.shard.lanes.submitter import ALWAYS_NEW, SETBACKS_MAX
+from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.in_shard import run_in_shard
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.submitter import ALWAYS_NEW, SETBACKS_MAX, Submitter
 from quarkparsec.shard.lanes.turn import FETCHES, TOO_MUCH_CODE
-from quarkparsec.types import Demand, Recipient
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.types import Demand, Epoch, Recipient, ShardId
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
 from tests.shard.lanes import test_decider as deciding
 from tests.shard.lanes.test_tickets_borrowing import relay, said
 from tests.shard.lanes.test_tickets_progress import statuses
-from tests.shard.neighbours import ETHER, PEOPLE, Neighbours, contract_at, sign
+from tests.shard.neighbours import ETHER, PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import word_of
 
 ALICE = PEOPLE[0][0]
@@ -158,6 +164,21 @@ def test_a_turn_that_needs_an_absent_shard_waits_without_a_setback():
     )
     (waiting,) = settled.learned
     assert (waiting.setbacks, settled.blocks[0].stuck) == (0, {waiting.transaction.hash})
+
+
+def test_the_turn_is_for_the_transaction_that_has_waited_longest_whatever_others_pay():
+    shards = Neighbours({contract_at(1): VISITING, contract_at(2): VISITING})
+    old = in_turn(shards, sign(PEOPLE[0][0], 0, contract_at(1)))
+    new = replace(shards.candidate(sign(PEOPLE[0][1], 0, contract_at(2))), delays=DELAYS_MAX)
+    by_tip = [Pooled.of(new, RULES, 0, 2, Epoch(1)), Pooled.of(old, RULES, 0, 1, Epoch(1))]
+    draft = BlockDraft(shards.states[0].journal(), shards.context())
+    draft.has_turn, router = True, LaneRouter(ShardId(0), 4, frozenset(shards.states))
+    run_in_shard(draft, by_tip, router, BlockTime(), Hints())
+    submitter = Submitter(draft, router, 200)
+    ((destination, item),) = submitter.submit(0)
+    assert (destination, item.is_turn) == (2, False)
+    submitter.hear(destination, lanes.SubmitResponse(item.number, 0, ()))
+    assert [(to, each.is_turn) for to, each in submitter.submit(0)] == [(1, True)]
 
 
 # --- one shard, with the test as the others
