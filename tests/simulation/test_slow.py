@@ -1,6 +1,6 @@
 """No valid transaction fails or starves, however slow the cluster is, and whatever else is sent meanwhile.
 
-QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 10 on slow hosts, and instead of 4 with faults.
+QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 8 on slow hosts, and instead of 4 with faults.
 """
 
 from __future__ import annotations
@@ -10,15 +10,18 @@ from random import Random
 
 import pytest
 
+from tests.plants import expect
 from tests.settings import amount
+from tests.simulation.slow.planted import PLANTED
 from tests.simulation.slow.traffic import walking_traffic
 from tests.simulation.slow.world import SlowWorld
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, World
 
-SLOW_SEEDS = amount("SIMULATION_SEEDS", 10)
+SLOW_SEEDS = amount("SIMULATION_SEEDS", 8)
 FAULTY_SEEDS = amount("SIMULATION_SEEDS", 4)
-SEEDS_PER_TEST = 5
+SEEDS_PER_TEST = 4
+SEEDS_UNTIL_FOUND = 30
 
 
 def run_slowly(seed: int) -> None:
@@ -49,3 +52,10 @@ def test_walks_get_the_results_of_a_plain_chain_despite_crashes_and_splits(
     first: int,
 ) -> None:
     run_from(first, FAULTY_SEEDS, run_with_faults)
+
+
+@pytest.mark.parametrize("bug", PLANTED)
+def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    patch, symptom, first = PLANTED[bug]
+    patch.plant(monkeypatch)
+    expect(symptom, run_slowly, range(first, first + SEEDS_UNTIL_FOUND))

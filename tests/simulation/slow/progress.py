@@ -18,8 +18,9 @@ from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.types import Hash32
 from tests.serializability.violation import require
 
-BLOCKS_MAX: Final = 60
-"""Blocks that may pass over a transaction."""
+BLOCKS_MAX: Final = 150
+"""Blocks that may pass over a transaction. On slow hosts, a turn takes about five blocks, with the light ones that
+follow it. Twelve senders may wait for turns, and a walk may need two."""
 
 
 def check_receipts(committed: BlockCommitted) -> None:
