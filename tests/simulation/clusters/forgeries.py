@@ -254,23 +254,34 @@ def a_transaction_under_a_foreign_key(epoch):
     return block and epoch.root()
 
 
-@forgery("given up, but runs no code")
-def a_payment_that_is_given_up(epoch):
-    """It replaces the epoch's other work."""
+def _give_up(epoch, to):
+    """One transaction replaces the epoch's other work."""
     block = epoch.blocks.get(0)
     if block is None or not block.in_shard_count:
         return None
     old = decode_transaction(block.entries[0].raw)
-    raw = wallet_of(old.sender).sign(old.nonce, thief(0), 1).raw
-    epoch.blocks = {
-        0: replace(
-            block,
-            legs=Legs((Call(1, 1, ()),)),
-            fees=0,
-            entries=(BodyEntry(raw, old.sender, 0, 8 * 21_000),),
-        )
-    }
+    new = wallet_of(old.sender).sign(old.nonce, to, 1)
+    entry = BodyEntry(new.raw, old.sender, 0, 8 * new.gas_limit)
+    epoch.blocks = {0: replace(block, legs=Legs((Call(1, 1, ()),)), fees=0, entries=(entry,))}
     return epoch.root()
+
+
+@forgery("was given up or has abandoned gas")
+def a_call_that_is_given_up(epoch):
+    return _give_up(epoch, ledger_of(0))
+
+
+@forgery("was given up or has abandoned gas")
+def abandoned_gas_that_changes_no_result(epoch):
+    shard_id, block = first(epoch, lambda block: block.legs.calls)
+    if block:
+        with_entry(epoch, shard_id, block.in_shard_count, abandoned_gas=1)
+    return block and epoch.root()
+
+
+@forgery("was given up or has abandoned gas")
+def a_payment_that_is_given_up(epoch):
+    return _give_up(epoch, thief(0))
 
 
 # --- loans
@@ -301,6 +312,27 @@ def more_comes_back_than_a_call_left(epoch):
             epoch.change(shard_id, tickets=(*block.legs.tickets[:-1], leg))
             return epoch.root()
     return None
+
+
+@forgery("comes back without its new code")
+def code_that_nobody_has(epoch):
+    """The shard of the call is the later one, so its own complaint comes second."""
+
+    def change(copy):
+        is_first = home_key(copy.recipient) % 4 == min(epoch.blocks)
+        account = copy.account and is_first and Account.decode(copy.account)
+        recoded = account and account._replace(code_hash=OTHER_HASH).encode()
+        return with_values(copy, account=recoded) if account else None
+
+    return epoch.root() if with_leg(epoch, WriteSet, change) else None
+
+
+@forgery("a slot or a word of a wrong size")
+def a_word_of_33_bytes(epoch):
+    def change(copy):
+        return with_values(copy, slots=((OTHER_HASH, b"\1" * 33),))
+
+    return epoch.root() if with_leg(epoch, WriteSet, change) else None
 
 
 @forgery("which no other executed")
@@ -414,6 +446,12 @@ def a_block_that_is_older_than_its_parent(epoch):
 @forgery("rules aren't those")
 def rules_that_nobody_recorded(epoch):
     return _with_rules(epoch, epoch.honest.rules._replace(code_size_limit=50_000))
+
+
+@forgery("the revision of the rules falls from 1 to 0")
+def a_return_to_older_rules(epoch):
+    rules = epoch.honest.rules._replace(since=epoch.honest.number, revision=0)
+    return _with_rules(epoch, rules) if epoch.parent.rules else None
 
 
 def _with_rules(epoch, rules):
