@@ -96,6 +96,7 @@ class Journal(VisibleAccounts):
             entry.created = False
         self.newborn.clear()
         self._new_codes.clear()
+        self._read_codes.clear()
         self.undo.clear()
         self.warm.clear()
         self.transient.clear()

@@ -82,6 +82,9 @@ class VisibleAccounts:
         """None in a block that doesn't have it."""
         self.spread_slots: Final[dict[bytes, Recipient]] = {}
         """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
+        self._read_codes: Final[dict[Hash32, bytes]] = {}
+        """What the running transaction has got from the source. It can use more codes than the source caches, each
+        again for 100 gas."""
         self._residence: Final = Residence(place)
         self._others: Final[dict[Recipient, Entry]] = {}
         """This shard's entries of accounts that aren't residents."""
@@ -99,9 +102,13 @@ class VisibleAccounts:
             if recipient in self._borrowed.stand_ins:
                 self.missing.note(Need(code_key_of(recipient), entry.shard_key))
             return b""
-        code = self.codes.get(code_hash) or self._borrowed.codes.get(code_hash)
-        if code is None:
-            code = self.source.code(code_hash)
+        code = (
+            self._read_codes.get(code_hash)
+            or self.codes.get(code_hash)
+            or self._borrowed.codes.get(code_hash)
+        )
+        if code is None and (code := self.source.code(code_hash)) is not None:
+            self._read_codes[code_hash] = code
         if code is None:
             if recipient in self.entries and not self._borrowed.is_foreign(recipient):
                 raise Corrupt(f"the code {code_hash.hex()} is missing")

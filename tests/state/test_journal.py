@@ -391,3 +391,13 @@ def test_slots_that_collide_as_numbers_do_not_collide_in_the_journal() -> None:
         journal.set_transient_storage(CONTRACT, colliding, 1)
     for table in (journal.transient, journal.originals, journal.changes()[CONTRACT].storage):
         assert len(set(map(hash, table))) == 100
+
+
+def test_a_transaction_asks_for_a_code_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    source, asked = Source(), []
+    monkeypatch.setattr(source, "code", lambda code_hash: asked.append(code_hash) or CODE)
+    journal = Journal(source, PLACE)
+    for transactions in (1, 2):
+        journal.begin_transaction(FRAME_KEY)
+        assert journal.code(CONTRACT) == journal.code(CONTRACT) == CODE
+        assert len(asked) == transactions
