@@ -128,11 +128,9 @@ def test_blake2f_is_the_same(slow_blake2f: Any, rounds: int, words: bytes, final
     assert slow_blake2f.run(data) == blake2f.run(data)
 
 
-def test_sums_and_products_on_alt_bn128_are_the_same(slow_bn128: Any) -> None:
+def test_products_on_alt_bn128_are_the_same(slow_bn128: Any) -> None:
     points = [INFINITY, g1(1), g1(-1), g1(2**200 + 3), word(1) + word(1), word(P) + word(0)]
     for point in points:
-        for data in (point + other for other in points):
-            assert outcome(slow_bn128.add, data) == outcome(alt_bn128.add, data)
         for data in (point + word(n) for n in (0, 1, 2, ORDER - 1, ORDER, ORDER + 1, 2**256 - 1)):
             assert outcome(slow_bn128.multiply, data) == outcome(alt_bn128.multiply, data)
 

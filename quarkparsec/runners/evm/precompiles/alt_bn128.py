@@ -3,17 +3,20 @@
     G1: y² = x³ + 3 over Fp        a point is x ‖ y, 32 bytes each
     G2: y² = x³ + 3/(9 + i) over Fp² = Fp[i]   a point is x.i ‖ x.1 ‖ y.i ‖ y.1
 
-The point at infinity is all zeros. The arithmetic is mcl's, or py_ecc's where mcl can't be loaded. Both check the
-coordinates, curve and order of G2 points. G1 points are checked here: that group is the whole curve, but mcl would
-still check the point's order, which takes longer than adding it.
+The point at infinity is all zeros. Multiplications and pairings are mcl's, or py_ecc's where mcl can't be loaded.
+Both check the coordinates, curve and order of G2 points. G1 points are checked here: that group is the whole curve,
+but mcl would still check the point's order.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
+from gmpy2 import mpz
+
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.call_data import CallData
+from quarkparsec.runners.evm.precompiles import affine
 
 try:
     from quarkparsec.runners.evm.precompiles import alt_bn128_mcl as arithmetic
@@ -26,8 +29,9 @@ FIELD_MODULUS: Final = (
     21888242871839275222246405745257275088696311157297823662689037894645226208583
 )
 
-_P: Final = FIELD_MODULUS
-_B: Final = 3
+_P: Final = mpz(FIELD_MODULUS)
+_B: Final = mpz(3)
+_number: Final = mpz.from_bytes
 
 _G1_BYTES: Final = 64
 _G2_BYTES: Final = 128
@@ -40,7 +44,8 @@ _PAIR_GAS: Final = 34_000
 def add(data: CallData) -> bytes:
     """Two points → their sum. A short input is padded with zeros."""
     points = data[: 2 * _G1_BYTES].ljust(2 * _G1_BYTES, b"\x00")
-    return arithmetic.add(_in_g1(points[:_G1_BYTES]), _in_g1(points[_G1_BYTES:]))
+    x, y = affine.add(_point(points[:_G1_BYTES]), _point(points[_G1_BYTES:]), _P)
+    return x.to_bytes(32) + y.to_bytes(32)
 
 
 def multiply(data: CallData) -> bytes:
@@ -65,7 +70,13 @@ def pairing(data: CallData) -> bytes:
 
 def _in_g1(point: bytes) -> bytes:
     """The same point. Raises InvalidInput unless it is in G1."""
-    x, y = int.from_bytes(point[:32], "big"), int.from_bytes(point[32:], "big")
-    if (x or y) and (x >= _P or y >= _P or (y * y - x * x * x - _B) % _P):
-        raise InvalidInput("malformed point")
+    _point(point)
     return point
+
+
+def _point(data: bytes) -> affine.Point:
+    """Raises InvalidInput unless it is in G1."""
+    x, y = _number(data[:32]), _number(data[32:])
+    if (x >= _P or y >= _P or (y * y - x * x * x) % _P != _B) and (x or y):
+        raise InvalidInput("malformed point")
+    return x, y

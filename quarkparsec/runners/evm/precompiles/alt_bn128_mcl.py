@@ -62,7 +62,6 @@ _read_g1: Final = _function("mclBnG1_setStr", c_int, c_void_p, c_char_p, c_size_
 _read_g2: Final = _function("mclBnG2_setStr", c_int, c_void_p, c_char_p, c_size_t, c_int)
 _write_g1: Final = _function("mclBnG1_getStr", c_size_t, c_void_p, c_size_t, c_void_p, c_int)
 _read_scalar: Final = _function("mclBnFr_setLittleEndianMod", c_int, c_void_p, c_char_p, c_size_t)
-_add: Final = _function("mclBnG1_add", None, c_void_p, c_void_p, c_void_p)
 _multiply: Final = _function("mclBnG1_mul", None, c_void_p, c_void_p, c_void_p)
 _PAIR_ARGUMENTS: Final = (c_void_p, c_void_p, c_void_p, c_size_t)
 _pair: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS)
@@ -76,13 +75,6 @@ _ALONE.mclBn_verifyOrderG2(1)
 _GENERATOR: Final = _G1()
 """The point (1, 2)."""
 _read_g1(_GENERATOR, b"1 1 2", 5, _DECIMAL)
-
-
-def add(first: bytes, second: bytes) -> bytes:
-    """The sum of two points of G1."""
-    total = _decode_g1(first)
-    _add(total, total, _decode_g1(second))
-    return _encode_g1(total)
 
 
 def multiply(point: bytes, scalar: bytes) -> bytes:

@@ -13,11 +13,6 @@ from py_ecc import optimized_bn128 as curve
 from quarkparsec.errors import InvalidInput
 
 
-def add(first: bytes, second: bytes) -> bytes:
-    """The sum of two points of G1."""
-    return _encode_g1(curve.add(_decode_g1(first), _decode_g1(second)))
-
-
 def multiply(point: bytes, scalar: bytes) -> bytes:
     """A point of G1 times a big-endian number."""
     factor = int.from_bytes(scalar, "big") % curve.curve_order

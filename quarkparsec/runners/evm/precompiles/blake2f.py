@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
-from struct import Struct
+from struct import unpack
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.call_data import CallData
 
-try:
-    from blake2b import compress
-except ImportError:
-    from quarkparsec.runners.py_evm import blake2b_compress as compress
-
 _INPUT_BYTES: Final = 213
-_WORDS: Final = Struct("<26Q")
-"""State, block and offsets."""
+
+try:
+    from blake2b import decode_and_compress as compress
+except ImportError:
+    from quarkparsec.runners.py_evm import blake2b_compress
+
+    def compress(data: bytes) -> bytes:
+        """The new state for a valid input."""
+        rounds, words = int.from_bytes(data[:4], "big"), unpack("<26Q", data[4:212])
+        return bytes(blake2b_compress(rounds, words[:8], words[8:24], words[24:], bool(data[212])))
 
 
 def gas(data: CallData) -> int:
@@ -27,10 +30,8 @@ def run(data: CallData) -> bytes:
     """rounds (4) ‖ state (64) ‖ block (128) ‖ offsets (16) ‖ final flag (1) → new state (64)."""
     if len(data) != _INPUT_BYTES:
         raise InvalidInput("invalid input length")
-    final = int.from_bytes(data[212:], "big")
-    if final > 1:
+    whole = data[:]
+    if whole[-1] > 1:
         raise InvalidInput("invalid final flag")
-    rounds = int.from_bytes(data[:4], "big")
-    words = _WORDS.unpack(data[4:212])
-    output: bytes = compress(rounds, words[:8], words[8:24], words[24:], bool(final))
+    output: bytes = compress(whole)
     return output

@@ -10,15 +10,24 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeVar
 
+from gmpy2 import mpz
 from py_arkworks_bls12381 import GT, G1Point, G2Point, Scalar
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.call_data import CallData
+from quarkparsec.runners.evm.precompiles import affine
 
 FIELD_MODULUS: Final = int(
     "1a0111ea397fe69a4b1ba7b6434bacd764774b84f38512bf6730d2a0f6b0f6241eabfffeb153ffffb9feffffffffaaab",
     16,
 )
+
+_P: Final = mpz(FIELD_MODULUS)
+_B: Final = mpz(4)
+_number: Final = mpz.from_bytes
+
+_WRONG_LENGTH: Final = "invalid input length"
+_WRONG_POINT: Final = "invalid point: not on curve or not in correct subgroup"
 
 _ELEMENT_BYTES: Final = 64
 _NATIVE_BYTES: Final = 48
@@ -84,20 +93,24 @@ def _msm_gas(pairs: int, price: int, discounts: tuple[int, ...]) -> int:
 
 def g1_add(data: CallData) -> bytes:
     """Two points of the curve over Fp → their sum."""
-    first, second = _split(data, _G1_BYTES, exactly=2)
-    return _encode(_g1(first, in_subgroup=False) + _g1(second, in_subgroup=False))
+    if len(data) != 2 * _G1_BYTES:
+        raise InvalidInput(_WRONG_LENGTH)
+    x, y = affine.add(_over_fp(data[:_G1_BYTES]), _over_fp(data[_G1_BYTES:]), _P)
+    return x.to_bytes(_ELEMENT_BYTES) + y.to_bytes(_ELEMENT_BYTES)
 
 
 def g2_add(data: CallData) -> bytes:
     """Two points of the curve over Fp2 → their sum."""
-    first, second = _split(data, _G2_BYTES, exactly=2)
-    return _encode(_g2(first, in_subgroup=False) + _g2(second, in_subgroup=False))
+    if len(data) != 2 * _G2_BYTES:
+        raise InvalidInput(_WRONG_LENGTH)
+    total = affine.add_over_fp2(_over_fp2(data[:_G2_BYTES]), _over_fp2(data[_G2_BYTES:]), _P)
+    return b"".join([each.to_bytes(_ELEMENT_BYTES) for each in total])
 
 
 def g1_msm(data: CallData) -> bytes:
     """Pairs of a G1 point and a 32-byte scalar → the sum of the products."""
     pairs = _split(data, _G1_BYTES + _SCALAR_BYTES)
-    points = [_g1(pair[:_G1_BYTES], in_subgroup=True) for pair in pairs]
+    points = [_g1(pair[:_G1_BYTES]) for pair in pairs]
     scalars = [Scalar.from_be_bytes_mod_order(pair[_G1_BYTES:]) for pair in pairs]
     return _encode(G1Point.multiexp_unchecked(points, scalars))
 
@@ -105,7 +118,7 @@ def g1_msm(data: CallData) -> bytes:
 def g2_msm(data: CallData) -> bytes:
     """Pairs of a G2 point and a 32-byte scalar → the sum of the products."""
     pairs = _split(data, _G2_BYTES + _SCALAR_BYTES)
-    points = [_g2(pair[:_G2_BYTES], in_subgroup=True) for pair in pairs]
+    points = [_g2(pair[:_G2_BYTES]) for pair in pairs]
     scalars = [Scalar.from_be_bytes_mod_order(pair[_G2_BYTES:]) for pair in pairs]
     return _encode(G2Point.multiexp_unchecked(points, scalars))
 
@@ -113,20 +126,19 @@ def g2_msm(data: CallData) -> bytes:
 def pairing(data: CallData) -> bytes:
     """Pairs of a G1 and a G2 point → 1 if the product of their pairings is one, else 0."""
     pairs = _split(data, _PAIR_BYTES)
-    firsts = [_g1(pair[:_G1_BYTES], in_subgroup=True) for pair in pairs]
-    seconds = [_g2(pair[_G1_BYTES:], in_subgroup=True) for pair in pairs]
+    firsts = [_g1(pair[:_G1_BYTES]) for pair in pairs]
+    seconds = [_g2(pair[_G1_BYTES:]) for pair in pairs]
     return GT.pairing_check(firsts, seconds).to_bytes(32, "big")
 
 
 def map_fp_to_g1(data: CallData) -> bytes:
     """A field element → a G1 point."""
-    (element,) = _elements(data, 1)
-    return _encode(G1Point.map_from_fp_be(element))
+    return _encode(G1Point.map_from_fp_be(_native(data, 1)))
 
 
 def map_fp2_to_g2(data: CallData) -> bytes:
     """An element of Fp2 → a G2 point."""
-    return _encode(G2Point.map_from_fp2_be(b"".join(_elements(data, 2))))
+    return _encode(G2Point.map_from_fp2_be(_native(data, 2)))
 
 
 # --- encodings
@@ -135,44 +147,62 @@ def map_fp2_to_g2(data: CallData) -> bytes:
 def _split(data: CallData, size: int, exactly: int | None = None) -> list[bytes]:
     count = len(data) // size
     if not data or len(data) % size or (exactly is not None and count != exactly):
-        raise InvalidInput("invalid input length")
+        raise InvalidInput(_WRONG_LENGTH)
     return [data[at : at + size] for at in range(0, len(data), size)]
 
 
-def _elements(data: CallData, count: int) -> list[bytes]:
-    """The field elements without their padding. Raises InvalidInput unless each is below p."""
-    elements = []
-    for encoded in _split(data, _ELEMENT_BYTES, exactly=count):
-        if not encoded.startswith(_PADDING):
-            raise InvalidInput("invalid field element top bytes")
-        if int.from_bytes(encoded, "big") >= FIELD_MODULUS:
-            raise InvalidInput("must be less than modulus")
-        elements.append(encoded[len(_PADDING) :])
-    return elements
+def _element(data: bytes) -> mpz:
+    """Raises InvalidInput unless it is below p."""
+    number = _number(data)
+    if number < _P:
+        return number
+    is_padded = data.startswith(_PADDING)
+    raise InvalidInput(
+        "must be less than modulus" if is_padded else "invalid field element top bytes"
+    )
 
 
-def _g1(data: bytes, *, in_subgroup: bool) -> G1Point:
-    if not any(data):
-        return G1Point.identity()
-    native = b"".join(_elements(data, 2))
-    # "unchecked" only skips the subgroup check. The curve's equation is always checked.
-    read = G1Point.from_xy_bytes_be if in_subgroup else G1Point.from_xy_bytes_unchecked_be
-    return _read(read, native)
+def _over_fp(data: bytes) -> affine.Point:
+    """Raises InvalidInput unless y² = x³ + 4."""
+    x, y = _element(data[:64]), _element(data[64:])
+    if (y * y - x * x * x) % _P != _B and (x or y):
+        raise InvalidInput(_WRONG_POINT)
+    return x, y
 
 
-def _g2(data: bytes, *, in_subgroup: bool) -> G2Point:
-    if not any(data):
-        return G2Point.identity()
-    native = b"".join(_elements(data, 4))
-    read = G2Point.from_xy_bytes_be if in_subgroup else G2Point.from_xy_bytes_unchecked_be
-    return _read(read, native)
+def _over_fp2(data: bytes) -> affine.Point:
+    """Raises InvalidInput unless y² = x³ + 4 + 4i."""
+    x, x_i = _element(data[:64]), _element(data[64:128])
+    y, y_i = _element(data[128:192]), _element(data[192:])
+    square, square_i = x * x, x_i * x_i
+    real = (y + y_i) * (y - y_i) - x * (square - 3 * square_i)
+    imaginary = 2 * y * y_i - x_i * (3 * square - square_i)
+    if (real % _P != _B or imaginary % _P != _B) and (x or x_i or y or y_i):
+        raise InvalidInput(_WRONG_POINT)
+    return x, x_i, y, y_i
+
+
+def _native(data: CallData, count: int) -> bytes:
+    """So many field elements, without their padding. Raises InvalidInput."""
+    elements = map(_element, _split(data, _ELEMENT_BYTES, exactly=count))
+    return b"".join([each.to_bytes(_NATIVE_BYTES) for each in elements])
+
+
+def _g1(data: bytes) -> G1Point:
+    """Raises InvalidInput unless the point is in the subgroup."""
+    return _read(G1Point.from_xy_bytes_be, _native(data, 2)) if any(data) else G1Point.identity()
+
+
+def _g2(data: bytes) -> G2Point:
+    """Raises InvalidInput unless the point is in the subgroup."""
+    return _read(G2Point.from_xy_bytes_be, _native(data, 4)) if any(data) else G2Point.identity()
 
 
 def _read(read: Callable[[bytes], _Point], native: bytes) -> _Point:
     try:
         return read(native)
     except ValueError as error:
-        raise InvalidInput("invalid point: not on curve or not in correct subgroup") from error
+        raise InvalidInput(_WRONG_POINT) from error
 
 
 def _encode(point: G1Point | G2Point) -> bytes:

@@ -1,8 +1,8 @@
 """Point evaluation at 0x0a: checks the opening of a polynomial commitment at a point (EIP-4844).
 
-The commitment C opens to y at z if the proof π satisfies e(C − y·G1, G2) = e(π, s·G2 − z·G2), where s is the unknown
-secret of the trusted setup. This needs only one point of the setup, s·G2. So there is no setup file to load, which
-takes the usual library seconds.
+The commitment C opens to y at z if the proof π satisfies e(C − y·G1 + z·π, G2) = e(π, s·G2), where s is the unknown
+secret of the trusted setup. In this form, nothing is multiplied in G2, which is slower. It needs only one point of
+the setup, s·G2. So there is no setup file to load, which takes the usual library seconds.
 """
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ SECRET_ON_G2: Final = bytes.fromhex(
 )
 """s·G2, compressed: the second G2 point of the trusted setup."""
 
+_SECRET: Final = G2Point.from_compressed_bytes(SECRET_ON_G2)
+
 _INPUT_BYTES: Final = 192
 _VERSION: Final = b"\x01"
 _FIELD_ELEMENTS_PER_BLOB: Final = 4096
@@ -44,9 +46,8 @@ def run(data: CallData) -> bytes:
 
 
 def _is_opening(commitment: G1Point, z: Scalar, y: Scalar, proof: G1Point) -> bool:
-    secret = G2Point.from_compressed_bytes(SECRET_ON_G2)
-    value, point = commitment - G1Point() * y, secret - G2Point() * z
-    return GT.pairing_check([value, -proof], [G2Point(), point])
+    value = commitment + G1Point.multiexp_unchecked([-G1Point(), proof], [y, z])
+    return GT.pairing_check([value, -proof], [G2Point(), _SECRET])
 
 
 def _scalar(data: bytes) -> Scalar:

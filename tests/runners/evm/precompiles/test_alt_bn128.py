@@ -1,4 +1,4 @@
-"""Compares mcl's curve with py_ecc's."""
+"""Compares our curve with py_ecc's."""
 
 from __future__ import annotations
 
@@ -39,7 +39,8 @@ def test_sums_equal_the_references(left: int, right: int) -> None:
     assert alt_bn128.add(g1(left) + g1(right)) == g1(left + right)
     assert alt_bn128.add(g1(left) + g1(left)) == g1(2 * left)
     assert alt_bn128.add(g1(left) + g1(-left)) == INFINITY
-    assert alt_bn128.add(g1(left)) == g1(left)
+    assert alt_bn128.add(g1(left)) == alt_bn128.add(INFINITY + g1(left)) == g1(left)
+    assert alt_bn128.add(b"") == INFINITY
 
 
 @settings(max_examples=10)

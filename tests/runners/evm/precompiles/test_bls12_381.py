@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Callable
 from typing import Any
 
@@ -94,6 +95,46 @@ def test_outputs_and_prices_equal_py_evms(
 def test_a_bad_input_is_refused(number: int, data: bytes) -> None:
     with pytest.raises(InvalidInput):
         at(number).run(data)
+
+
+@pytest.mark.parametrize(("add", "point"), [(ours.g1_add, g1), (ours.g2_add, g2)])
+def test_sums_equal_the_references(add: Run, point: Callable[[int], bytes]) -> None:
+    dice, infinity = random.Random(0), bytes(len(point(1)))
+    for left, right in [(dice.getrandbits(64), dice.getrandbits(64)) for _ in range(4)]:
+        first = point(left)
+        assert add(first + point(right)) == point(left + right)
+        assert add(first + first) == point(2 * left)
+        assert add(first + point(reference.curve_order - left)) == infinity
+        assert add(first + infinity) == add(infinity + first) == first
+    assert add(infinity + infinity) == infinity
+
+
+def test_a_point_of_order_three_is_not_taken_for_infinity() -> None:
+    point = g1_outside_the_subgroup()
+    assert ours.g1_add(point + point) == element(0) + element(FIELD_MODULUS - 2)
+    assert ours.g1_add(ours.g1_add(point + point) + point) == G1
+
+
+@pytest.mark.parametrize(("add", "point"), [(ours.g1_add, g1), (ours.g2_add, g2)])
+@pytest.mark.parametrize(
+    ("more", "reason"), [(1, "not on curve"), (FIELD_MODULUS, "modulus"), (2**384, "top bytes")]
+)
+def test_an_addition_checks_every_element(
+    add: Run, point: Callable[[int], bytes], more: int, reason: str
+) -> None:
+    for data in (point(3) + point(5), bytes(2 * len(point(1)))):
+        for start in range(0, len(data), 64):
+            wrong = element(int.from_bytes(data[start : start + 64]) + more)
+            with pytest.raises(InvalidInput, match=reason):
+                add(data[:start] + wrong + data[start + 64 :])
+
+
+def test_both_parts_of_the_equation_over_fp2_are_checked() -> None:
+    """The conjugate of a point satisfies y² = x³ + 4 - 4i."""
+    x, x_i, y, y_i = (int.from_bytes(g2(3)[at : at + 64]) for at in range(0, 256, 64))
+    conjugate = b"".join(map(element, (x, FIELD_MODULUS - x_i, y, FIELD_MODULUS - y_i)))
+    with pytest.raises(InvalidInput, match="not on curve"):
+        ours.g2_add(conjugate + G2)
 
 
 def test_py_evm_refuses_a_bad_input_too() -> None:
