@@ -41,6 +41,7 @@ class Frame:
         "code",
         "floor",
         "gas",
+        "is_creation",
         "memory",
         "msg",
         "output",
@@ -54,6 +55,8 @@ class Frame:
         self.state = world
         self.msg = message
         self.code = code
+        self.is_creation = False
+        """Whether the code is init code."""
         self.gas = gas
         self.pc = 0
         self.stack: list[int] = []

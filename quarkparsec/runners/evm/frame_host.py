@@ -13,7 +13,7 @@ from typing import Final
 from quarkparsec.chain.rows import RowPlace, row_of
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
-from quarkparsec.runners.evm.instructions.calls import call, charge_access, staticcall
+from quarkparsec.runners.evm.instructions.calls import balance_of, call, charge_access, staticcall
 from quarkparsec.runners.evm.instructions.codes import extcodesize
 from quarkparsec.runners.evm.instructions.copies import COPY_WORD_GAS
 from quarkparsec.runners.evm.instructions.storage import credit, load, store
@@ -131,8 +131,7 @@ class FrameHost:
         credit(self._frame, row.account, row.slot, amount)
 
     def balance(self, recipient: Recipient) -> int:
-        charge_access(self._frame, recipient)
-        return self._frame.state.get_balance(recipient)
+        return balance_of(self._frame, recipient)
 
     def has_code(self, recipient: Recipient) -> bool:
         self._frame.stack.append(_word(recipient))

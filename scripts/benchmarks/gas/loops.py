@@ -7,10 +7,13 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Final, NamedTuple
 
 from benchmarks.assembler import assemble, push
 from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
+from quarkparsec.runners.evm.precompiles import alt_bn128, bls12_381
 from quarkparsec.types import Recipient
 
 CODE_BYTES: Final = 1_000
@@ -31,6 +34,7 @@ def account(number: int) -> Recipient:
 
 
 STOPS, REVERTS, SPENDS, RECURS, DESTROYS = (account(SLOTS + number) for number in range(1, 6))
+LACKS, CALLS_IN_VAIN, COUNTS = (account(SLOTS + number) for number in range(6, 9))
 
 PROGRAM: Final = account(2 * SLOTS)
 """The first of the contracts that a loop brings along."""
@@ -44,6 +48,9 @@ CALLEES: Final = {
     SPENDS: assemble("INVALID"),
     RECURS: assemble("0 0 0 0 0 ADDRESS GAS CALL STOP"),
     DESTROYS: assemble("CALLER SELFDESTRUCT"),
+    LACKS: assemble("1 0 0 CALLER EXTCODECOPY"),
+    CALLS_IN_VAIN: assemble("PUSH0 " * 6 + "STATICCALL"),
+    COUNTS: assemble("SELFBALANCE"),
 }
 
 
@@ -71,6 +78,20 @@ def cold_contracts() -> Iterator[tuple[Recipient, bytes]]:
                 cold_contract(kind, number),
                 push(number + 3) + code * (CODE_BYTES_LONG // len(code)),
             )
+
+
+STORED: Final = 2_048
+"""Contracts of 24 KB in the database that stop at once: more than a shard caches."""
+
+FIRST_STORED: Final = FIRST_ACCOUNT + 3 * SLOTS
+
+
+def stored_contracts() -> Iterator[tuple[Recipient, bytes]]:
+    for number in range(STORED):
+        yield (
+            account(3 * SLOTS + number),
+            number.to_bytes(3, "big").ljust(CODE_BYTES_LONG, b"\x5b"),
+        )
 
 
 class Loop(NamedTuple):
@@ -106,6 +127,7 @@ def loops() -> list[Loop]:
         *_calls(),
         *_creations(),
         *_cold_code(),
+        *_large_code(),
         *_precompiles(),
     ]
 
@@ -115,6 +137,7 @@ def _arithmetic() -> Iterator[Loop]:
     yield Loop("JUMPI", assemble("JUMPDEST 1 0 JUMPI"))
     yield Loop("JUMP to a computed place", assemble("JUMPDEST 0 MLOAD JUMP"))
     yield loop("JUMPDEST", "JUMPDEST")
+    yield loop("JUMPDEST, in the largest contract", "JUMPDEST", size=CODE_SIZE_LIMIT_MAX - 4)
     yield loop("PUSH0, POP", "PUSH0 POP")
     yield loop("PUSH32, POP", f"{WORD} POP")
     yield loop("DUP1, POP", "DUP1 POP", "1")
@@ -186,11 +209,15 @@ def _calls() -> Iterator[Loop]:
         "what stops": STOPS,
         "what reverts": REVERTS,
         "what spends its gas": SPENDS,
+        "what asks for its balance": COUNTS,
         "nobody": account(0),
     }
     for name, callee in callees.items():
         to = hex(int.from_bytes(callee, "big"))
         yield loop(f"CALL of {name}", f"0 0 0 0 0 {to} 100 CALL POP")
+    for name, callee in (("a code", LACKS), ("a call", CALLS_IN_VAIN)):
+        to = hex(int.from_bytes(callee, "big"))
+        yield loop(f"CALL of what lacks the gas for {name}", f"0 0 0 0 0 {to} 12 CALL POP")
     to = hex(int.from_bytes(STOPS, "big"))
     yield loop("CALL with value", f"0 0 0 0 1 {to} 100 CALL POP")
     yield loop("CALL with more value than there is", f"0 0 0 0 {WORD} {to} 100 CALL POP")
@@ -224,6 +251,26 @@ def _cold_code() -> Iterator[Loop]:
         callee = f"DUP6 {COLD_CONTRACTS - 1} AND {first} ADD"
         turn = f"1 ADD 0 0 0 0 0 {callee} GAS CALL POP"
         yield loop(f"{name} in {COLD_CONTRACTS} contracts of 24 KB", turn, "0")
+
+
+def _large_code() -> Iterator[Loop]:
+    """Codes of the largest sizes that rules can allow, which jump to their ends. No two are equal."""
+
+    def jumping(size: int, number: int) -> bytes:
+        start = push(size - 1) + assemble("JUMP") + number.to_bytes(2, "big") + bytes(32)
+        return start.ljust(size - 1, b"\0") + assemble("JUMPDEST")
+
+    first = hex(int.from_bytes(PROGRAM, "big"))
+    for name, count in (("one", 1), (f"{PROGRAMS:,}", PROGRAMS)):
+        turn = f"1 ADD 0 0 0 0 0 DUP6 {count - 1} AND {first} ADD GAS CALL POP"
+        calling = loop(f"CALL of {name} of the largest contracts", turn, "0")
+        yield calling._replace(program=partial(jumping, CODE_SIZE_LIMIT_MAX))
+    turn = f"1 ADD 0 0 0 0 0 DUP6 {STORED - 1} AND {hex(FIRST_STORED)} ADD GAS CALL POP"
+    yield loop("CALL of more stored contracts than a shard caches", turn, "0")
+    size = 2 * CODE_SIZE_LIMIT_MAX
+    body = f"GAS 100 MSTORE {size} 0 0 CREATE POP"
+    creating = loop("CREATE with the largest init code", body, f"{size} 0 0 CALLDATACOPY")
+    yield creating._replace(data=jumping(size, 0))
 
 
 def _precompiles() -> Iterator[Loop]:
@@ -266,6 +313,8 @@ BLS_G2: Final = _numbers(
     size=64,
 )
 SCALAR: Final = b"\xff" * 32
+BN_OTHER: Final = alt_bn128.multiply(BN_G1 + SCALAR)
+"""Unlike the generator, it has coordinates of full size."""
 
 SECRET_ON_G1: Final = bytes.fromhex(
     "ad3eb50121139aa34db1d545093ac9374ab7bca2c0f3bf28e27c8dcd8fc7cb42d25926fc0c97b336e9f0fb35e5a04c81"
@@ -300,20 +349,29 @@ _INPUTS: Final[dict[int, dict[str, bytes]]] = {
         "MODEXP of 256 bytes": _powers(256, 3, 256),
         "MODEXP of 1 KB": _powers(1024, 32, 1024),
     },
-    0x06: {"alt_bn128 addition": BN_G1 + BN_G1},
+    0x06: {"alt_bn128 addition": BN_OTHER + BN_G1, "alt_bn128 doubling": BN_OTHER + BN_OTHER},
     0x07: {"alt_bn128 multiplication": BN_G1 + SCALAR},
     0x08: {
         "alt_bn128 pairing": BN_G1 + BN_G2,
         "alt_bn128 pairing, 100 pairs": (BN_G1 + BN_G2) * 100,
     },
-    0x09: {"BLAKE2F": bytes(213), "BLAKE2F, 1 M rounds": (10**6).to_bytes(4, "big") + bytes(209)},
-    0x0A: {"KZG": _opening(5)},
-    0x0B: {"BLS12-381 G1 addition": BLS_G1 + BLS_G1},
+    0x09: {
+        "BLAKE2F": bytes(4) + b"\xff" * 208 + b"\1",
+        "BLAKE2F, 1 M rounds": (10**6).to_bytes(4, "big") + bytes(209),
+    },
+    0x0A: {"KZG": _opening(2**254 - 12345)},
+    0x0B: {
+        "BLS12-381 G1 addition": BLS_G1 + bls12_381.g1_msm(BLS_G1 + SCALAR),
+        "BLS12-381 G1 doubling": BLS_G1 + BLS_G1,
+    },
     0x0C: {
         "BLS12-381 G1 MSM": BLS_G1 + SCALAR,
         "BLS12-381 G1 MSM of 128": (BLS_G1 + SCALAR) * 128,
     },
-    0x0D: {"BLS12-381 G2 addition": BLS_G2 + BLS_G2},
+    0x0D: {
+        "BLS12-381 G2 addition": BLS_G2 + bls12_381.g2_msm(BLS_G2 + SCALAR),
+        "BLS12-381 G2 doubling": BLS_G2 + BLS_G2,
+    },
     0x0E: {
         "BLS12-381 G2 MSM": BLS_G2 + SCALAR,
         "BLS12-381 G2 MSM of 128": (BLS_G2 + SCALAR) * 128,

@@ -7,8 +7,17 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.engine.ours import GENESIS_HASH, block_context
-from benchmarks.gas.loops import CALLEES, PROGRAMS, SLOTS, Loop, account, cold_contracts
+from benchmarks.gas.loops import (
+    CALLEES,
+    PROGRAMS,
+    SLOTS,
+    Loop,
+    account,
+    cold_contracts,
+    stored_contracts,
+)
 from cluster.disk.leveldb import LevelDBStore
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, Permissions
 from quarkparsec.runners.evm.faults import words_of
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
@@ -46,6 +55,7 @@ class Bench:
             **{account(number): GenesisEntry(KEY, 0, 1, b"", {}) for number in range(1, SLOTS)},
             **{callee: GenesisEntry(KEY, 1, 1, code, {}) for callee, code in CALLEES.items()},
             **{callee: GenesisEntry(KEY, 1, 1, code, {}) for callee, code in cold_contracts()},
+            **{callee: GenesisEntry(KEY, 1, 1, code, {}) for callee, code in stored_contracts()},
         }
         create_state(self._store, GENESIS_HASH, Place(ShardId(0), 1), accounts)
 
@@ -59,7 +69,12 @@ class Bench:
         if loop.program is not None:
             for number, program in enumerate(programs):
                 journal.set_code(program, loop.program(number))
-        block = block_context(5)._replace(gas_limit=Gas(gas), base_fee=Wei(0), fork="osaka")
+        block = block_context(5)._replace(
+            gas_limit=Gas(gas),
+            base_fee=Wei(0),
+            fork="osaka",
+            permissions=Permissions(CODE_SIZE_LIMIT_MAX),
+        )
         world = World(journal, block, RULES["osaka"], SENDER, 0)
         make_warm(world, CONTRACT, tuple((program, ()) for program in programs))
         before = time.process_time()

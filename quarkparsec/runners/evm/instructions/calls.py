@@ -46,6 +46,12 @@ def charge_access(frame: Frame, recipient: Recipient) -> None:
     frame.consume_gas(COLD_ACCOUNT_GAS if was_cold else WARM_ACCESS_GAS)
 
 
+def balance_of(frame: Frame, recipient: Recipient) -> int:
+    """Pay for an account's balance, as BALANCE does, and return it."""
+    charge_access(frame, recipient)
+    return frame.state.get_balance(recipient)
+
+
 def call(frame: Frame) -> None:
     """CALL: the callee's code on the callee's storage."""
     gas, to, value, *window = frame.stack_pop_ints(7)

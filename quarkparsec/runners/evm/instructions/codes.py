@@ -14,14 +14,23 @@ def extcodesize(frame: Frame) -> None:
 
 def code_size(frame: Frame, recipient: Recipient) -> int:
     """Pay for the size of an account's code, and return it."""
+    return len(code_of(frame, recipient))
+
+
+def code_of(frame: Frame, recipient: Recipient) -> bytes:
+    """Pay for the access to an account, and return its code."""
     charge_access(frame, recipient)
-    return len(visible_code(frame.state, recipient))
+    return visible_code(frame.state, recipient)
 
 
 def extcodehash(frame: Frame) -> None:
-    """Zero if the account doesn't exist or is empty (EIP-1052)."""
-    recipient = recipient_of(frame.stack.pop())
+    frame.stack.append(code_hash(frame, recipient_of(frame.stack.pop())))
+
+
+def code_hash(frame: Frame, recipient: Recipient) -> int:
+    """Pay for the hash of an account's code, and return it. Zero if the account doesn't exist or is empty
+    (EIP-1052)."""
     world = frame.state
     charge_access(frame, recipient)
     visible = b"" if world.journal.is_dead(recipient) else visible_code_hash(world, recipient)
-    frame.stack.append(int.from_bytes(visible, "big"))
+    return int.from_bytes(visible, "big")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
-from quarkparsec.runners.evm.instructions.calls import charge_access, recipient_of
+from quarkparsec.runners.evm.instructions.calls import recipient_of
+from quarkparsec.runners.evm.instructions.codes import code_of
 from quarkparsec.runners.py_evm import OutOfBoundsRead
 
 COPY_WORD_GAS: Final = 3
@@ -23,9 +23,7 @@ def codecopy(frame: Frame) -> None:
 
 def extcodecopy(frame: Frame) -> None:
     """The contract rule decides what it sees."""
-    recipient = recipient_of(frame.stack.pop())
-    charge_access(frame, recipient)
-    _copy(frame, visible_code(frame.state, recipient))
+    _copy(frame, code_of(frame, recipient_of(frame.stack.pop())))
 
 
 def returndatacopy(frame: Frame) -> None:

@@ -72,6 +72,7 @@ def run_creation(frame: Frame) -> VMError | None:
     )
     world.journal.create_contract(message.storage_address, is_spread=is_spread)
     world.journal.set_nonce(message.storage_address, 1)
+    frame.is_creation = True
     fault = run_call(frame, None, pays=True)
     if fault is None:
         fault = _deploy(frame)

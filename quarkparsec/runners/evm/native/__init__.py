@@ -1,14 +1,15 @@
 """The native interpreter: Python writes it as LLVM IR, and llvmlite turns that into machine code once.
 
-The machine code knows nothing but an *arena*, one piece of memory with all frames of a transaction. It runs until an
+The machine code writes nothing but an *arena*, one piece of memory with all frames of a transaction. It runs until an
 instruction needs the state, and returns to Python. The *host* does that instruction on the journal, with the plain
 interpreter's own functions, and lets the machine go on. Machine code never calls Python, so no exception has to pass
-through it, and it never sees a Python object.
+through it. Of Python's objects, it reads only the bytes of codes and their jump destinations.
 
 Both interpreters give the same results, errors and accessed keys. The plain one is the oracle in tests.
 
 layout    where things are in an arena, and what host and machine tell each other
 arena     the memory itself, between guard pages
+analyses  codes as the machine needs them, and their cache
 host      runs a frame, and does what the machine asks for
 
 opcodes   what each instruction does, a line each

@@ -55,7 +55,7 @@ def load(compiled: bytes) -> MachineCode:
     # PYFUNCTYPE keeps the GIL. Most steps take a microsecond, and getting it back could take milliseconds.
     address = ctypes.c_void_p
     step = ctypes.PYFUNCTYPE(ctypes.c_int, address)(loader.get_function_address("step"))
-    analyse = ctypes.PYFUNCTYPE(address, address, address)(loader.get_function_address("analyse"))
+    analyse = ctypes.PYFUNCTYPE(*[address] * 4)(loader.get_function_address("analyse"))
     return MachineCode(step, analyse, loader)
 
 

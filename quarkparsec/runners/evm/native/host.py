@@ -1,29 +1,32 @@
 """Runs frames in machine code, and does for the machine whatever needs the state.
 
-Storage, logs and calls have short ways here. Any other instruction is the plain interpreter's own, on a frame whose
-memory is in the arena. Calls between EVM contracts stay in the machine: the host only finds the code, pays, and
-undoes a callee that has failed. Creations, precompiled contracts and other machines run through Python, and may come
-back here with a new frame on top of the others.
+Whatever costs little gas has a short way here: storage, logs, accounts and calls. Any other instruction is the plain
+interpreter's own, on a frame whose memory is in the arena. Calls between EVM contracts stay in the machine: the host
+only finds the code, pays, and undoes a callee that has failed. Creations and other machines run through Python, and
+may come back here with a new frame on top of the others.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from ctypes import string_at
 from struct import Struct
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.cache import Cache
 from quarkparsec.chain.log import TOPICS_MAX, Log
+from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CALL_DEPTH_MAX
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.call_data import call_data
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.instructions import calls, storage
-from quarkparsec.runners.evm.instructions.codes import code_size
+from quarkparsec.runners.evm.instructions.codes import code_hash, code_of, code_size
 from quarkparsec.runners.evm.native import layout as at
+from quarkparsec.runners.evm.native.analyses import Analyses, Analysis, address_of
 from quarkparsec.runners.evm.native.arena import KEPT_BYTES, Arena
 from quarkparsec.runners.evm.native.layout import REGISTER, WORD
+from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.evm.world import Checkpoint, World
 from quarkparsec.runners.py_evm import (
     Halt,
@@ -37,9 +40,7 @@ from quarkparsec.runners.py_evm import (
 from quarkparsec.runners.py_evm import opcode_values as op
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
-
-ANALYSES_MAX: Final = 512
-"""Codes whose jump destinations are cached. With its code, one takes at most 55 KB, so all take 28 MB."""
+from quarkparsec.types import Recipient
 
 GAS_MAX: Final = 2**62
 """A frame with more gas than a register holds is left to the plain interpreter. Only test vectors have such."""
@@ -49,7 +50,7 @@ _LARGE_GAS: Final = KEPT_BYTES // 2
 
 _KEPT_END: Final = at.FRAMES + KEPT_BYTES
 
-_BASE_MAX: Final = at.ARENA_BYTES - at.MEMORY_BYTES_MAX - 3 * at.FRAME_BYTES_MAX
+_BASE_MAX: Final = at.ARENA_BYTES - at.MEMORY_BYTES_MAX - 3 * at.FRAME_BYTES
 """A later frame might not have room for its memory, so it is left to the plain interpreter. No block can pay for
 one."""
 
@@ -57,8 +58,12 @@ one."""
 _FRAME, _RESUME, _RETURNED_BYTES, _HAS_CLZ = (
     each // REGISTER for each in (at.FRAME, at.RESUME, at.RETURNED_BYTES, at.HAS_CLZ)
 )
+_OTHER_CODE, _OTHER_CODE_BYTES = at.OTHER_CODE // REGISTER, at.OTHER_CODE_BYTES // REGISTER
 _CODE_BYTES, _PARENT, _DEPTH, _PC, _HEIGHT = (
     each // REGISTER for each in (at.CODE_BYTES, at.PARENT, at.DEPTH, at.PC, at.HEIGHT)
+)
+_DATA, _DATA_BYTES, _CODE, _MARKS = (
+    each // REGISTER for each in (at.DATA, at.DATA_BYTES, at.CODE, at.MARKS)
 )
 _MEMORY, _MEMORY_BYTES, _HAS_BALANCE = (
     each // REGISTER for each in (at.MEMORY, at.MEMORY_BYTES, at.HAS_BALANCE)
@@ -76,6 +81,11 @@ _MESSAGE: Final = Struct("<8q12x20s12x20s32s")
 _TRANSACTION: Final = Struct("<12x20s32s")
 _NO_HASHES: Final = bytes(BLOCK_HASH_WINDOW)
 _CALLS: Final = frozenset((op.CALL, op.CALLCODE, op.DELEGATECALL, op.STATICCALL))
+_OF_ACCOUNTS: Final[dict[int, Callable[[Frame, Recipient], int]]] = {
+    op.BALANCE: calls.balance_of,
+    op.EXTCODESIZE: code_size,
+    op.EXTCODEHASH: code_hash,
+}
 _FAULTS: Final[dict[int, type[Exception]]] = {
     at.REVERTED: Revert,
     at.NO_ROOM: MemoryError,
@@ -85,7 +95,7 @@ _FAULTS: Final[dict[int, type[Exception]]] = {
     at.WRITE_PROTECTION: WriteProtection,
 }
 _SLOAD, _SSTORE, _LOG0, _LOG4, _CALL = op.SLOAD, op.SSTORE, op.LOG0, op.LOG4, op.CALL
-_STATICCALL, _EXTCODESIZE, _BLOCKHASH = op.STATICCALL, op.EXTCODESIZE, op.BLOCKHASH
+_STATICCALL, _BLOCKHASH = op.STATICCALL, op.BLOCKHASH
 _number: Final = int.from_bytes
 
 
@@ -93,7 +103,7 @@ class MachineCode(NamedTuple):
     """The compiled functions."""
 
     step: Callable[[int], int]
-    analyse: Callable[[int, int], object]
+    analyse: Callable[[int, int, int], object]
     owner: object
     """They are valid as long as this lives."""
 
@@ -107,7 +117,8 @@ class NativeInterpreter:
         self._idle: Final = [_Host(machine)]
 
     def run(self, frame: Frame) -> None:
-        """Execute the frame's code until it halts. Raises VMError."""
+        """Execute the frame's code until it halts. Raises VMError; and OSError, before anything has happened, if all
+        arenas are in use and there is no room for another."""
         try:
             host = self._idle.pop()
         except IndexError:
@@ -128,19 +139,17 @@ class _Host:
 
     def __init__(self, machine: MachineCode) -> None:
         self._has_grown = False
-        self._step, self._analyse, _ = machine
+        self._step: Final = machine.step
         self._arena: Final = Arena()
         self._memory: Final[Any] = self._arena.bytes
         self._registers: Final = self._arena.registers
         self._block: BlockContext | None = None
         """The block that the mailbox describes."""
-        self._analyses: Final[Cache[bytes, bytes]] = Cache(ANALYSES_MAX)
-        self._analysed: Final[dict[bytes, bytes]] = {}
-        """Those of this transaction. It can call more contracts than the cache holds, each again for 100 gas."""
+        self._analyses: Final = Analyses(machine.analyse)
         self._checkpoints: Final[dict[int, Checkpoint]] = {}
         """By depth, for the frames that the machine has begun."""
-        self._hosted: Final[dict[int, _HostedFrame]] = {}
-        """By depth, for the frames that have needed an instruction of the plain interpreter."""
+        self._other_code = b""
+        """What the machine copies from. It must live until then."""
 
     def prepare(self, world: World) -> None:
         """Tell the machine about a transaction and its block."""
@@ -166,8 +175,8 @@ class _Host:
 
     def release(self, gas_used: int) -> None:
         """Forget a transaction."""
-        self._analysed.clear()
-        self._hosted.clear()
+        self._analyses.release()
+        self._other_code = b""
         if self._has_grown or gas_used >= _LARGE_GAS:
             self._has_grown = False
             self._arena.shrink()
@@ -183,7 +192,7 @@ class _Host:
             registers[index + _MEMORY] + registers[index + _MEMORY_BYTES] if below else at.FRAMES
         )
         base = start + -size % WORD + size
-        if len(frame.code) > at.CODE_BYTES_MAX or frame.gas > GAS_MAX or base > _BASE_MAX:
+        if frame.gas > GAS_MAX or base > _BASE_MAX:
             interpreter.run(frame)
             return
         self._memory[start : start + size] = message.data[:]
@@ -193,7 +202,9 @@ class _Host:
             *(0, 0, 0, start, size, message.depth, message.is_static, 0),
             *(message.storage_address, message.sender, message.value.to_bytes(WORD)),
         )
-        self._begin(base, message.depth, frame.code, frame.gas)
+        analyses = self._analyses
+        analysis = (analyses.fresh if frame.is_creation else analyses.of_contract)(frame.code)
+        self._begin(base, analysis, frame.gas)
         try:
             self._finish(frame, base)
         except KeysNeeded:
@@ -202,27 +213,14 @@ class _Host:
         finally:
             registers[_FRAME] = below
 
-    def _begin(self, base: int, depth: int, code: bytes, gas: int) -> None:
+    def _begin(self, base: int, analysis: Analysis, gas: int) -> None:
         """Give a frame its code and its gas, and make it the running one."""
         if base > _KEPT_END:
             self._has_grown = True
-        memory, registers, size = self._memory, self._registers, len(code)
-        end = base + at.CODE + size
-        memory[end - size : end] = code
-        analysis = self._analysed.get(code)
-        if analysis is None:
-            analysis = self._analyses.get(code)
-            if analysis is None:
-                self._analyse(self._arena.address + end - size, size)
-                analysis = bytes(memory[end : end + at.CODE_PADDING + size // 8 + 1])
-                self._analyses.put(code, analysis)
-            self._analysed[code] = analysis
-        memory[end : end + len(analysis)] = analysis
-        index = base // REGISTER
-        registers[index], registers[index + _CODE_BYTES] = gas, size
+        registers, index = self._registers, base // REGISTER
+        registers[index + _CODE], registers[index + _MARKS], code, _ = analysis
+        registers[index], registers[index + _CODE_BYTES] = gas, len(code)
         registers[_FRAME], registers[_RESUME] = base, at.BEGIN
-        if self._hosted:
-            self._hosted.pop(depth, None)
 
     def _finish(self, frame: Frame, base: int) -> None:
         """Run the frame at `base` to its end. Meanwhile, `frame.gas` is the gas of whichever frame is running."""
@@ -286,11 +284,11 @@ class _Host:
                 start, size, owner, *topics = _read_log[status - _LOG0](memory)
                 data = bytes(memory[start : start + size])
                 frame.state.logs.append(Log(owner, tuple(topics), data))
-            elif status == _EXTCODESIZE:  # Solidity asks before most calls
-                memory[_RESULT] = code_size(frame, _read_account(memory)[0]).to_bytes(WORD)
-                registers[_RESUME] = at.PUSH_RESULT
+            elif status in _OF_ACCOUNTS:
+                answer = _OF_ACCOUNTS[status](frame, _read_account(memory)[0])
+                memory[_RESULT], registers[_RESUME] = answer.to_bytes(WORD), at.PUSH_RESULT
             elif status < at.HALTED:
-                self._run_plainly(frame, status, gas)
+                self._serve_rarely(frame, status, gas)
             else:
                 self._interrupt(frame, status, gas)
             registers[gas] = frame.gas
@@ -300,24 +298,46 @@ class _Host:
         if status == at.PAUSED:
             frame.state.check_time()
             return
-        if status == at.REVERTED and self._registers[index + _PARENT]:
-            self._undo_callee(
-                frame, has_reverted=True
-            )  # an exception would take longer than the call
+        registers = self._registers
+        if status != at.NO_ROOM and registers[index + _PARENT]:
+            # Nobody sees a callee's fault, and an exception would take longer than the call.
+            self._undo_callee(frame, has_reverted=status == at.REVERTED)
             return
-        if status == at.BAD_STACK:
-            opcode = self._memory[index * REGISTER + at.CODE + self._registers[index + _PC] - 1]
-            _, _, least, most = frame.state.rules.instructions[opcode]
-            interpreter.check_stack(self._registers[index + _HEIGHT] // WORD, least, most)
+        if status in (at.BAD_STACK, at.UNDEFINED):
+            (opcode,) = string_at(registers[index + _CODE] + registers[index + _PC] - 1, 1)
+            execute, _, least, most = frame.state.rules.instructions[opcode]
+            interpreter.check_stack(registers[index + _HEIGHT] // WORD, least, most)
+            execute(frame)  # one of the two raises the plain interpreter's own fault
         raise _FAULTS[status]
+
+    def _serve_rarely(self, frame: Frame, opcode: int, index: int) -> None:
+        """Do one of the instructions that ordinary contracts hardly use."""
+        memory, registers, world = self._memory, self._registers, frame.state
+        if opcode == op.TLOAD:
+            owner, slot, _ = _read_slot(memory)
+            memory[_RESULT] = world.journal.transient_storage(owner, slot).to_bytes(WORD)
+            registers[_RESUME] = at.PUSH_RESULT
+        elif opcode == op.TSTORE:
+            owner, slot, word = _read_slot(memory)
+            world.journal.set_transient_storage(owner, slot, _number(word))
+        elif opcode == op.SELFBALANCE:
+            start, balance = (
+                index * REGISTER + at.BALANCE,
+                world.get_balance(_read_slot(memory)[0]),
+            )
+            memory[_RESULT] = memory[start : start + WORD] = balance.to_bytes(WORD)
+            registers[index + _HAS_BALANCE], registers[_RESUME] = 1, at.PUSH_RESULT
+        elif opcode == op.EXTCODECOPY:
+            code = self._other_code = code_of(frame, _read_account(memory)[0])
+            registers[_OTHER_CODE], registers[_OTHER_CODE_BYTES] = address_of(code), len(code)
+            registers[_RESUME] = at.COPY_CODE
+        else:
+            self._run_plainly(frame, opcode, index)
 
     def _run_plainly(self, frame: Frame, opcode: int, index: int) -> None:
         """Run an instruction of the plain interpreter. The machine has paid its constant price."""
-        memory, registers, base = self._memory, self._registers, index * REGISTER
-        hosted = self._hosted.get(registers[index + _DEPTH])
-        if hosted is None:
-            hosted = _HostedFrame(frame.state, self._message(base), self._arena, index)
-            self._hosted[hosted.msg.depth] = hosted
+        memory, registers = self._memory, self._registers
+        hosted = _HostedFrame(frame.state, self._message(index * REGISTER), self._arena, index)
         execute, _, pops, _ = frame.state.rules.instructions[opcode]
         hosted.gas, hosted.stack = frame.gas, [*map(_number, _read_arguments[pops](memory)[::-1])]
         place = hosted.stack[0] % BLOCK_HASH_WINDOW if opcode == _BLOCKHASH else 0
@@ -329,15 +349,10 @@ class _Host:
             return
         memory[_RESULT] = result = hosted.stack[0].to_bytes(WORD)
         registers[_RESUME] = at.PUSH_RESULT
-        if opcode == op.SELFBALANCE:
-            memory[base + at.BALANCE : base + at.STACK], registers[index + _HAS_BALANCE] = (
-                result,
-                1,
-            )
-        elif opcode == _BLOCKHASH:
+        if opcode == _BLOCKHASH:
             start = at.HASHES + WORD * place
             memory[start : start + WORD], memory[at.HAS_HASH + place] = result, 1
-        elif opcode >= op.CREATE:
+        else:  # a creation
             registers[index + _HAS_BALANCE] = 0
             self._set_return_data(hosted.return_data)
 
@@ -361,23 +376,39 @@ class _Host:
         if depth > CALL_DEPTH_MAX or (value and world.journal.entry(own).balance < value):
             self._end_call(frame, gas, b"", has_failed=True)
             return
-        is_foreign = code and (code[0] == RESERVED_BYTE or len(code) > at.CODE_BYTES_MAX)
-        if is_foreign or precompile is not None or base > _BASE_MAX:
+        if world.out_of_time is not None:
+            world.check_time()
+        if precompile is not None and not value and to in world.rules.precompiles:
+            self._compute(frame, precompile, base // REGISTER, gas)
+            return
+        if precompile is not None or (code and code[0] == RESERVED_BYTE) or base > _BASE_MAX:
             callee = Frame(world, self._message(base), code, gas)
             fault = world.run_call(callee, precompile, pays=pays)
             self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)
             return
-        if world.out_of_time is not None:
-            world.check_time()
         self._checkpoints[depth] = world.checkpoint()
         if pays:
             frame.gas += gas  # in case that something is missing
             interpreter.pay(world, own, to, value)
             frame.gas -= gas
         if code:
-            self._begin(base, depth, code, gas)
+            self._begin(base, self._analyses.of_contract(code), gas)
         else:
             self._end_call(frame, gas, b"", has_failed=False)
+
+    def _compute(self, frame: Frame, precompile: Precompile, index: int, gas: int) -> None:
+        """Call a precompiled contract without a value. That changes no state, so it needs no frame or checkpoint."""
+        registers = self._registers
+        data = call_data(self._memory, registers[index + _DATA], registers[index + _DATA_BYTES])
+        gas -= precompile.gas(data)
+        try:
+            output = precompile.run(data) if gas >= 0 else None
+        except InvalidInput:
+            output = None
+        if output is None:
+            self._end_call(frame, 0, b"", has_failed=True)
+        else:
+            self._end_call(frame, gas, output, has_failed=False)
 
     def _end_call(self, frame: Frame, gas: int, output: bytes, *, has_failed: bool) -> None:
         """Tell the running frame the result of a call that the machine hasn't run."""
@@ -414,7 +445,7 @@ class _HostedFrame(Frame):
         registers, memory = self._arena.registers, self._arena.bytes
         first, had = registers[self._index + _MEMORY], registers[self._index + _MEMORY_BYTES]
         has = self.pay_for_memory(had, start, size)
-        if has > min(at.MEMORY_BYTES_MAX, at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX - first):
+        if has > min(at.MEMORY_BYTES_MAX, at.ARENA_BYTES - 2 * at.FRAME_BYTES - first):
             raise MemoryError
         if has > had:
             memory[first + had : first + has] = bytes(has - had)

@@ -1,12 +1,15 @@
 """Where things are in an arena, and what host and machine tell each other.
 
     arena   │ mailbox │ return data │ frame │ frame │ …
-    frame   │ registers │ message │ stack │ code │ zeros │ jump destinations │ memory
+    frame   │ registers │ message │ stack │ memory
 
 Only the running frame's memory can grow, so a callee begins where the memory of its caller ends, and reads its input
 there. Only the running frame has return data, too: a call discards that of its caller.
 
-A *register* has 64 bits. Those that point somewhere count from the start of the arena. A *word* has 32 bytes in
+Codes are not in the arena. A frame has the address of its code, which the machine only reads. So a code may have any
+size, and a call copies nothing.
+
+A *register* has 64 bits. Those that point into the arena count from its start. A *word* has 32 bytes in
 big-endian order, except on the stack, where it has the processor's order.
 """
 
@@ -39,6 +42,9 @@ LOG, LOG_BYTES, CALLEE, WANTED_GAS = _registers(32, 4)
 OWNER, RESULT, ARGUMENTS = _words(64, 3)
 """For an instruction of the host: the frame's address, the word to push, and up to seven words that were popped."""
 
+OTHER_CODE, OTHER_CODE_BYTES = _registers(RESULT, 2)
+"""In place of a result: the address in the process and the size of the code from which EXTCODECOPY copies."""
+
 ORIGIN, GAS_PRICE, COINBASE, TIMESTAMP, NUMBER, PREVRANDAO = _words(ARGUMENTS + 7 * WORD, 6)
 GAS_LIMIT, CHAIN_ID, BASE_FEE, BLOB_BASE_FEE = _words(PREVRANDAO + WORD, 4)
 
@@ -54,7 +60,7 @@ MEMORY_BYTES_MAX: Final = 2**25
 FRAMES: Final = RETURNED + MEMORY_BYTES_MAX
 
 ARENA_BYTES: Final = 384 * 2**20
-"""Only what is touched takes memory. The most that 100 M gas can use is 1,025 frames with 88 KB of stack and code
+"""Only what is touched takes memory. The most that 100 M gas can use is 1,025 frames with 33 KB of stack
 each, and 232 MB for their memories."""
 
 # --- a frame
@@ -70,23 +76,20 @@ PC, HEIGHT, MEMORY, MEMORY_BYTES, OUTPUT, OUTPUT_BYTES, HAS_BALANCE = _registers
 BALANCE: Final = VALUE + 3 * WORD
 """The frame's own, while HAS_BALANCE is set."""
 
-STACK: Final = BALANCE + WORD
-CODE: Final = STACK + STACK_WORDS_MAX * WORD
+CODE, MARKS = _registers(BALANCE + WORD, 2)
+"""Addresses in the process: of the code, behind which there is a zero, and of a bit for each of its bytes that says
+whether it is the data of a PUSH, to which no jump may lead."""
 
-CODE_PADDING: Final = 33
-"""Zeros behind the code: the data of a last PUSH32, and a STOP. A bit for each byte of the code follows."""
+STACK: Final = BALANCE + 2 * WORD
 
-CODE_BYTES_MAX: Final = 49_152
-"""The longest init code. Only a genesis file or an override can hold more; that is left to the plain interpreter."""
-
-FRAME_BYTES_MAX: Final = CODE + CODE_BYTES_MAX + CODE_BYTES_MAX // 8 + 4 * WORD
+FRAME_BYTES: Final = STACK + STACK_WORDS_MAX * WORD
 """A frame without its memory. There is always room for one more, so a call needn't check."""
 
 # --- how the running frame goes on
 
-GO_ON, PUSH_RESULT, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(5)
+GO_ON, PUSH_RESULT, COPY_CODE, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(6)
 
 # --- why the machine has returned. A number below 256 is an opcode for the host
 
 HALTED, REVERTED, PAUSED, NO_ROOM = range(256, 260)
-OUT_OF_GAS, BAD_STACK, BAD_JUMP, OUT_OF_BOUNDS, WRITE_PROTECTION = range(260, 265)
+OUT_OF_GAS, BAD_STACK, BAD_JUMP, OUT_OF_BOUNDS, WRITE_PROTECTION, UNDEFINED = range(260, 266)

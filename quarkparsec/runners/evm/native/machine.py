@@ -2,7 +2,8 @@
 
 While it runs, the frame, its position, the top of its stack and its gas are variables. They go back into the frame's
 registers when it returns. It checks every address that it computes from a contract's words: the stack before each
-instruction, a jump against the marked destinations, memory by paying for it, and sources of copies by their sizes.
+instruction, a jump against the code and its marks, memory by paying for it, and the data of a PUSH and sources of
+copies by their sizes.
 """
 
 from __future__ import annotations
@@ -60,6 +61,7 @@ class Machine(Function):
         self._arena: Final = self.arguments[0]
         self._frame: Final = Variable(self._arena + (self._arena + at.FRAME).load())
         self._pc: Final = Variable(self._arena)
+        self._code_end: Final = Variable(self._arena)
         self._top: Final = Variable(self._arena)
         self._status: Final = Variable(self.constant(0, 32))
         self._succeeded: Final = Variable(self.constant(0))
@@ -86,6 +88,8 @@ class Machine(Function):
                 self._admit(number, gas, pops, most)
                 if number in in_place:
                     in_place[number](self)
+                elif number not in meanings and not (gas or pops):
+                    self._leave(at.UNDEFINED)
                 elif number not in meanings:
                     self._ask(number, *[self.pop() for _ in range(pops)])
                 elif (
@@ -108,6 +112,9 @@ class Machine(Function):
         self._load_frame()
         with self.when(how.equals(at.PUSH_RESULT)):
             self.push(self.shared_word(at.RESULT))
+        with self.when(how.equals(at.COPY_CODE)):
+            code = ((self._arena + each).load() for each in (at.OTHER_CODE, at.OTHER_CODE_BYTES))
+            self.copy(Span(*code), *[self.shared_word(at.ARGUMENTS + WORD * n) for n in (1, 2, 3)])
         self._succeeded.set(how.equals(at.CALL_SUCCEEDED).to(64))
         with self.when(how >= at.CALL_FAILED):
             self.go_to(self._call_ended)
@@ -119,9 +126,7 @@ class Machine(Function):
             self.push(self._succeeded())
 
     def _begin_frame(self) -> None:
-        code, size = self.code()
-        end = code + size + (size >> 3) + (at.CODE_PADDING + 1) - self._arena
-        self._set(at.MEMORY, _words_in(end) << 5)
+        self._set(at.MEMORY, self._frame() - self._arena + at.FRAME_BYTES)
         for register in (at.PC, at.HEIGHT, at.MEMORY_BYTES, at.HAS_BALANCE):
             self._set(register, 0)
         self._set_floor(self.register(at.GAS))
@@ -129,13 +134,15 @@ class Machine(Function):
 
     def _load_frame(self) -> None:
         self.gas.set(self.register(at.GAS))
-        self._pc.set(self._frame() + at.CODE + self.register(at.PC))
+        code, size = self.code()
+        self._pc.set(code + self.register(at.PC))
+        self._code_end.set(code + size)
         self._top.set(self._frame() + at.STACK + self.register(at.HEIGHT))
 
     def _admit(self, opcode: int, gas: int, least: int, most: int) -> None:
         """Check an instruction's fork and stack, and take its constant price."""
         if opcode == CLZ:
-            self._leave_if((self._arena + at.HAS_CLZ).load().equals(0), CLZ)
+            self._leave_if((self._arena + at.HAS_CLZ).load().equals(0), at.UNDEFINED)
         bottom = self._frame() + at.STACK
         if least:
             self._leave_if(self._top() < bottom + WORD * least, at.BAD_STACK)
@@ -181,7 +188,7 @@ class Machine(Function):
         return (self._arena + place).load(256).swapped()
 
     def code(self) -> Span:
-        return Span(self._frame() + at.CODE, self.register(at.CODE_BYTES))
+        return Span(self.register(at.CODE), self.register(at.CODE_BYTES))
 
     def data(self) -> Span:
         return Span(self._arena + self.register(at.DATA), self.register(at.DATA_BYTES))
@@ -191,12 +198,15 @@ class Machine(Function):
 
     def position(self) -> Value:
         """Of the next byte of the code."""
-        return self._pc() - self._frame() - at.CODE
+        return self._pc() - self.register(at.CODE)
 
     def immediate(self, size: int) -> Value:
-        """Take the data of a PUSH from the code."""
+        """Take the data of a PUSH from the code. If that ends first, the frame stops, so the word doesn't matter."""
+        with self.when(self._pc() + size > self._code_end(), is_rare=True):
+            self._pc.set(self._code_end())
+            self.go_to(self._next)
         bits = 64 if size <= 8 else 256
-        word = self._pc().load(bits).swapped() >> bits - 8 * size
+        word = self._pc().load(8 * size).to(bits).swapped() >> bits - 8 * size
         self._pc.set(self._pc() + size)
         return word
 
@@ -204,8 +214,9 @@ class Machine(Function):
         code, size = self.code()
         self._leave_if(destination >= size.to(256), at.BAD_JUMP)
         position = destination.to(64)
-        marks = (code + size + at.CODE_PADDING + (position >> 3)).load(8)
-        self._leave_if(~(marks >> (position & 7).to(8)).to(1), at.BAD_JUMP)
+        marks = (self.register(at.MARKS) + (position >> 3)).load(8)
+        is_data = (marks >> (position & 7).to(8)).to(1)
+        self._leave_if(is_data | (code + position).load(8).differs(op.JUMPDEST), at.BAD_JUMP)
         self._pc.set(code + position)
 
     def jump_if(self, destination: Value, condition: Value) -> None:
@@ -260,7 +271,7 @@ class Machine(Function):
             before, words = had >> 5, _words_in(start + size)
             self._leave_if(words >= _FAR // WORD, at.OUT_OF_GAS)
             self._pay((words - before) * 3 + (words * words >> 9) - (before * before >> 9))
-            room = self._arena + (at.ARENA_BYTES - 2 * at.FRAME_BYTES_MAX)
+            room = self._arena + (at.ARENA_BYTES - 2 * at.FRAME_BYTES)
             is_full = (words << 5 > at.MEMORY_BYTES_MAX) | (memory + (words << 5) > room)
             self._leave_if(is_full, at.NO_ROOM)
             self.clear(memory + had, (words << 5) - had)

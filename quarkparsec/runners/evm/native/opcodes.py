@@ -107,6 +107,7 @@ MEANINGS: Final[dict[int, Meaning]] = {
     op.MSIZE: lambda m: m.register(at.MEMORY_BYTES),
     op.GAS: lambda m: m.gas(),
     op.JUMPDEST: lambda m: m.pause_if_due(),
+    op.TSTORE: lambda m, slot, word: m.ask_to_write(op.TSTORE, slot, word),
     op.MCOPY: lambda m, to, start, size: m.copy_memory(to, start, size),
     op.PUSH0: lambda m: m.constant(0),
     **dict.fromkeys(range(op.LOG0, op.LOG4 + 1), lambda m, *words: m.log(*words)),

@@ -7,7 +7,6 @@ from functools import reduce
 from operator import xor
 from typing import Any, Final
 
-from quarkparsec.runners.evm.native.layout import CODE_PADDING
 from quarkparsec.runners.evm.native.writer import Function, Value, Variable
 from quarkparsec.runners.py_evm import opcode_values as op
 
@@ -137,16 +136,27 @@ def power(module: Any) -> Function:
 
 
 def analyse(module: Any) -> Function:
-    """(address of a code, size): writes the padding, and sets a bit for each JUMPDEST that isn't a PUSH's data."""
-    f = Function(module, "analyse", 64, 64, 64)
-    code, size = f.arguments
-    f.clear(code + size, (size >> 3) + (CODE_PADDING + 1))
-    marks, at = code + size + CODE_PADDING, Variable(f.constant(0))
-    with f.loop(lambda: at() < size):
-        opcode = (code + at()).load(8).to(64)
-        with f.when(opcode.equals(op.JUMPDEST)):
-            mark = marks + (at() >> 3)
-            mark.store(mark.load(8) | f.constant(1, 8) << (at() & 7).to(8))
-        at.set(at() + (opcode - op.PUSH1 < 32).choose(opcode - (op.PUSH1 - 2), 1))
+    """(address of a code, size, address of size // 8 + 1 bytes): writes a bit there for each byte of the code, which
+    says whether it is the data of a PUSH.
+
+    It looks at every byte, also at data, and has no branch that depends on them. Skipping would make each load wait
+    for the one before it, and a code could be made to mislead the processor at every branch.
+    """
+    f = Function(module, "analyse", 64, 64, 64, 64)
+    code, size, marks = f.arguments
+    sizes = [n - op.PUSH0 if op.PUSH1 <= n <= op.PUSH32 else 0 for n in range(256)]
+    masks = f.table([2**size - 1 << n + 1 for n in range(8) for size in sizes])
+    last, end = f.scratch(8), size >> 3
+    last.store(0)
+    f.move(last, code + (end << 3), size & 7)
+    at, data = Variable(f.constant(0)), Variable(f.constant(0))
+    with f.loop(lambda: at() <= end):
+        eight = at().equals(end).choose(last, code + (at() << 3))
+        for n in range(8):
+            mask = (masks + 256 * 8 * n + (eight + n).load(8).to(64) * 8).load()
+            data.set((data() & 1 << n).equals(0).choose(data() | mask, data(), is_erratic=True))
+        (marks + at()).store(data().to(8))
+        data.set(data() >> 8)
+        at.set(at() + 1)
     f.give(size)
     return f

@@ -67,10 +67,13 @@ class Value:
         cast = self.builder.zext if bits > self.bits else self.builder.trunc
         return Value(self.builder, cast(self.ir, ir.IntType(bits)))
 
-    def choose(self, yes: Value | int, no: Value | int) -> Value:
-        """`yes` if this condition holds, otherwise `no`. Both are computed."""
+    def choose(self, yes: Value | int, no: Value | int, *, is_erratic: bool = False) -> Value:
+        """`yes` if this condition holds, otherwise `no`. Both are computed. If the condition `is_erratic`, LLVM won't
+        make a branch of it, which the processor would mispredict."""
         typed = next(each for each in (yes, no) if isinstance(each, Value))
         chosen = self.builder.select(self.ir, typed.like(yes).ir, typed.like(no).ir)
+        if is_erratic:
+            chosen.set_metadata("unpredictable", self.builder.module.add_metadata([]))
         return Value(self.builder, chosen)
 
     def at_most(self, most: Value | int) -> Value:

@@ -1,6 +1,7 @@
 """The native interpreter at its limits: depth, memory, input, code, threads and time."""
 
 import ctypes
+import random
 import signal
 import subprocess
 import sys
@@ -9,10 +10,16 @@ from concurrent.futures import ThreadPoolExecutor
 import psutil
 import pytest
 
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
 from quarkparsec.limits import BLOCK_GAS_MAX, CALL_DEPTH_MAX
 from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm import interpreter
+from quarkparsec.runners.evm.destinations import Destinations
+from quarkparsec.runners.evm.forks import RULES
+from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.native import host, layout
 from quarkparsec.runners.evm.native.arena import GUARD_BYTES, Arena
+from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import NeedKeys
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.state import missing
@@ -22,6 +29,7 @@ from tests.runners.scene import KEY, SENDER, Scene, recipient
 
 FIRST, SECOND = recipient(1), recipient(2)
 TO_SECOND = f"0x{SECOND.hex()}"
+INIT_CODE_BYTES_MAX = 2 * CODE_SIZE_LIMIT_MAX
 
 
 def run(codes, gas=BLOCK_GAS_MAX, data=b"", trial=FIRST_TRIAL, **scene_fields):
@@ -45,14 +53,14 @@ def alike(*codes, **rest):
 
 def test_calls_nest_to_the_limit_with_the_longest_code():
     counting = assemble(f"32 0 0 0 0 ADDRESS GAS CALL POP 0 MLOAD 1 ADD {returning(1)}")
-    done = alike(counting.ljust(layout.CODE_BYTES_MAX, b"\x5b"), gas=2**50)
+    done = alike(counting.ljust(INIT_CODE_BYTES_MAX, b"\x5b"), gas=2**50)
     assert int.from_bytes(done.output) == CALL_DEPTH_MAX + 1
 
 
 def test_the_arena_holds_whatever_a_block_can_pay_for():
     frames = CALL_DEPTH_MAX + 1
     words_each = (512 * BLOCK_GAS_MAX / frames) ** 0.5  # equal shares buy the most
-    most = frames * (layout.FRAME_BYTES_MAX + 32 * words_each)
+    most = frames * (layout.FRAME_BYTES + 32 * words_each)
     assert layout.FRAMES + most < host._BASE_MAX
 
 
@@ -86,7 +94,7 @@ def test_the_largest_memory_is_passed_on_and_returned():
     assert alike(assemble(caller), assemble(echo), data=bytes(range(250)) * 400).status == 1
 
 
-@pytest.mark.parametrize("size", [layout.CODE_BYTES_MAX, layout.CODE_BYTES_MAX + 1])
+@pytest.mark.parametrize("size", [INIT_CODE_BYTES_MAX, INIT_CODE_BYTES_MAX + 1])
 @pytest.mark.parametrize("last", [b"\x5b", b"\x5b\x7f", b"\x60\x5b"], ids=bytes.hex)
 def test_a_jump_to_the_end_of_the_longest_code(size, last):
     code = (push(size - len(last) + last.index(0x5B)) + b"\x56").ljust(
@@ -96,8 +104,73 @@ def test_a_jump_to_the_end_of_the_longest_code(size, last):
     assert alike(code).status == alike(calling, code).output[-1] == (last[0] == 0x5B)
 
 
+@pytest.mark.parametrize("size", [CODE_SIZE_LIMIT_MAX, INIT_CODE_BYTES_MAX, 2**22])
+def test_a_code_of_any_size_runs_in_machine_code(size, monkeypatch):
+    ending = assemble(f"JUMPDEST CODESIZE {returning(1)}")
+    code = (push(size - len(ending)) + b"\x56").ljust(size - len(ending), b"\0") + ending
+    calling = assemble(f"32 0 0 0 {TO_SECOND} GAS STATICCALL 32 0 RETURN")
+    with native(), monkeypatch.context() as patch:
+        patch.delattr(interpreter, "run")
+        assert run([code]).output == run([calling, code]).output == size.to_bytes(32)
+
+
+@pytest.mark.parametrize("size", range(1, 33))
+def test_a_push_that_the_code_cuts_short_stops_the_frame(size):
+    for data in range(size + 1):
+        assert alike(bytes((0x5F + size,)) + b"\xfe" * data).status == 1
+
+
+def test_jumps_lead_where_they_do_in_the_plain_interpreter():
+    dice, start = random.Random(0), assemble("0 CALLDATALOAD JUMP")
+    pieces = [b"\x5b\0", b"\x5b\0", b"\0", *[bytes((0x60 + n,)) for n in (0, 0, 1, 7, 8, 31)]]
+    found = set()
+    for count in range(60, 76):
+        code = start + b"".join(dice.choices(pieces, k=count))
+        for place in [place for place, byte in enumerate(code) if byte == 0x5B]:
+            with native():
+                status = run([code], data=place.to_bytes(32)).status
+            assert status == (place in Destinations(code))
+            found.add(status)
+    assert found == {0, 1}
+
+
+@pytest.mark.parametrize("gas", [0, 17, 18, 149, 150, 10_000])
+@pytest.mark.parametrize("value", [0, 1])
+@pytest.mark.parametrize(("number", "word"), [(4, 7), (6, 0), (6, 7)])
+def test_a_precompiled_contract_gets_its_gas_and_returns_the_rest(gas, value, number, word):
+    call = f"{word} 0 MSTORE 40 128 32 0 {value} {number} {gas} CALL 32 MSTORE"
+    alike(assemble(f"{call} RETURNDATASIZE 64 MSTORE GAS 96 MSTORE 192 0 RETURN"))
+
+
+def test_without_room_for_a_second_arena_nothing_happens_and_the_first_one_goes_on(monkeypatch):
+    def refuse():
+        raise OSError("no addresses")
+
+    def frame_with(out_of_time):
+        scene = Scene()
+        world = World(scene.journal, scene.block, RULES["osaka"], SENDER, 0, out_of_time)
+        return Frame(world, Message(SENDER, FIRST, 0, b"", 0, False), code, 10**6)
+
+    def start_another():
+        with pytest.raises(OSError, match="no addresses"):
+            own.run(second)
+        refusals.append(second.gas)
+        return False
+
+    code = assemble("100000 0 SHA3 POP " * 4 + f"7 {returning(1)}")
+    with native():
+        own = host.NativeInterpreter(RULES["osaka"].run.__self__._machine)
+    first, second, refusals = frame_with(start_another), frame_with(None), []
+    monkeypatch.setattr(host, "Arena", refuse)
+    own.run(first)
+    own.run(second)
+    assert set(refusals) == {10**6}
+    assert (first.output, first.gas) == (second.output, second.gas)
+    assert first.output == (7).to_bytes(32)
+
+
 @pytest.mark.parametrize("words", [1024, 1025])
-def test_a_full_stack_does_not_reach_the_code(words):
+def test_a_stack_can_be_full(words):
     assert alike(b"\x5f\x19" + b"\x80" * (words - 1)).status == (words == 1024)
 
 

@@ -1,0 +1,65 @@
+"""Codes as the machine needs them: where each is, and where its jumps may lead.
+
+The machine reads a code in Python's own `bytes`, which never move and always have a zero behind them: a STOP.
+"""
+
+from __future__ import annotations
+
+import ctypes
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from quarkparsec.cache import Cache
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
+
+ANALYSES_MAX: Final = 512
+"""Contracts whose analyses are cached. With their codes, they take 14 MB if all have Ethereum's largest size, and
+71 MB with the largest that any rules allow. Longer codes, from a genesis file or an override, aren't kept."""
+
+
+def address_of(code: bytes) -> int:
+    """Where the bytes are, as long as they live."""
+    return ctypes.c_void_p.from_buffer(ctypes.c_char_p(code)).value or 0
+
+
+class Analysis(NamedTuple):
+    """The values for a frame's registers. They are valid as long as this lives."""
+
+    code_address: int
+    marks_address: int
+    code: bytes
+    marks: bytearray
+
+
+class Analyses:
+    """Those of one host."""
+
+    def __init__(self, analyse: Callable[[int, int, int], object]) -> None:
+        self._analyse: Final = analyse
+        self._cached: Final[Cache[bytes, Analysis]] = Cache(ANALYSES_MAX)
+        self._in_use: Final[dict[bytes, Analysis]] = {}
+        """Those of this transaction. It can call more contracts than the cache holds, each again for 100 gas."""
+
+    def of_contract(self, code: bytes) -> Analysis:
+        """The analysis of a code that may run again. It lives until `release`."""
+        analysis = self._in_use.get(code)
+        if analysis is None:
+            analysis = self._cached.get(code)
+            if analysis is None:
+                analysis = self.fresh(code)
+                if len(code) <= CODE_SIZE_LIMIT_MAX:
+                    self._cached.put(code, analysis)
+            self._in_use[code] = analysis
+        return analysis
+
+    def fresh(self, code: bytes) -> Analysis:
+        """An analysis that isn't kept here. That is right for init code, of which each creation can bring another."""
+        marks = bytearray(len(code) // 8 + 1)
+        code_address = address_of(code)
+        marks_address = ctypes.addressof(ctypes.c_char.from_buffer(marks))
+        self._analyse(code_address, len(code), marks_address)
+        return Analysis(code_address, marks_address, code, marks)
+
+    def release(self) -> None:
+        """The transaction has ended."""
+        self._in_use.clear()
