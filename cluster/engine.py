@@ -14,9 +14,11 @@ import stat
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from cluster import IS_MCL_REFUSED
 from cluster.disk.durable import make_folder, write_file
 from quarkparsec.errors import InvalidInput
 
@@ -26,6 +28,10 @@ CACHED_MAX: Final = 16
 
 _SUFFIX: Final = ".evm"
 _UNUSABLE: Final = "machine code can't be kept in %s (%s), so each start takes longer"
+_DANGER: Final = (
+    "%s: anybody who may send one transaction of 2^24 gas can hold up all blocks for about %d seconds, again and "
+    "again. Don't open this node to strangers; see Fallbacks in docs/installing.md"
+)
 
 log = logging.getLogger("engine")
 
@@ -37,6 +43,30 @@ class Engine(NamedTuple):
     """"native" or "plain"."""
     obstacle: str = ""
     """Why the native one can't run."""
+
+
+class _Library(NamedTuple):
+    """A native library that has a fallback."""
+
+    package: str
+    module: str
+    work: str
+    seconds: int
+    """What the slowest 2²⁴ gas take without it, as docs/performance.md says."""
+
+
+_PLAIN_S: Final = 7
+_LIBRARIES: Final = (
+    _Library("blake2b-py", "blake2b", "BLAKE2F", 190),
+    _Library(
+        "mclbn256",
+        "quarkparsec.runners.evm.precompiles.alt_bn128_mcl",
+        "arithmetic on alt_bn128",
+        160,
+    ),
+    _Library("coincurve", "coincurve", "checking signatures", 60),
+    _Library("safe-pysha3", "sha3", "hashing in Lua contracts", 2),
+)
 
 
 @cache
@@ -54,9 +84,31 @@ def start_engine() -> Engine:
         name = _digest(compiler.target().encode(), *map(Path.read_bytes, sources)).hex()
         machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
         use_interpreter(NativeInterpreter(machine).run)
-    except (ImportError, OSError) as error:
-        return Engine("plain", str(error).splitlines()[0])
+    except (
+        ImportError,
+        OSError,
+        RuntimeError,
+    ) as error:  # llvmlite reports LLVM's errors as RuntimeError
+        return Engine("plain", str(error).strip().partition("\n")[0] or type(error).__name__)
     return Engine("native")
+
+
+def warn_of_fallbacks() -> None:
+    """Log what anybody who may send a transaction can do to this node, for each slow fallback that it uses."""
+    engine = start_engine()
+    if engine.name == "plain":
+        reason = engine.obstacle or f"{VARIABLE} says so"
+        log.warning(_DANGER, f"contracts run in the plain interpreter ({reason})", _PLAIN_S)
+    for library in _LIBRARIES:
+        try:
+            import_module(library.module)
+        except (ImportError, OSError):
+            lack = f"{library.package} is missing"
+            if library.package == "mclbn256" and IS_MCL_REFUSED:
+                lack = (
+                    "mclbn256 can't be loaded until TMPDIR is a folder that isn't mounted noexec"
+                )
+            log.warning(_DANGER, f"{library.work} is slow, because {lack}", library.seconds)
 
 
 def wanted_engine() -> str:

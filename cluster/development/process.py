@@ -10,7 +10,7 @@ from cluster.development.disks import FolderDisks, MemoryDisks
 from cluster.development.host import Host
 from cluster.development.ports import keep_listening
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
-from cluster.engine import start_engine
+from cluster.engine import start_engine, warn_of_fallbacks
 from cluster.exit_status import Removed
 from cluster.gateway.process import serve
 from cluster.identity import Identity
@@ -30,8 +30,8 @@ async def run_chain(
     if config is None:
         raise InvalidInput("a development chain has one master, and a gateway in its process")
     identity.config.master(name)
-    if obstacle := start_engine().obstacle:
-        log.warning("contracts run in the plain interpreter, which is much slower: %s", obstacle)
+    start_engine()
+    warn_of_fallbacks()
     disks = MemoryDisks() if in_memory else FolderDisks(identity.folder, name)
     with closing(disks), closing(Host(identity, disks, print_at_launcher)) as host:
         gateway = serve(identity, config, stop, has_public=not config.own_process, local=host)

@@ -19,12 +19,11 @@ from collections.abc import Awaitable, Callable, Mapping
 from inspect import isawaitable
 from typing import Any, Final
 
-from cluster import IS_MCL_REFUSED
 from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
 from cluster.disk.free_space import check_room, shortage
 from cluster.driver import clock_ahead_ms, now_ms
-from cluster.engine import start_engine
+from cluster.engine import start_engine, warn_of_fallbacks
 from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
@@ -105,15 +104,8 @@ class Slave:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
         self._calls.start()  # its process loads the EVM while this one does
         the_evm()
-        engine = start_engine()
-        if engine.obstacle:
-            log.warning(
-                "contracts run in the plain interpreter, which is much slower: %s; "
-                "docs/installing.md says what the native one needs",
-                engine.obstacle,
-            )
-        else:
-            log.info("contracts run in the %s interpreter", engine.name)
+        log.info("contracts run in the %s interpreter", start_engine().name)
+        warn_of_fallbacks()
         if self._remembered is not None:
             self.follow(self._remembered)
 
@@ -339,11 +331,6 @@ def _candidate(submission: queries.Submission, chain_id: int) -> Candidate:
 
 async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
     """Run a slave until `stop`. Raises Removed if it is removed from the cluster."""
-    if IS_MCL_REFUSED:
-        log.warning(
-            "arithmetic on alt_bn128 is hundreds of times slower, because its library can't be loaded; "
-            "set TMPDIR to a folder that isn't mounted noexec"
-        )
     config = identity.config.slave(name)
     credentials = identity.credentials(Role.SLAVE, name)
     slave = Slave(identity, name)

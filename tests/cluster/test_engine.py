@@ -9,6 +9,7 @@ import pytest
 
 from cluster import ROOT, engine
 from cluster.engine import CACHED_MAX, cache_folder, cached, wanted_engine
+from quarkparsec import limits
 from quarkparsec.errors import InvalidInput
 
 
@@ -111,3 +112,57 @@ def test_without_llvmlite_the_plain_interpreter_runs():
     said = subprocess.check_output([sys.executable, "-c", program], env=unset, text=True)
     assert said.startswith("plain ")
     assert "llvmlite" in said
+
+
+@pytest.fixture
+def compiler():
+    return pytest.importorskip("quarkparsec.runners.evm.native.compiler")
+
+
+@pytest.mark.parametrize(("words", "obstacle"), [("bad\nobject", "bad"), ("", "RuntimeError")])
+def test_after_an_error_of_llvm_the_plain_interpreter_runs(compiler, monkeypatch, words, obstacle):
+    def fail():
+        raise RuntimeError(words)
+
+    monkeypatch.delenv(engine.VARIABLE, raising=False)
+    monkeypatch.setattr(compiler, "target", fail)
+    assert engine.start_engine.__wrapped__() == ("plain", obstacle)
+
+
+def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeypatch):
+    targets = {compiler.target()}
+    monkeypatch.setattr(compiler, "RELEASE", "99.0.0")
+    targets.add(compiler.target())
+    for name in ("STACK_WORDS_MAX", "BLOCK_HASH_WINDOW", "UNWATCHED_GAS_MAX"):
+        monkeypatch.setattr(limits, name, 7)
+        targets.add(compiler.target())
+    assert len(targets) == 5
+
+
+@pytest.mark.parametrize(
+    ("module", "words", "seconds"),
+    [
+        ("llvmlite", "the plain interpreter (", 7),
+        ("blake2b", "blake2b-py is missing", 190),
+        ("mclbn256", "mclbn256 is missing", 160),
+        ("coincurve", "coincurve is missing", 60),
+        ("sha3", "safe-pysha3 is missing", 2),
+    ],
+)
+def test_a_node_on_a_fallback_says_what_a_stranger_could_do(module, words, seconds):
+    program = f"import sys; sys.modules[{module!r}] = None; from cluster import engine; engine.warn_of_fallbacks()"
+    unset = {**os.environ, engine.VARIABLE: "", "ETH_HASH_BACKEND": "pycryptodome"}
+    command = [sys.executable, "-c", program]
+    said = subprocess.check_output(command, env=unset, text=True, stderr=subprocess.STDOUT)
+    (line,) = [line for line in said.splitlines() if words in line]
+    assert f"can hold up all blocks for about {seconds} seconds" in line
+
+
+def test_a_node_with_all_libraries_says_nothing(caplog, monkeypatch):
+    monkeypatch.setattr(engine, "start_engine", lambda: engine.Engine("native"))
+    monkeypatch.setattr(engine, "import_module", lambda _: None)
+    engine.warn_of_fallbacks()
+    assert not caplog.records
+    monkeypatch.setattr(engine, "start_engine", lambda: engine.Engine("plain"))
+    engine.warn_of_fallbacks()
+    assert "QUARKPARSEC_ENGINE says so" in caplog.text

@@ -13,22 +13,27 @@ from typing import Any
 import llvmlite
 from llvmlite import binding, ir
 
+from quarkparsec import limits
 from quarkparsec.errors import invariant
 from quarkparsec.runners.evm.instructions.table import CANCUN, CLZ, OSAKA, PRAGUE
 from quarkparsec.runners.evm.native import routines
 from quarkparsec.runners.evm.native.host import MachineCode
 from quarkparsec.runners.evm.native.machine import Machine
 from quarkparsec.runners.evm.native.opcodes import IN_PLACE, MEANINGS
+from quarkparsec.versions import RELEASE
 
 
 def target() -> str:
-    """Everything but our own source on which the machine code depends: compiler, system, processor, and prices."""
+    """Everything but the EVM's own source on which the machine code may depend: compiler, system, processor, release,
+    prices and limits."""
     prices = [instruction[1:] for instruction in OSAKA]
-    return repr((llvmlite.__version__, binding.get_process_triple(), *_processor(), prices))
+    numbers = {name: value for name, value in vars(limits).items() if isinstance(value, int)}
+    system = llvmlite.__version__, binding.get_process_triple(), *_processor()
+    return repr((*system, RELEASE, prices, numbers))
 
 
 def compile_machine() -> bytes:
-    """The machine as an object file. This takes about a second."""
+    """The machine as an object file. This takes about a second. Raises RuntimeError if LLVM fails."""
     for table in (CANCUN, PRAGUE):
         differing = [n for n in range(256) if table[n][1:] != OSAKA[n][1:]]
         invariant(differing == [CLZ], "one machine fits all forks", opcodes=differing)
