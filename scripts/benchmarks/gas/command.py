@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import gc
 from contextlib import closing
+from operator import attrgetter
 from typing import Final
 
 import click
 from rich.progress import track
 
 from benchmarks.gas.loops import loops
-from benchmarks.gas.measuring import Bench
+from benchmarks.gas.measuring import Bench, Result
 from benchmarks.gas.programs import programs
 from benchmarks.local_cluster import scratch_folder
 from benchmarks.results import Results, benchmark, console
@@ -20,6 +21,8 @@ from cluster.engine import start_engine
 TRANSACTION_GAS: Final = 2**24
 SLOW_S: Final = 0.5
 """For TRANSACTION_GAS. A loop that takes longer is marked."""
+
+_seconds: Final = attrgetter("seconds")
 
 
 @benchmark("gas")
@@ -34,7 +37,13 @@ SLOW_S: Final = 0.5
     "--only", default="", help="Run only loops whose name contains this text.", show_default=False
 )
 @click.option("--interpreted", is_flag=True, help="Use the plain interpreter, for comparison.")
-def gas(results: Results, limit: int, only: str, interpreted: bool) -> None:
+@click.option(
+    "--rounds",
+    type=click.IntRange(1, 20),
+    default=1,
+    help="Run all loops so often, and show the fastest run of each.",
+)
+def gas(results: Results, limit: int, only: str, interpreted: bool, rounds: int) -> None:
     """Find what is slow for its gas: opcodes, precompiles, and whatever contracts in Lua can do.
 
     Each one runs in a loop until the gas is used up.
@@ -44,10 +53,12 @@ def gas(results: Results, limit: int, only: str, interpreted: bool) -> None:
     with scratch_folder() as folder, closing(Bench(folder)) as bench:
         gc.freeze()
         gc.set_threshold(*GARBAGE_THRESHOLDS)  # as in a node
-        tracked = track(chosen, "loops", console=console, transient=True)
-        timed = sorted(
-            (bench.measure(loop, limit) for loop in tracked), key=lambda each: -each.seconds
-        )
+        fastest: dict[str, Result] = {}
+        runs = [(turn, loop) for turn in range(rounds) for loop in chosen]
+        for turn, loop in track(runs, "loops", console=console, transient=True):
+            result = bench.measure(loop, limit, turn)
+            fastest[loop.name] = min(fastest.get(loop.name, result), result, key=_seconds)
+    timed = sorted(fastest.values(), key=_seconds, reverse=True)
     results.saved.update(gas=limit, loops=timed)
     slow_s = SLOW_S * limit / TRANSACTION_GAS
     rows = [

@@ -59,8 +59,8 @@ class Bench:
         }
         create_state(self._store, GENESIS_HASH, Place(ShardId(0), 1), accounts)
 
-    def measure(self, loop: Loop, gas: int) -> Result:
-        """Let a loop spend `gas`."""
+    def measure(self, loop: Loop, gas: int, turn: int = 0) -> Result:
+        """Let a loop spend `gas`. Each `turn` has other programs, so that no cache knows them."""
         state = ShardState(self._store, ShardId(0), GENESIS_HASH, history=1, archive=False)
         journal = state.journal()
         journal.begin_transaction(KEY)
@@ -68,7 +68,7 @@ class Bench:
         programs = tuple(account(2 * SLOTS + number) for number in range(PROGRAMS))
         if loop.program is not None:
             for number, program in enumerate(programs):
-                journal.set_code(program, loop.program(number))
+                journal.set_code(program, loop.program(turn * PROGRAMS + number))
         block = block_context(5)._replace(
             gas_limit=Gas(gas),
             base_fee=Wei(0),

@@ -45,7 +45,8 @@ def add(data: CallData) -> bytes:
     """Two points → their sum. A short input is padded with zeros."""
     points = data[: 2 * _G1_BYTES].ljust(2 * _G1_BYTES, b"\x00")
     x, y = affine.add(_point(points[:_G1_BYTES]), _point(points[_G1_BYTES:]), _P)
-    return x.to_bytes(32) + y.to_bytes(32)
+    total: bytes = x.to_bytes(32) + y.to_bytes(32)
+    return total
 
 
 def multiply(data: CallData) -> bytes:

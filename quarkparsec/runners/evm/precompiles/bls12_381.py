@@ -96,7 +96,8 @@ def g1_add(data: CallData) -> bytes:
     if len(data) != 2 * _G1_BYTES:
         raise InvalidInput(_WRONG_LENGTH)
     x, y = affine.add(_over_fp(data[:_G1_BYTES]), _over_fp(data[_G1_BYTES:]), _P)
-    return x.to_bytes(_ELEMENT_BYTES) + y.to_bytes(_ELEMENT_BYTES)
+    total: bytes = x.to_bytes(_ELEMENT_BYTES) + y.to_bytes(_ELEMENT_BYTES)
+    return total
 
 
 def g2_add(data: CallData) -> bytes:
