@@ -9,7 +9,7 @@ KeysNeeded if the transaction lacks something of another shard. A machine must l
 
 from __future__ import annotations
 
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.types import Hash32, Recipient
@@ -59,6 +59,10 @@ class Host(Protocol):
 
     @property
     def block(self) -> BlockContext: ...
+
+    @property
+    def translations(self) -> dict[bytes, Any]:
+        """Where machines keep what they have made of codes, until the transaction ends. A failure undoes nothing."""
 
     def consume_gas(self, amount: int) -> None:
         """Pay `amount`."""

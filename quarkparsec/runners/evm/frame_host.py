@@ -8,7 +8,7 @@ the EVM's.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 from quarkparsec.chain.rows import RowPlace, row_of
 from quarkparsec.runners.block_context import BlockContext
@@ -99,6 +99,10 @@ class FrameHost:
     @property
     def block(self) -> BlockContext:
         return self._frame.state.block
+
+    @property
+    def translations(self) -> dict[bytes, Any]:
+        return self._frame.state.translations
 
     def consume_gas(self, amount: int) -> None:
         frame = self._frame

@@ -8,6 +8,7 @@ undo log or in the fields that `checkpoint` copies.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 from quarkparsec.chain.log import Log
 from quarkparsec.crypto.keccak import keccak
@@ -59,6 +60,7 @@ class World:
         "spreads",
         "stubs",
         "traces_transfers",
+        "translations",
     )
 
     def __init__(
@@ -80,6 +82,8 @@ class World:
         self.out_of_time = out_of_time
         self.destinations: dict[bytes, Destinations] = {}
         """For each code in which the plain interpreter has jumped."""
+        self.translations: dict[bytes, Any] = {}
+        """What other machines keep of their codes (`runners.host`)."""
         self.logs: list[Log] = []
         self.destroyed: list[Recipient] = []
         """Contracts to delete when the transaction ends (EIP-6780)."""

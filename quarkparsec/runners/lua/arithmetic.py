@@ -16,7 +16,6 @@ from quarkparsec.runners.lua.failures import DIVISION_BY_ZERO, Mistake, panic
 from quarkparsec.runners.lua.values import (
     NUMBER_MAX,
     LuaValue,
-    is_big,
     number_of,
     text_of,
     to_lua,
@@ -68,11 +67,12 @@ def bit_not(value: LuaValue) -> LuaValue:
 
 def less(a: LuaValue, b: LuaValue) -> bool:
     """Whether a < b. Strings are compared byte by byte."""
-    if type(a) is type(b) is bytes and not is_big(a) and not is_big(b):
+    first, second = type_of(a), type_of(b)
+    if first == second == "number":
+        return number_of(a) < number_of(b)
+    if first == second == "string":
         return text_of(a) < text_of(b)
-    if type_of(a) != "number" or type_of(b) != "number":
-        raise Mistake(f"{type_of(a)} and {type_of(b)} can't be compared")
-    return number_of(a) < number_of(b)
+    raise Mistake(f"{first} and {second} can't be compared")
 
 
 def turns(first: LuaValue, last: LuaValue, step: LuaValue) -> int:

@@ -16,7 +16,7 @@ from quarkparsec.limits import PROGRAM_DEPTH_MAX, SENT_BYTES_MAX
 from quarkparsec.runners.lua.arithmetic import ARITHMETIC
 from quarkparsec.runners.lua.failures import Mistake
 from quarkparsec.runners.lua.library import FACTS, SERVICES
-from quarkparsec.runners.lua.prices import LIBRARY_PRICES, PRICES
+from quarkparsec.runners.lua.prices import Prices
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.values import MARK, LuaValue, is_big
 
@@ -71,15 +71,19 @@ class Bridge:
 
         def call(left: int, *arguments: LuaValue) -> LuaValue:
             running: Any = self.running
-            running.settle(left)
-            result = function(running, *arguments[:count])
-            if type(result) is tuple:
-                return running.allow(), *result
-            return running.allow(), result
+            try:
+                running.settle(left)
+                result = function(running, *arguments[:count])
+                if type(result) is tuple:
+                    return running.allow(), *result
+                return running.allow(), result
+            except BaseException as error:  # noqa: BLE001 - raised again outside of Lua
+                self.error = error
+                return None
 
-        return self.plain(call)
+        return call
 
-    def host(self) -> dict[str, Any]:
+    def host(self, prices: Prices) -> dict[str, Any]:
         """What Lua knows of Python."""
         services: dict[str, LuaCallable] = {
             "refill": _refill,
@@ -94,8 +98,8 @@ class Bridge:
             "ended": self.ended,
             "services": {name: self.service(function) for name, function in SERVICES.items()},
             "facts": dict.fromkeys(FACTS, True),
-            "prices": PRICES,
-            "library_prices": LIBRARY_PRICES,
+            "prices": prices.language,
+            "library_prices": prices.library,
             "call_depth_max": PROGRAM_DEPTH_MAX,
             "sent_bytes_max": SENT_BYTES_MAX,
             "mark": MARK,

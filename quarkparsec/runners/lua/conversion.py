@@ -14,7 +14,6 @@ from quarkparsec.runners.lua import abi
 from quarkparsec.runners.lua.abi import WORD_BYTES, AbiType, AbiValue
 from quarkparsec.runners.lua.failures import Mistake
 from quarkparsec.runners.lua.interface import LINE_BYTES_MAX
-from quarkparsec.runners.lua.prices import DATA_WORD, LINE_BYTE, LIST_ITEM
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.values import (
     LuaValue,
@@ -36,7 +35,7 @@ def encode(running: Running, types: tuple[AbiType, ...], values: tuple[LuaValue,
     size = sum(
         [WORD_BYTES + len(value) if type(value) is bytes else WORD_BYTES for value in values]
     )
-    running.host.consume_gas(size // WORD_BYTES * DATA_WORD)
+    running.host.consume_gas(size // WORD_BYTES * running.prices.data_word)
     try:
         return abi.encode(types, [_from_program(running, value) for value in values])
     except InvalidInput as error:
@@ -49,7 +48,7 @@ def decode(running: Running, types: tuple[AbiType, ...], data: bytes) -> tuple[L
         values = abi.decode(types, data)
     except InvalidInput as error:
         raise Mistake(str(error)) from None
-    running.host.consume_gas(sum(map(_words, values)) * DATA_WORD)
+    running.host.consume_gas(sum(map(_words, values)) * running.prices.data_word)
     return tuple([to_program(running, value) for value in values])
 
 
@@ -88,7 +87,7 @@ def line_of(running: Running, text: LuaValue) -> str:
     line = text_of(text)
     if len(line) > LINE_BYTES_MAX:
         raise Mistake("this is too long")
-    running.host.consume_gas(len(line) * LINE_BYTE)
+    running.host.consume_gas(len(line) * running.prices.line_byte)
     return line.decode("latin-1")
 
 
@@ -101,7 +100,7 @@ def _from_program(running: Running, value: LuaValue) -> AbiValue:
     if lua_type(value) != "table":
         raise Mistake(f"a value expected, not {type_of(value)}")
     size = len(value)
-    running.host.consume_gas(size * LIST_ITEM)
+    running.host.consume_gas(size * running.prices.list_item)
     return [_item(value[place]) for place in range(1, size + 1)]
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache
@@ -166,10 +167,12 @@ def _parse(line: str) -> Signature:
 
 
 def _parameters(text: str) -> list[Parameter]:
-    return [_parameter(each.split()) for each in text.split(",")] if text.strip() else []
+    return [*map(_parameter, text.split(","))] if text.strip() else []
 
 
-def _parameter(words: list[str]) -> Parameter:
+@lru_cache(SIGNATURES_MAX)  # the same few stand in most lines
+def _parameter(text: str) -> Parameter:
+    words = text.split()
     if not words:
         raise InvalidInput("a parameter is missing")
     kind = type_named(words[0])

@@ -16,11 +16,11 @@ from quarkparsec.runners.lua import abi
 from quarkparsec.runners.lua.conversion import encode, to_program
 from quarkparsec.runners.lua.failures import Mistake, ProgramReverted, error_data
 from quarkparsec.runners.lua.interface import Interface, Signature
-from quarkparsec.runners.lua.prices import DATA_WORD, FRAME
+from quarkparsec.runners.lua.prices import FRAME
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.runtime import RUNTIMES
 from quarkparsec.runners.lua.script import Script, script_from, script_of, translate
-from quarkparsec.runners.py_evm import Revert
+from quarkparsec.runners.py_evm import OutOfGas, Revert
 
 PREFIX: Final = b"\xefLua"
 """No EVM bytecode begins with 0xEF (EIP-3541)."""
@@ -28,6 +28,9 @@ PREFIX: Final = b"\xefLua"
 _SIZE_BYTES: Final = 3
 _TOKENS_MAX: Final = 8 * CODE_BYTES_MAX
 """More than there are in any program."""
+_SOURCE_BYTES_PER_GAS: Final = 4
+"""Every source costs more than this: 32 bytes count as a token. So a call with less gas can fail before it copies
+and hashes the source, which would take longer than its gas pays for."""
 
 
 def deployable(source: bytes) -> bytes:
@@ -53,12 +56,14 @@ def run(host: Host) -> None:
 
 def _attempt(host: Host) -> bytes | None:
     """Run the call. Returns the revert data, or None if it succeeds."""
-    code = host.code[len(PREFIX) :]
+    code, start = host.code, len(PREFIX)
     try:
-        if code[:1] == b"\x00":
-            _create(host, code[1:])
+        if code.startswith(b"\x00", start):
+            _create(host, code[start + 1 :])
+        elif host.gas < len(code) // _SOURCE_BYTES_PER_GAS:
+            raise OutOfGas
         else:
-            _call(host, script_of(code, host))
+            _call(host, script_of(code[start:], host))
     except ProgramReverted as failure:
         return failure.output
     return None
@@ -96,14 +101,17 @@ def _run(host: Host, script: Script, function: Signature, data: bytes) -> bytes:
     if host.value and not function.is_payable:
         raise ProgramReverted
     words = len(data) // abi.WORD_BYTES
-    host.consume_gas(FRAME + words * DATA_WORD)
+    host.consume_gas(FRAME + words * script.prices.data_word)
     try:
         values = abi.decode(function.inputs, data)
     except InvalidInput:
         raise ProgramReverted from None
-    runtime = RUNTIMES.take()
+    spares = RUNTIMES[script.prices]
+    runtime = spares.take()
     try:
-        running = Running(host, script.interface, runtime.make_table, is_view=function.is_view)
+        running = Running(
+            host, script.interface, script.prices, runtime.make_table, is_view=function.is_view
+        )
         arguments = [to_program(running, value) for value in values]
         results = runtime.run(running, script.program, function.name, 4 * words, arguments)
         expected = len(function.outputs)
@@ -111,4 +119,4 @@ def _run(host: Host, script: Script, function: Signature, data: bytes) -> bytes:
     except Mistake as mistake:
         raise ProgramReverted(error_data(f"{function.name}: {mistake}".encode())) from None
     finally:
-        RUNTIMES.give_back(runtime)
+        spares.give_back(runtime)

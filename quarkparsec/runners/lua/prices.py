@@ -1,60 +1,114 @@
 """What a program pays, in gas. docs/lua.md has the same table for readers.
 
-Gas buys time: 30 M gas may take four seconds at most, so one gas buys 130 ns. Each price covers the worst case,
-such as numbers that don't fit in 64 bits. What the host does, such as storage, logs and calls, has the EVM's prices
-besides.
+Gas buys time: 2²⁴ gas should take half a second, so one gas buys 30 ns. Each price covers the worst case, which
+`scripts/bench gas` measures. What the host does, such as storage, logs and calls, has the EVM's prices besides.
+
+Prices are rules of the chain: a block is always executed with those of its revision.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
+from quarkparsec.chain.rules import ONLY_GAS_DECIDES
+
 TOKEN: Final = 10
-"""For each word, number and sign of the source, on every call: it may have to be translated. A line of the interface
-counts as 30 or so."""
+"""For each word, number and sign of the source, on every call: a runtime may have to load the program. A line of the
+interface counts as 30 or so."""
+
+INCLUDED_TOKENS: Final = 1_000
+"""The 21,000 gas of a transaction pay for translating so much of the first program that it runs."""
 
 FRAME: Final = 200
 """For each call, because it needs a runtime."""
 
-DATA_WORD: Final = 10
-"""For each 32 bytes of arguments and results."""
-
-LIST_ITEM: Final = 10
-"""For each item of a list that leaves the program."""
-
-LINE_BYTE: Final = 2
-"""For each byte of a function's, event's or type's name that the program gives."""
-
 HASH_WORD: Final = 6
 """For each 32 bytes that are hashed. It is the EVM's price."""
 
-PRICES: Final = {
-    "step": 1,  # a statement, a name, a literal
-    "operator": 10,  # + - * // % .. # == < and the like
-    "field": 4,  # t.x, t[i], an item of a list
-    "call": 10,  # a function of the contract, or a turn of a loop that counts
-    "library": 15,  # anything in the library, besides its own price
-    "big_number": 10,  # an operator on numbers beyond 64 bits, or < of strings, besides
-    "sorted_item": 10,  # each key when `pairs` begins
-}
-"""The prices in a program, by what stands there."""
 
-LIBRARY_PRICES: Final = {
-    "get": 40,
-    "put": 40,
-    "read": 40,
-    "write": 40,
-    "credit": 40,
-    "emit": 40,
-    "call": 200,
-    "try": 200,
-    "pay": 100,
-    "keccak256": 30,
-    "abi.encode": 30,
-    "abi.decode": 40,
-    "muldiv": 30,
-    "uint256": 20,
-    "int256": 20,
-    "ecrecover": 3000,
-}
-"""What some functions of the library cost, besides what the host takes."""
+@dataclass(frozen=True, eq=False)
+class Prices:
+    """Those that differ between revisions, or that the parts in Lua need."""
+
+    new_token: int
+    """Besides TOKEN, the first time that a transaction runs a source: it may have to be translated."""
+    data_word: int
+    """For each 32 bytes of arguments and results."""
+    list_item: int
+    """For each item of a list that leaves the program."""
+    line_byte: int
+    """For each byte of a function's, event's or type's name that the program gives."""
+    key: int
+    """For each key of a place in the storage, besides its hash."""
+    language: Mapping[str, int]
+    """The prices in a program, by what stands there."""
+    library: Mapping[str, int]
+    """What some functions of the library cost, besides what the host takes."""
+
+
+FIRST_PRICES: Final = Prices(
+    new_token=0,
+    data_word=10,
+    list_item=10,
+    line_byte=2,
+    key=0,
+    language={
+        "step": 1,  # a statement, a name, a literal
+        "operator": 10,  # + - * // % .. # == < and the like
+        "field": 4,  # t.x, t[i], an item of a list
+        "call": 10,  # a function of the contract, or a turn of a loop that counts
+        "library": 15,  # anything in the library, besides its own price
+        "big_number": 10,  # an operator on numbers beyond 64 bits, or < of strings, besides
+        "sorted_item": 10,  # each key when `pairs` begins
+        "sorting": 0,  # besides, if several of them aren't in the list
+        "joined_item": 0,  # each string or number that `..` or `table.concat` joins, besides
+    },
+    library={
+        **dict.fromkeys(("get", "put", "read", "write", "credit", "emit"), 40),
+        "call": 200,
+        "try": 200,
+        "pay": 100,
+        "keccak256": 30,
+        "abi.encode": 30,
+        "abi.decode": 40,
+        "muldiv": 30,
+        "uint256": 20,
+        "int256": 20,
+        "ecrecover": 3000,
+    },
+)
+"""Those of revision 0. With them, some programs take several times as long as their gas pays for."""
+
+PRICES: Final = Prices(
+    new_token=30,
+    data_word=20,
+    list_item=30,
+    line_byte=6,
+    key=30,
+    language={
+        **FIRST_PRICES.language,
+        "big_number": 60,
+        "sorted_item": 25,
+        "sorting": 150,
+        "joined_item": 10,
+    },
+    library={
+        **FIRST_PRICES.library,
+        "call": 600,
+        "try": 600,
+        "keccak256": 120,
+        "abi.encode": 200,
+        "abi.decode": 200,
+        "muldiv": 150,
+        "uint256": 100,
+        "int256": 100,
+    },
+)
+"""The present ones."""
+
+
+def prices_in(revision: int) -> Prices:
+    """The prices in a block."""
+    return PRICES if revision >= ONLY_GAS_DECIDES else FIRST_PRICES

@@ -16,24 +16,27 @@ from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua.failures import Mistake
 from quarkparsec.runners.lua.interface import Interface
+from quarkparsec.runners.lua.prices import Prices
 from quarkparsec.runners.lua.values import LuaValue
 
 
 class Running:
     """What the functions of the library need to know about the program that has called them."""
 
-    __slots__ = ("allowance", "host", "interface", "is_view", "make_table")
+    __slots__ = ("allowance", "host", "interface", "is_view", "make_table", "prices")
 
     def __init__(
         self,
         host: Host,
         interface: Interface,
+        prices: Prices,
         make_table: Callable[[list[Any]], LuaValue],
         *,
         is_view: bool,
     ) -> None:
         self.host = host
         self.interface = interface
+        self.prices = prices
         self.make_table = make_table
         self.is_view = is_view
         """Whether the function has promised to change nothing."""
@@ -51,5 +54,6 @@ class Running:
 
     def allow(self) -> int:
         """How much gas the program may use before the next visit."""
-        self.allowance = min(self.host.gas, UNWATCHED_GAS_MAX)
+        gas = self.host.gas
+        self.allowance = gas if gas < UNWATCHED_GAS_MAX else UNWATCHED_GAS_MAX
         return self.allowance

@@ -6,6 +6,7 @@ program remains when it ends, except garbage.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from quarkparsec.cache import Cache
@@ -13,17 +14,18 @@ from quarkparsec.limits import PROGRAMS_LOADED_MAX
 from quarkparsec.runners.lua.bridge import Bridge
 from quarkparsec.runners.lua.failures import Mistake, ProgramReverted, error_data
 from quarkparsec.runners.lua.parts import EXECUTION, Lua
+from quarkparsec.runners.lua.prices import FIRST_PRICES, PRICES, Prices
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.spares import Spares
 from quarkparsec.runners.lua.values import LuaValue
 
 
 class Runtime:
-    """One Lua runtime."""
+    """One Lua runtime, for programs with certain prices."""
 
-    def __init__(self) -> None:
+    def __init__(self, prices: Prices = PRICES) -> None:
         self._bridge: Final = Bridge()
-        self._lua: Final = Lua(self._bridge.host(), EXECUTION)
+        self._lua: Final = Lua(self._bridge.host(prices), EXECUTION)
         self._runner: Final = self._lua.parts[b"program"][b"runner"]
         self._compile: Final = self._lua.parts[b"program"][b"compile"]
         self._functions: Final[Cache[bytes, LuaValue]] = Cache(PROGRAMS_LOADED_MAX)
@@ -84,4 +86,4 @@ class Runtime:
         return error
 
 
-RUNTIMES: Final = Spares(Runtime)
+RUNTIMES: Final = {prices: Spares(partial(Runtime, prices)) for prices in (FIRST_PRICES, PRICES)}

@@ -1,7 +1,8 @@
 """A contract's source, translated once.
 
-Creating a contract pays 200 gas for each byte, but later it is called in processes that don't know it. So every call
-pays for the translation, whether or not it takes place: the price must not depend on what a process remembers.
+Creating a contract pays 200 gas for each byte, but later it is called in processes that don't know it. So every
+transaction pays for the translation, whether or not it takes place: the price must not depend on what a process
+remembers. The transaction then keeps the script, so its further calls cost less.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from quarkparsec.limits import SCRIPTS_MAX
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua.failures import ProgramReverted, error_data
 from quarkparsec.runners.lua.interface import NAMELESS, Interface, interface_of
-from quarkparsec.runners.lua.prices import TOKEN
+from quarkparsec.runners.lua.prices import INCLUDED_TOKENS, PRICES, TOKEN, Prices, prices_in
 from quarkparsec.runners.lua.translator import TRANSLATORS, Refusal, Translation
 from quarkparsec.runners.py_evm import OutOfGas
 
@@ -25,8 +26,10 @@ class Script(NamedTuple):
     interface: Interface
     program: bytes
     """In the Lua that the runtimes run."""
-    price: int
-    """The gas for the translation."""
+    tokens: int
+    """The measure of its translation."""
+    prices: Prices
+    """Those that stand in the program."""
 
 
 _SCRIPTS: Final[Cache[bytes, Script]] = Cache(SCRIPTS_MAX)
@@ -34,42 +37,57 @@ _SCRIPTS: Final[Cache[bytes, Script]] = Cache(SCRIPTS_MAX)
 
 def script_of(source: bytes, host: Host) -> Script:
     """Translate a source, and pay for it. Raises ProgramReverted with the reason if it isn't a program."""
+    kept = host.translations
+    script: Script | None = kept.get(source)
+    if script is not None:
+        host.consume_gas(script.tokens * TOKEN)
+        return script
+    prices, included = prices_in(host.block.revision), 0 if kept else INCLUDED_TOKENS
+    kept[source] = None  # an attempt that fails uses up what is included, too
     script = _SCRIPTS.get(source)
-    if script is None:
-        script = _pay_and_translate(source, host)
+    if script is None or script.prices is not prices:
+        script = _pay_and_translate(source, host, prices, included)
         _SCRIPTS.put(source, script)
     else:
-        host.consume_gas(script.price)
+        host.consume_gas(_first_price(script.tokens, prices, included))
+    kept[source] = script
     return script
 
 
-def _pay_and_translate(source: bytes, host: Host) -> Script:
-    translation = translate(source, host.gas // TOKEN)
+def _first_price(tokens: int, prices: Prices, included: int) -> int:
+    return tokens * TOKEN + max(tokens - included, 0) * prices.new_token
+
+
+def _pay_and_translate(source: bytes, host: Host, prices: Prices, included: int) -> Script:
+    affordable = (host.gas + included * prices.new_token) // (TOKEN + prices.new_token)
+    translation = translate(source, min(affordable, host.gas // TOKEN), prices)
     if translation is None:
         raise OutOfGas
-    host.consume_gas(translation.tokens * TOKEN)
+    host.consume_gas(_first_price(translation.tokens, prices, included))
     try:
-        return script_from(translation)
+        return script_from(translation, prices)
     except InvalidInput as error:
         raise ProgramReverted(error_data(str(error).encode())) from None
 
 
-def translate(source: bytes, tokens_max: int) -> Translation | Refusal | None:
+def translate(
+    source: bytes, tokens_max: int, prices: Prices = PRICES
+) -> Translation | Refusal | None:
     """Translate a source. None if it has too many tokens."""
-    translator = TRANSLATORS.take()
+    translator = TRANSLATORS[prices].take()
     try:
         return translator.translate(source, tokens_max)
     finally:
-        TRANSLATORS.give_back(translator)
+        TRANSLATORS[prices].give_back(translator)
 
 
-def script_from(translation: Translation | Refusal) -> Script:
+def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> Script:
     """The script of a translated source. Raises InvalidInput if it isn't a program."""
     if isinstance(translation, Refusal):
         raise InvalidInput(translation.reason)
     interface = interface_of(translation.lines)
     _check_names(interface, translation)
-    return Script(interface, translation.program, translation.tokens * TOKEN)
+    return Script(interface, translation.program, translation.tokens, prices)
 
 
 def _check_names(interface: Interface, translation: Translation) -> None:

@@ -68,6 +68,7 @@ def _slot(running: Running, keys: tuple[LuaValue, ...]) -> Hash32:
     """
     if not keys:
         raise Mistake("a key is missing")
+    running.host.consume_gas(len(keys) * running.prices.key)
     slot = _NOWHERE
     for key in keys:
         if type(key) is not bytes or is_big(key):

@@ -5,10 +5,12 @@ A translator has a Lua runtime of its own, in which no program ever runs.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, NamedTuple
 
 from quarkparsec.runners.lua.bridge import Bridge
 from quarkparsec.runners.lua.parts import EXECUTION, TRANSLATION, Lua
+from quarkparsec.runners.lua.prices import FIRST_PRICES, PRICES, Prices
 from quarkparsec.runners.lua.spares import Spares
 
 
@@ -36,10 +38,10 @@ class Refusal(NamedTuple):
 
 
 class Translator:
-    """One Lua runtime that translates."""
+    """One Lua runtime that translates. It writes its prices into the programs."""
 
-    def __init__(self) -> None:
-        self._lua: Final = Lua(Bridge().host(), EXECUTION + TRANSLATION)
+    def __init__(self, prices: Prices = PRICES) -> None:
+        self._lua: Final = Lua(Bridge().host(prices), EXECUTION + TRANSLATION)
         self._translate: Final = self._lua.parts[b"statements"]
         self._compile: Final = self._lua.parts[b"program"][b"compile"]
 
@@ -67,4 +69,6 @@ class Translator:
         )
 
 
-TRANSLATORS: Final = Spares(Translator)
+TRANSLATORS: Final = {
+    prices: Spares(partial(Translator, prices)) for prices in (FIRST_PRICES, PRICES)
+}

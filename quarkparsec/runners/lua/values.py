@@ -22,6 +22,7 @@ MARK: Final = b"\x00number"
 POSITIVE: Final = MARK + b"\x01"
 NEGATIVE: Final = MARK + b"\x00"
 _NUMBER_BYTES: Final = 40
+_PLAIN_TYPES: Final = {type(None): "nil", bool: "boolean", int: "number"}
 
 LuaValue = Any
 """None, a bool, an int, bytes, or a table or function of Lua."""
@@ -67,6 +68,8 @@ def word_of(value: LuaValue) -> bytes:
 
 def text_of(value: LuaValue) -> bytes:
     """A string from Lua. It's the program's mistake if the value isn't one."""
+    if type(value) is bytes and len(value) < _NUMBER_BYTES:
+        return value
     if type(value) is not bytes or is_big(value):
         raise Mistake(f"a string expected, not {type_of(value)}")
     return value[:-1] if _is_ambiguous(value) else value
@@ -85,5 +88,4 @@ def type_of(value: LuaValue) -> str:
     """The name of a value's type, in Lua's words."""
     if type(value) is bytes:
         return "number" if is_big(value) else "string"
-    plain = {type(None): "nil", bool: "boolean", int: "number"}.get(type(value))
-    return plain or str(lua_type(value))
+    return _PLAIN_TYPES.get(type(value)) or str(lua_type(value))

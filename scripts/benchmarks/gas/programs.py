@@ -11,6 +11,7 @@ from typing import Final
 
 from benchmarks.assembler import assemble
 from benchmarks.gas.loops import PROGRAM, PROGRAMS, STOPS, Loop
+from quarkparsec.limits import PROGRAMS_LOADED_MAX
 from quarkparsec.runners.lua import PREFIX
 
 COPIES: Final = 20
@@ -23,10 +24,15 @@ _FIRST: Final = hex(int.from_bytes(PROGRAM, "big"))
 CALLER: Final = assemble(f"JUMPDEST 0 0 0 0 0 {_FIRST} GAS CALL POP 0 JUMP")
 """Calls the first program for ever."""
 
-CALLER_OF_MANY: Final = assemble(
-    f"0 JUMPDEST 1 ADD 0 0 0 0 0 DUP6 {PROGRAMS - 1} AND {_FIRST} ADD GAS CALL POP 2 JUMP"
-)
-"""Calls all programs in turn."""
+
+def _caller_of(count: int) -> bytes:
+    """Calls so many programs in turn."""
+    return assemble(
+        f"0 JUMPDEST 1 ADD 0 0 0 0 0 DUP6 {count - 1} AND {_FIRST} ADD GAS CALL POP 2 JUMP"
+    )
+
+
+CALLER_OF_MANY: Final = _caller_of(PROGRAMS)
 
 BIG: Final = "local a, b, c = (1 << 255) + 12345, (1 << 128) - 159, 3 "
 LONG: Final = "local s = 'x' for i = 1, 13 do s = s .. s end local r = s .. '' "
@@ -353,6 +359,13 @@ def _decoding() -> Iterator[Loop]:
         "abi.decode of 8 KB that nobody wants", "x = abi.decode('', s)", LONGEST + "local x"
     )
     yield program(
+        "a long line that is new each time",
+        "try({to = this, gas = 0}, 'f() returns (' .. s .. 'int x' .. i .. gas .. ')')",
+        f"local gas = get('x') put('x', gas + 1) local s = '{'int,' * 230}'",
+        turns=20,
+        copies=1,
+    )
+    yield program(
         "a type that is new each time",
         "x = abi.encode('int x' .. i .. gas, 1)",
         "local x, gas = 0, get('x') put('x', gas + 1)",
@@ -374,6 +387,10 @@ def _state() -> Iterator[Loop]:
     yield program("all facts once", f"x = {{{', '.join(FACTS)}}}", "local x", turns=1, copies=1)
     yield program("get", "x = get(1)", "local x")
     yield program("get, four keys", "x = get('a', 2, 'c', 4)", "local x")
+    yield program("get, 100 keys", f"x = get({', '.join(['i'] * 100)})", "local x", copies=2)
+    yield program(
+        "get, 100 names", f"x = get({', '.join(['s'] * 100)})", "local x, s = 0, 'a'", copies=2
+    )
     yield program("get, a string of 33 bytes", f"x = get('{'x' * 33}')", "local x")
     yield program("get, a string of 8 KB", "x = get(s)", LONG + "local x")
     yield program("put", "put(1, 0)")
@@ -500,6 +517,12 @@ _STATEMENTS: Final = {
 def _sources() -> Iterator[Loop]:
     for name, body in (_SOURCES | _STATEMENTS).items():
         yield _source(name, body)
+    tokens = "function f() local x " + "x=1 " * 200 + "end"
+    yield _source("more than a runtime keeps", tokens)._replace(
+        code=_caller_of(2 * PROGRAMS_LOADED_MAX)
+    )
+    starving = assemble(f"JUMPDEST 0 0 0 0 0 {_FIRST} 0 CALL POP 0 JUMP")
+    yield _source("called without gas", " " * _SIZE)._replace(code=starving)
     yield _interface("events", "event E{}()")
     yield _interface("events with many types", "event E{}(" + ",".join(["int"] * 100) + ")")
     yield _interface("events with modifiers", "event E{}() " + "view " * 100)

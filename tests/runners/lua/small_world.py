@@ -6,6 +6,7 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any
 
+from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.host import CallReturn
@@ -79,8 +80,9 @@ class Result:
 class SmallWorld:
     """Accounts that call each other."""
 
-    def __init__(self) -> None:
+    def __init__(self, revision: int = LATEST_REVISION) -> None:
         self.state = State()
+        self.block = BLOCK._replace(revision=revision)
 
     def deploy(
         self, source: str | bytes, arguments: bytes = b"", *, at: Recipient = BOB, **options: Any
@@ -116,9 +118,12 @@ class SmallWorld:
         gas: int = GAS,
         is_static: bool = False,
         host_type: type[SmallHost] | None = None,
+        translations: dict[bytes, Any] | None = None,
     ) -> Result:
-        """Run code in a frame of its own."""
+        """Run code in a frame of its own. Without `translations`, a transaction begins."""
         host = (host_type or SmallHost)(self, code, data, contract, caller, value, gas, is_static)
+        if translations is not None:
+            host.translations = translations
         before = deepcopy(self.state)
         try:
             run(host)
@@ -134,7 +139,6 @@ class SmallHost:
     """One running call."""
 
     gas_price = 9
-    block = BLOCK
 
     def __init__(
         self,
@@ -148,6 +152,8 @@ class SmallHost:
         is_static: bool,
     ) -> None:
         self.world = world
+        self.block = world.block
+        self.translations: dict[bytes, Any] = {}
         self.code = code
         self.data = data
         self.contract = contract
@@ -218,7 +224,14 @@ class SmallHost:
             return CallReturn(True, b"")
         static = is_static or self.is_static
         result = self.world.run(
-            code, data, to, caller=self.contract, value=value, gas=given, is_static=static
+            code,
+            data,
+            to,
+            caller=self.contract,
+            value=value,
+            gas=given,
+            is_static=static,
+            translations=self.translations,
         )
         self.gas += given - result.gas_used
         if result.error is not None:

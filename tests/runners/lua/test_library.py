@@ -6,6 +6,7 @@ import random
 
 import pytest
 
+from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.crypto.signatures import CURVE_ORDER, sign
@@ -285,15 +286,22 @@ def test_calling_an_account_without_code_is_a_mistake(name: str, returns: str) -
 
 def test_a_called_contract_cant_use_up_its_callers_gas() -> None:
     """Neither with long revert data nor with more data than its caller asks for."""
-    for ending, returns in (("error(s)", ""), ("return 1, s", "uint256 x, string y")):
-        world = SmallWorld()
-        body = f"local s = 'x' for i = 1, 17 do s = s .. s end {ending}"
+
+    def callers_gas(ending: str, returns: str, doublings: int, revision: int) -> int:
+        world = SmallWorld(revision)
+        body = f"local s = 'x' for i = 1, {doublings} do s = s .. s end {ending}"
         world.deploy(f"contract {{ 'function f() returns ({returns})' }} function f() {body} end")
         source = f"""contract {{ "function f()" }}
         function f() try({number(BOB)}, "f() returns (uint256)") put("done", 1) end"""
         assert world.deploy(source, at=CAROL).error is None
-        called = world.call("f()").gas_used
-        assert world.call("f()", at=CAROL).gas_used < called + 5_000
+        called = world.call("f()", translations={b"the caller": None}).gas_used
+        return world.call("f()", at=CAROL).gas_used - called
+
+    for callee in (("error(s)", ""), ("return 1, s", "uint256 x, string y")):
+        assert callers_gas(*callee, 17, 0) < 5_000
+        assert callers_gas(*callee, 17, LATEST_REVISION) == callers_gas(
+            *callee, 10, LATEST_REVISION
+        )
 
 
 def test_a_called_contract_can_call_back() -> None:

@@ -242,14 +242,14 @@ def test_a_source_pays_for_what_is_slow_to_translate(source: str) -> None:
 def test_numbers_beyond_64_bits_cost_more(small: str, big: str) -> None:
     before = "local a, b = 1 << 61, 1 << 200 local x ="
     cheap, dear = (outcome(f"{before} {expression}").gas_used for expression in (small, big))
-    assert dear - cheap >= PRICES["big_number"]
+    assert dear - cheap >= PRICES.language["big_number"]
 
 
 def test_a_chain_of_strings_pays_for_each() -> None:
     short, long = (
         outcome(f"local a = 'a' local x = a{' .. a' * count}").gas_used for count in (1, 51)
     )
-    assert long - short > 50 * PRICES["operator"]
+    assert long - short > 50 * PRICES.language["operator"]
 
 
 def test_values_pay_for_each_function_that_returns_them() -> None:

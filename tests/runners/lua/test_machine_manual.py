@@ -10,11 +10,12 @@ import pytest
 
 from cluster import ROOT
 from quarkparsec.limits import CODE_BYTES_MAX, PROGRAM_DEPTH_MAX
+from quarkparsec.runners.evm.frame_host import PAIR_HASH_GAS
 from quarkparsec.runners.lua import PREFIX, deployable, prices
 from quarkparsec.runners.lua.abi import encode
 from quarkparsec.runners.lua.interface import types_of
 from quarkparsec.runners.lua.library import FACTS, SERVICES
-from quarkparsec.runners.lua.prices import LIBRARY_PRICES, PRICES
+from quarkparsec.runners.lua.prices import PRICES
 from quarkparsec.runners.lua.runtime import Runtime
 from quarkparsec.runners.lua.translator import Translator
 from tests.runners.lua.small_world import ALICE, BOB, CAROL, SmallWorld, number
@@ -68,21 +69,28 @@ def test_the_shell_makes_init_code(tmp_path: Path) -> None:
 def test_the_prices_are_right() -> None:
     for row in (
         f"a line of the interface counts as 30 | {prices.TOKEN} |",
+        f"once in a transaction | {PRICES.new_token} more |",
+        f"the first {prices.INCLUDED_TOKENS:,} words",
+        f"each key of `get`, `put`, `read`, `write`, `credit` | {PAIR_HASH_GAS + PRICES.key} |",
+        f"`table.concat` joins | {PRICES.language['joined_item']} more |",
+        f"`pairs` begins | {PRICES.language['sorted_item']}, and {PRICES.language['sorting']} once",
+        f"list that leaves the program | {PRICES.list_item} |",
+        f"that the program gives | {PRICES.line_byte} |",
         f"a call of the contract | {prices.FRAME} |",
-        f"arguments or results | {prices.DATA_WORD} |",
-        f"name or literal | {PRICES['step']} |",
-        f"`<`, … | {PRICES['operator']} |",
-        f"or `<` on strings | {PRICES['big_number']} more |",
-        f"`{{1, 2}}` | {PRICES['field']} |",
-        f"a `for` loop | {PRICES['call']} |",
-        f"use of the library costs {PRICES['library']}.",
-        f"`get`, `put`, `read`, `write`, `credit`, `emit` | {LIBRARY_PRICES['get']} |",
-        f"`call`, `try` | {LIBRARY_PRICES['call']} |",
+        f"arguments or results | {PRICES.data_word} |",
+        f"name or literal | {PRICES.language['step']} |",
+        f"`<`, … | {PRICES.language['operator']} |",
+        f"or `<` on strings | {PRICES.language['big_number']} more |",
+        f"`{{1, 2}}` | {PRICES.language['field']} |",
+        f"a `for` loop | {PRICES.language['call']} |",
+        f"use of the library costs {PRICES.language['library']}.",
+        f"`get`, `put`, `read`, `write`, `credit`, `emit` | {PRICES.library['get']} |",
+        f"`call`, `try` | {PRICES.library['call']} |",
         *(
-            f"`{name}` | {LIBRARY_PRICES[name]} |"
+            f"`{name}` | {PRICES.library[name]} |"
             for name in ("pay", "ecrecover", "abi.encode", "abi.decode", "muldiv", "int256")
         ),
-        f"`keccak256` | {LIBRARY_PRICES['keccak256']}, and {prices.HASH_WORD} for 32 bytes |",
+        f"`keccak256` | {PRICES.library['keccak256']}, and {prices.HASH_WORD} for 32 bytes |",
         f"up to {CODE_BYTES_MAX - len(PREFIX):,} bytes",
         f"up to {PROGRAM_DEPTH_MAX} deep",
     ):

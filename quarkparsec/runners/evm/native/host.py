@@ -28,6 +28,7 @@ from quarkparsec.runners.evm.native.arena import KEPT_BYTES, Arena
 from quarkparsec.runners.evm.native.layout import REGISTER, WORD
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.evm.world import Checkpoint, World
+from quarkparsec.runners.machines import CALL_GAS_MIN
 from quarkparsec.runners.py_evm import (
     Halt,
     InvalidJumpDestination,
@@ -231,13 +232,14 @@ class _Host:
             except Halt:
                 registers[_RETURNED_BYTES] = 0
                 if registers[_FRAME] != base:
-                    self._return_to_caller(frame.gas, at.CALL_SUCCEEDED)
+                    self._return_to_caller(frame, frame.gas, has_failed=False)
                     continue
             except VMError as fault:
                 if registers[_FRAME] == base:
                     frame.output = self._output() if isinstance(fault, Revert) else b""
                     raise
-                self._undo_callee(frame, has_reverted=False)
+                registers[_RETURNED_BYTES] = 0
+                self._return_to_caller(frame, 0, has_failed=True)
                 continue
             frame.output = self._output()
             return
@@ -280,6 +282,8 @@ class _Host:
                 self._call(frame, status)
             elif status == at.HALTED:
                 return
+            elif status > at.HALTED:
+                self._interrupt(frame, status, gas)
             elif _LOG0 <= status <= _LOG4:
                 start, size, owner, *topics = _read_log[status - _LOG0](memory)
                 data = bytes(memory[start : start + size])
@@ -287,10 +291,8 @@ class _Host:
             elif status in _OF_ACCOUNTS:
                 answer = _OF_ACCOUNTS[status](frame, _read_account(memory)[0])
                 memory[_RESULT], registers[_RESUME] = answer.to_bytes(WORD), at.PUSH_RESULT
-            elif status < at.HALTED:
-                self._serve_rarely(frame, status, gas)
             else:
-                self._interrupt(frame, status, gas)
+                self._serve_rarely(frame, status, gas)
             registers[gas] = frame.gas
 
     def _interrupt(self, frame: Frame, status: int, index: int) -> None:
@@ -301,7 +303,9 @@ class _Host:
         registers = self._registers
         if status != at.NO_ROOM and registers[index + _PARENT]:
             # Nobody sees a callee's fault, and an exception would take longer than the call.
-            self._undo_callee(frame, has_reverted=status == at.REVERTED)
+            if status != at.REVERTED:
+                frame.gas = registers[_RETURNED_BYTES] = 0
+            self._return_to_caller(frame, frame.gas, has_failed=True)
             return
         if status in (at.BAD_STACK, at.UNDEFINED):
             (opcode,) = string_at(registers[index + _CODE] + registers[index + _PC] - 1, 1)
@@ -378,23 +382,29 @@ class _Host:
             return
         if world.out_of_time is not None:
             world.check_time()
+        is_foreign = code and code[0] == RESERVED_BYTE
         if precompile is not None and not value and to in world.rules.precompiles:
             self._compute(frame, precompile, base // REGISTER, gas)
-            return
-        if precompile is not None or (code and code[0] == RESERVED_BYTE) or base > _BASE_MAX:
+        elif (
+            is_foreign and gas < CALL_GAS_MIN
+        ):  # finding that out would take longer than the call pays for
+            self._end_call(frame, 0, b"", has_failed=True)
+        elif is_foreign or precompile is not None or base > _BASE_MAX:
             callee = Frame(world, self._message(base), code, gas)
             fault = world.run_call(callee, precompile, pays=pays)
             self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)
-            return
-        self._checkpoints[depth] = world.checkpoint()
-        if pays:
-            frame.gas += gas  # in case that something is missing
-            interpreter.pay(world, own, to, value)
-            frame.gas -= gas
-        if code:
-            self._begin(base, self._analyses.of_contract(code), gas)
         else:
-            self._end_call(frame, gas, b"", has_failed=False)
+            self._checkpoints[depth] = world.checkpoint()
+            if pays and (
+                value or not code
+            ):  # a payment of nothing only matters to an empty account
+                frame.gas += gas  # in case that something is missing
+                interpreter.pay(world, own, to, value)
+                frame.gas -= gas
+            if code:
+                self._begin(base, self._analyses.of_contract(code), gas)
+            else:
+                self._end_call(frame, gas, b"", has_failed=False)
 
     def _compute(self, frame: Frame, precompile: Precompile, index: int, gas: int) -> None:
         """Call a precompiled contract without a value. That changes no state, so it needs no frame or checkpoint."""
@@ -416,18 +426,15 @@ class _Host:
         self._set_return_data(output)
         self._registers[_RESUME] = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED
 
-    def _undo_callee(self, frame: Frame, *, has_reverted: bool) -> None:
+    def _return_to_caller(self, frame: Frame, gas: int, *, has_failed: bool) -> None:
+        """End the running frame, which the machine has begun, and give its caller so much gas back."""
         registers = self._registers
-        frame.state.rollback(self._checkpoints[registers[registers[_FRAME] // REGISTER + _DEPTH]])
-        if not has_reverted:
-            frame.gas = registers[_RETURNED_BYTES] = 0
-        self._return_to_caller(frame.gas, at.CALL_FAILED)
-
-    def _return_to_caller(self, gas: int, how: int) -> None:
-        registers = self._registers
-        caller = registers[registers[_FRAME] // REGISTER + _PARENT]
+        index = registers[_FRAME] // REGISTER
+        if has_failed:
+            frame.state.rollback(self._checkpoints[registers[index + _DEPTH]])
+        caller = registers[_FRAME] = registers[index + _PARENT]
         registers[caller // REGISTER] += gas
-        registers[_FRAME], registers[_RESUME] = caller, how
+        registers[_RESUME] = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED
 
 
 class _HostedFrame(Frame):

@@ -4,7 +4,7 @@ local host, parts = ...
 local gas, values, tables = parts.gas, parts.values, parts.tables
 local ask, fail, grow = gas.ask, gas.fail, gas.grow
 local content, made, position = values.content, values.made, values.position
-local truth, get = values.operations.truth, tables.get
+local truth, is_number, get = values.operations.truth, values.operations.is_number, tables.get
 local type, next, select, integer_type = type, next, select, math.type
 local sub, byte, char = string.sub, string.byte, string.char
 
@@ -58,8 +58,9 @@ local function keep(...)
   local received = {...}
   for i = 1, select("#", ...) do
     local value = received[i]
-    local type = values.type_of(value)
-    if type == "table" then grow(3 + 4 * #value) elseif type == "string" then grow(#value // 32 + 2) end
+    local kind = type(value)
+    if kind == "table" then grow(3 + 4 * #value) end
+    if kind == "string" and not is_number(value) then grow(#value // 32 + 2) end
   end
   return ...
 end

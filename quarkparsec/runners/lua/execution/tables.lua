@@ -22,13 +22,14 @@ local function check_table(value)
   return value
 end
 
+-- For what isn't a table, or for a long key. The callers test that themselves, which saves most accesses a call.
 local function check_access(object, key)
   if type(object) ~= "table" then fail("only tables have fields, not " .. type_of(object)) end
-  if type(key) == "string" and #key > NUMBER_BYTES then pay(#key // BYTES_PER_GAS) end
+  pay(#key // BYTES_PER_GAS)
 end
 
 local function get(object, key)
-  check_access(object, key)
+  if type(object) ~= "table" or type(key) == "string" and #key > NUMBER_BYTES then check_access(object, key) end
   if key == nil then return nil end
   local value = object[key]
   if value == nil and object[NUMBERS] and integer_type(key) then value = object[long_form(key)] end
@@ -58,7 +59,7 @@ local function continue_list(list, last)
 end
 
 local function set(object, key, value)
-  check_access(object, key)
+  if type(object) ~= "table" or type(key) == "string" and #key > NUMBER_BYTES then check_access(object, key) end
   local is_integer = integer_type(key)
   if is_integer then
     if object[key] ~= nil then -- an item of the list
@@ -139,6 +140,7 @@ local function each_pair(object)
     end
   end
   pay((seen + (object[LONGEST] or 0) // 8) * prices.sorted_item + bytes // BYTES_PER_GAS)
+  if count > 1 then pay(prices.sorting) end
   local order = count > 1 and gas.ask(host.sort, keys) or {1}
   local i = 0
   return function()

@@ -5,7 +5,7 @@
 -- Python calculates with them.
 
 local host, parts = ...
-local gas, big_number_price = parts.gas, host.prices.big_number
+local gas, big_number_price, joined_item_price = parts.gas, host.prices.big_number, host.prices.joined_item
 local stop, fail, pay, grow, pay_for_reading = gas.stop, gas.fail, gas.pay, gas.grow, gas.pay_for_reading
 local type, select, concat = type, select, table.concat
 local integer_type, least, greatest = math.type, math.mininteger, math.maxinteger
@@ -58,6 +58,7 @@ local function made(content)
 end
 
 local function content(value)
+  if type(value) == "string" and #value < NUMBER_BYTES then return value end
   if type(value) ~= "string" or is_number(value) then fail("a string expected, not " .. type_of(value)) end
   if not is_ambiguous(value) then return value end
   pay_for_reading(#value)
@@ -67,6 +68,7 @@ end
 local function text_of(value)
   if integer_type(value) == "integer" then return concat({value}) end
   if type(value) ~= "string" then fail("a string or a number expected, not " .. type_of(value)) end
+  if #value < NUMBER_BYTES then return value end
   if not is_number(value) then return content(value) end
   pay(big_number_price)
   return host.digits(value)
@@ -75,6 +77,7 @@ end
 -- Joins strings and numbers from a table.
 local function join(parts_of_it, count, separator)
   local bytes = 0
+  pay(count * joined_item_price)
   for i = 1, count do
     local part = text_of(parts_of_it[i])
     parts_of_it[i], bytes = part, bytes + #part + #separator
@@ -156,7 +159,7 @@ function operations.different(a, b) return not equal(a, b) end
 
 -- What decides an `if`. Lua takes 0 for true, which a Solidity programmer doesn't expect.
 function operations.truth(value)
-  if is_number(value) then fail("a number isn't a condition; compare it") end
+  if value and value ~= true and is_number(value) then fail("a number isn't a condition; compare it") end
   return value
 end
 

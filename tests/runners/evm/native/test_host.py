@@ -20,6 +20,7 @@ from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.native import host, layout
 from quarkparsec.runners.evm.native.arena import GUARD_BYTES, Arena
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.machines import CALL_GAS_MIN
 from quarkparsec.runners.outcome import NeedKeys
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.state import missing
@@ -140,6 +141,13 @@ def test_jumps_lead_where_they_do_in_the_plain_interpreter():
 def test_a_precompiled_contract_gets_its_gas_and_returns_the_rest(gas, value, number, word):
     call = f"{word} 0 MSTORE 40 128 32 0 {value} {number} {gas} CALL 32 MSTORE"
     alike(assemble(f"{call} RETURNDATASIZE 64 MSTORE GAS 96 MSTORE 192 0 RETURN"))
+
+
+@pytest.mark.parametrize("gas", [CALL_GAS_MIN - 1, CALL_GAS_MIN, 420, 5_000])
+@pytest.mark.parametrize("code", [b"\xefLua", b"\xefLuacontract {}", b"\xefnone"])
+def test_a_call_of_another_machine_with_little_gas(gas, code):
+    calling = f"0 0 0 0 0 {TO_SECOND} {gas} CALL RETURNDATASIZE GAS {returning(3)}"
+    alike(assemble(calling), code)
 
 
 def test_without_room_for_a_second_arena_nothing_happens_and_the_first_one_goes_on(monkeypatch):

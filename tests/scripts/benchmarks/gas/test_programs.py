@@ -8,7 +8,7 @@ from benchmarks.gas.programs import programs
 
 from quarkparsec.runners.lua import PREFIX, check
 from quarkparsec.runners.lua.library import SERVICES
-from quarkparsec.runners.lua.prices import LIBRARY_PRICES
+from quarkparsec.runners.lua.prices import PRICES
 from tests.runners.lua.small_world import BOB, SmallWorld
 
 PROGRAMS = {loop.name: loop for loop in programs()}
@@ -33,5 +33,5 @@ def test_a_program_runs_to_its_end(name: str) -> None:
 
 def test_everything_that_the_host_does_is_in_a_program() -> None:
     text = b" ".join(map(code_of, PROGRAMS.values()))
-    for name in SERVICES.keys() | LIBRARY_PRICES.keys():
+    for name in SERVICES.keys() | PRICES.library.keys():
         assert f"{name}(".encode() in text, name
