@@ -87,6 +87,8 @@ _OF_ACCOUNTS: Final[dict[int, Callable[[Frame, Recipient], int]]] = {
     op.EXTCODESIZE: code_size,
     op.EXTCODEHASH: code_hash,
 }
+_ACCESSES: Final = frozenset((*_CALLS, *_OF_ACCOUNTS, op.EXTCODECOPY, op.SLOAD, op.SSTORE))
+_ACCESS_GAS_MIN: Final = min(calls.WARM_ACCESS_GAS, storage.WARM_SLOT_GAS)
 _FAULTS: Final[dict[int, type[Exception]]] = {
     at.REVERTED: Revert,
     at.NO_ROOM: MemoryError,
@@ -271,7 +273,9 @@ class _Host:
             status = step(address)
             gas = registers[_FRAME] // REGISTER
             frame.gas = registers[gas]
-            if status == _SLOAD:
+            if frame.gas < _ACCESS_GAS_MIN and status in _ACCESSES and registers[gas + _PARENT]:
+                self._starve(frame, status)
+            elif status == _SLOAD:
                 owner, slot, _ = _read_slot(memory)
                 memory[_RESULT] = storage.load(frame, owner, slot).to_bytes(WORD)
                 registers[_RESUME] = at.PUSH_RESULT
@@ -313,6 +317,18 @@ class _Host:
             interpreter.check_stack(registers[index + _HEIGHT] // WORD, least, most)
             execute(frame)  # one of the two raises the plain interpreter's own fault
         raise _FAULTS[status]
+
+    def _starve(self, frame: Frame, opcode: int) -> None:
+        """Fail a callee that can't even pay for a warm access, without the time of an exception. As in the plain
+        interpreter, the journal learns what it has tried to access."""
+        memory, journal = self._memory, frame.state.journal
+        if opcode == _SLOAD:
+            owner, slot, _ = _read_slot(memory)
+            journal.make_warm(owner + slot)
+        elif opcode != _SSTORE:
+            journal.make_warm(_read_account(memory)[0])
+        self._registers[_RETURNED_BYTES] = 0
+        self._return_to_caller(frame, 0, has_failed=True)
 
     def _serve_rarely(self, frame: Frame, opcode: int, index: int) -> None:
         """Do one of the instructions that ordinary contracts hardly use."""

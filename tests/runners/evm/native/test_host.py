@@ -150,6 +150,30 @@ def test_a_call_of_another_machine_with_little_gas(gas, code):
     alike(assemble(calling), code)
 
 
+@pytest.mark.parametrize(
+    "name", ["SLOAD", "SSTORE", "BALANCE", "EXTCODESIZE", "EXTCODEHASH", "EXTCODECOPY", "CALL", "DELEGATECALL"]
+)
+@pytest.mark.parametrize("left", [0, 99, 100])
+def test_a_callee_without_the_gas_for_an_access_has_still_tried_it(name, left):
+    callee = assemble("PUSH0 " * 5 + f"{153 if 'CALL' in name else 'PUSH0'} 153 {name}")
+    gas = left + 15 + ("CALL" in name)
+
+    def seen():
+        scene = Scene(base_fee=0)
+        scene.state.put(SENDER, 10**30)
+        calling = f"0 0 0 0 0 {TO_SECOND} {gas} CALL 0 MSTORE GAS 32 MSTORE 64 0 RETURN"
+        scene.contract(FIRST, assemble(calling))
+        scene.contract(SECOND, callee)
+        transaction = scene.transaction(FIRST, gas_limit=100_000)
+        done = execute(scene.journal, transaction, KEY, scene.block, None, FIRST_TRIAL)
+        return done, scene.journal.accessed, scene.journal.warm
+
+    with plain():
+        expected = seen()
+    with native():
+        assert seen() == expected
+
+
 def test_without_room_for_a_second_arena_nothing_happens_and_the_first_one_goes_on(monkeypatch):
     def refuse():
         raise OSError("no addresses")

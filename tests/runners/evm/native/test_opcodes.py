@@ -80,10 +80,19 @@ def test_a_mistake_in_the_machine_is_found(plant, monkeypatch):
         expect(DIFFERENT, compare, range(BATCH))
 
 
+RETURN_TO_CALLER = host._Host._return_to_caller
+
+
+def return_without_undoing(self, frame, gas, *, has_failed):
+    RETURN_TO_CALLER(self, frame, gas, has_failed=False)
+    if has_failed:
+        self._registers[host._RESUME] = host.at.CALL_FAILED
+
+
 @pytest.mark.parametrize(
     ("name", "plant"),
     [
-        ("_undo_callee", lambda self, *_, **__: self._return_to_caller(0, host.at.CALL_FAILED)),
+        ("_return_to_caller", return_without_undoing),
         ("_set_return_data", lambda *_: None),
     ],
     ids=["a failed callee isn't undone", "old return data stays"],
