@@ -16,7 +16,6 @@ from quarkparsec.runners.lua import abi
 from quarkparsec.runners.lua.conversion import encode, to_program
 from quarkparsec.runners.lua.failures import Mistake, ProgramReverted, error_data
 from quarkparsec.runners.lua.interface import Interface, Signature
-from quarkparsec.runners.lua.prices import FRAME
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.runtime import RUNTIMES
 from quarkparsec.runners.lua.script import Script, script_from, script_of, translate
@@ -101,7 +100,7 @@ def _run(host: Host, script: Script, function: Signature, data: bytes) -> bytes:
     if host.value and not function.is_payable:
         raise ProgramReverted
     words = len(data) // abi.WORD_BYTES
-    host.consume_gas(FRAME + words * script.prices.data_word)
+    host.consume_gas(script.prices.frame + words * script.prices.data_word)
     try:
         values = abi.decode(function.inputs, data)
     except InvalidInput:

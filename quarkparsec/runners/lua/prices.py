@@ -21,9 +21,6 @@ interface counts as 30 or so."""
 INCLUDED_TOKENS: Final = 1_000
 """The 21,000 gas of a transaction pay for translating so much of the first program that it runs."""
 
-FRAME: Final = 200
-"""For each call, because it needs a runtime."""
-
 HASH_WORD: Final = 6
 """For each 32 bytes that are hashed. It is the EVM's price."""
 
@@ -34,6 +31,8 @@ class Prices:
 
     new_token: int
     """Besides TOKEN, the first time that a transaction runs a source: it may have to be translated."""
+    frame: int
+    """For each call, because it needs a runtime."""
     data_word: int
     """For each 32 bytes of arguments and results."""
     list_item: int
@@ -50,6 +49,7 @@ class Prices:
 
 FIRST_PRICES: Final = Prices(
     new_token=0,
+    frame=200,
     data_word=10,
     list_item=10,
     line_byte=2,
@@ -61,6 +61,7 @@ FIRST_PRICES: Final = Prices(
         "call": 10,  # a function of the contract, or a turn of a loop that counts
         "library": 15,  # anything in the library, besides its own price
         "big_number": 10,  # an operator on numbers beyond 64 bits, or < of strings, besides
+        "uneven_loop": 0,  # a loop that counts with such numbers, or with another step than 1, besides
         "sorted_item": 10,  # each key when `pairs` begins
         "sorting": 0,  # besides, if several of them aren't in the list
         "joined_item": 0,  # each string or number that `..` or `table.concat` joins, besides
@@ -83,6 +84,7 @@ FIRST_PRICES: Final = Prices(
 
 PRICES: Final = Prices(
     new_token=30,
+    frame=1_000,
     data_word=20,
     list_item=30,
     line_byte=6,
@@ -90,20 +92,21 @@ PRICES: Final = Prices(
     language={
         **FIRST_PRICES.language,
         "big_number": 60,
+        "uneven_loop": 80,
         "sorted_item": 25,
         "sorting": 150,
         "joined_item": 10,
     },
     library={
         **FIRST_PRICES.library,
-        "call": 600,
-        "try": 600,
-        "keccak256": 120,
+        "call": 800,
+        "try": 800,
+        "keccak256": 160,
         "abi.encode": 200,
         "abi.decode": 200,
         "muldiv": 150,
-        "uint256": 100,
-        "int256": 100,
+        "uint256": 120,
+        "int256": 120,
     },
 )
 """The present ones."""

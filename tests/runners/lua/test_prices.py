@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.runners.lua import PREFIX
-from quarkparsec.runners.lua.prices import INCLUDED_TOKENS, PRICES, TOKEN
+from quarkparsec.runners.lua.prices import FIRST_PRICES, INCLUDED_TOKENS, PRICES, TOKEN
 from quarkparsec.runners.lua.script import _SCRIPTS, translate
 from quarkparsec.runners.machines import CALL_GAS_MIN
 from tests.runners.lua.small_world import BOB, CAROL, SmallWorld, number
@@ -14,18 +14,19 @@ from tests.runners.lua.small_world import BOB, CAROL, SmallWorld, number
 LONG = "local x " + "x = 1 " * 400
 
 GAS_USED = {
-    "": (1416, 1416),
-    "for i = 1, 9 do local t = {i} if t[1] > 2 then t.x = i end end": (2485, 2485),
-    "local x = (1 << 100) + 1 < 5": (1603, 1753),
-    "local x = 'a' .. 1 .. table.concat({1, 2})": (1752, 1802),
-    "for k in pairs({a = 1, b = 2, 3}) do end": (1833, 2028),
-    "put('a', 1, get(2)) write(5, 1, read(5, 1)) credit(5, 1, 1)": (11238, 11418),
-    "emit('E', 1) pay(5, 0)": (2850, 2864),
-    "call(this, 'g(uint256) returns (uint256)', 1)": (3466, 4018),
-    "try(this, 'g(uint256)', 1)": (3400, 3870),
-    "keccak256('a') ecrecover(1, 27, 1, 1)": (4653, 4743),
-    "abi.decode('int[]', abi.encode('int[]', {1, 2}))": (1947, 2397),
-    "muldiv(uint256(-1), int256(1), 3)": (1737, 2017),
+    "": (1416, 2216),
+    "for i = 1, 9, 2 do end": (1615, 2545),
+    "for i = 1, 9 do local t = {i} if t[1] > 2 then t.x = i end end": (2485, 3285),
+    "local x = (1 << 100) + 1 < 5": (1603, 2553),
+    "local x = 'a' .. 1 .. table.concat({1, 2})": (1752, 2602),
+    "for k in pairs({a = 1, b = 2, 3}) do end": (1833, 2828),
+    "put('a', 1, get(2)) write(5, 1, read(5, 1)) credit(5, 1, 1)": (11238, 12218),
+    "emit('E', 1) pay(5, 0)": (2850, 3664),
+    "call(this, 'g(uint256) returns (uint256)', 1)": (3466, 5818),
+    "try(this, 'g(uint256)', 1)": (3400, 5670),
+    "keccak256('a') ecrecover(1, 27, 1, 1)": (4653, 5583),
+    "abi.decode('int[]', abi.encode('int[]', {1, 2}))": (1947, 3197),
+    "muldiv(uint256(-1), int256(1), 3)": (1737, 2857),
 }
 """By the body of a function: what release 0.3.0 took, and what the present prices take."""
 
@@ -57,7 +58,10 @@ def test_a_block_has_the_prices_of_its_revision_whatever_ran_before(body: str) -
 def test_a_transaction_includes_the_beginning_of_its_first_program() -> None:
     beyond = tokens_of(LONG) - INCLUDED_TOKENS
     assert beyond > 0
-    assert gas_used(LONG) - gas_used(LONG, 0) == beyond * PRICES.new_token
+    assert (
+        gas_used(LONG) - gas_used(LONG, 0)
+        == beyond * PRICES.new_token + PRICES.frame - FIRST_PRICES.frame
+    )
 
 
 def test_a_transaction_pays_once_for_the_translation_of_another_program() -> None:

@@ -66,7 +66,7 @@ local function content(value)
 end
 
 local function text_of(value)
-  if integer_type(value) == "integer" then return concat({value}) end
+  if integer_type(value) == "integer" then return value .. "" end
   if type(value) ~= "string" then fail("a string or a number expected, not " .. type_of(value)) end
   if #value < NUMBER_BYTES then return value end
   if not is_number(value) then return content(value) end
@@ -173,7 +173,7 @@ local function turns_of(first, last, step)
     if first > last then return -1 end
     if last - first >= 0 then return last - first end
   end
-  pay(big_number_price)
+  pay(big_number_price + host.prices.uneven_loop)
   return result_of(host.turns(first, last, step))
 end
 
