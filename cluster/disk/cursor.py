@@ -45,6 +45,10 @@ class Cursor:
         """By how much the latest seeks have taken longer than they may."""
         self._rests_until_s = 0.0
 
+    def __del__(self) -> None:
+        # Left to itself, the garbage collector may free an open database before its iterator, which then crashes.
+        self._drop()
+
     def get(self, key: bytes) -> bytes | None:
         """The value of `key`, or None. Raises plyvel's errors."""
         if monotonic() >= self._rests_until_s and self._lock.acquire(blocking=False):

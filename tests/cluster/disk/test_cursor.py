@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -19,6 +22,8 @@ from cluster.disk.binding import plyvel
 from cluster.disk.cursor import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US, Cursor
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Damaged
+from tests.patience import PATIENCE_S
+from tests.processes.running_cluster import ROOT
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
 FEW_KEYS: Final = [b"1", b"11", b"12", b"2", b"3"]
@@ -137,3 +142,27 @@ def test_the_iterator_rests_for_a_while_if_its_seeks_are_slow(
         later_s = 2 * SEEK_DELAY_US_MAX * SEEK_REST_FACTOR / 1e6
         monkeypatch.setattr("cluster.disk.cursor.monotonic", lambda: later_s)
         assert (cursor.get(key), counted.lookups) == (database.get(key), lookups)
+
+
+FORGET: Final = """
+import gc, sys
+from cluster.disk.binding import plyvel
+from cluster.disk.cursor import Cursor
+gc.disable()
+database = plyvel.DB(sys.argv[1], create_if_missing=True)
+database.put(b"key", b"value")
+database.compact_range()
+cursor = Cursor(database)
+cursor.itself = cursor
+gc.collect(0)  # a full collection then takes the younger iterator apart first
+cursor.get(b"key")
+del cursor, database
+gc.collect()
+"""
+
+
+@pytest.mark.processes
+def test_a_database_that_nobody_has_closed_is_collected_without_a_crash(tmp_path: Path) -> None:
+    scribbling = os.environ | {"MALLOC_PERTURB_": "165"}  # glibc then overwrites what is freed
+    command = [sys.executable, "-c", FORGET, str(tmp_path)]
+    assert subprocess.run(command, cwd=ROOT, env=scribbling, timeout=PATIENCE_S).returncode == 0
