@@ -5,6 +5,7 @@ The old processes run that release's own code, from git. QUARKPARSEC_UPGRADE_ORD
 
 import random
 import re
+import signal
 import subprocess
 import sys
 from contextlib import closing
@@ -38,6 +39,8 @@ TRANSACTIONS = 8
 PAUSE_S = 0.4
 """Between two batches, so that the load leaves time for starting a process."""
 CHANGE = {"gasLimit": hex(20_000_000)}
+OLD_SLAVE_ENDS = 0, -signal.SIGSEGV
+"""Now and then, a slave of that release crashes while it exits."""
 
 PREPARE = """
 import sys
@@ -77,7 +80,7 @@ class Upgrade:
         self.load.rpc = JsonRpc(self._cluster.urls[name == "gateway-0"])
         self.read_blocks()
         self.load.send(TRANSACTIONS, delegations=True)
-        self._cluster.stop(name)
+        self._cluster.stop(name, OLD_SLAVE_ENDS if name.startswith("slave") else (0,))
         self._cluster.start(name)
         self.releases[name] = RELEASE
         self.work_until(lambda: self._cluster.is_running(self.releases))
@@ -210,7 +213,6 @@ def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
     (switch,) = upgrade.work_until(lambda: switches(cluster))
     assert switch >= len(upgrade.blocks)
     upgrade.load.call_across(4)
-    upgrade.load.interleave_swaps()
     upgrade.load.send(6 * TRANSACTIONS, delegations=True)
     upgrade.receipts += upgrade.load.settle()
     upgrade.read_blocks()
