@@ -23,11 +23,12 @@ from cluster.commands.loadtest.payments import Transfers
 from cluster.genesis_file import load_genesis
 from cluster.network.client import SourceClient
 from cluster.network.fetching import fetch
+from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import BATCH_BLOCKS_MAX
 from quarkparsec.network.batch import Batch, batch_bytes_max
-from quarkparsec.network.sources import FETCH_WAIT_MS, Request
+from quarkparsec.network.sources import FETCH_WAIT_MS, NAME_BYTES, Request, introduction
 
 SHARDS: Final = 4
 CATCH_UP_S: Final = 600
@@ -146,7 +147,8 @@ def _serving(
 def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready: Event) -> None:
     genesis = load_genesis(genesis_file)
 
-    async def follow(name: str) -> None:
+    async def follow() -> None:
+        name = introduction(secrets.token_bytes(NAME_BYTES), LATEST_REVISION)
         client, request = (
             SourceClient(url),
             Request(head + 1, BATCH_BLOCKS_MAX, None, FETCH_WAIT_MS),
@@ -159,7 +161,7 @@ def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready:
                 request = request._replace(first=known.number + 1, known=known)
 
     async def follow_all() -> None:
-        await asyncio.gather(*(follow(f"0x{secrets.token_hex(8)}") for _ in range(count)))
+        await asyncio.gather(*(follow() for _ in range(count)))
 
     is_ready.set()
     asyncio.run(follow_all())
