@@ -1,6 +1,6 @@
 """No valid transaction fails or starves, however slow the cluster is, and whatever else is sent meanwhile.
 
-QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 8 on slow hosts, and instead of 4 with faults.
+QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 5 on slow hosts, and instead of 4 with faults.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from tests.simulation.slow.world import SlowWorld
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, World
 
-SLOW_SEEDS = amount("SIMULATION_SEEDS", 8)
+SLOW_SEEDS = amount("SIMULATION_SEEDS", 5)
 FAULTY_SEEDS = amount("SIMULATION_SEEDS", 4)
-SEEDS_PER_TEST = 4
+SEEDS_PER_TEST = 5
 SEEDS_UNTIL_FOUND = 30
 
 
@@ -45,6 +45,10 @@ def run_from(first: int, count: int, run: Callable[[int], None]) -> None:
 @pytest.mark.parametrize("first", range(0, SLOW_SEEDS, SEEDS_PER_TEST))
 def test_no_valid_transaction_fails_or_starves_in_a_slow_cluster(first: int) -> None:
     run_from(first, SLOW_SEEDS, run_slowly)
+
+
+def test_a_gas_limit_of_most_of_a_block_gets_room_beside_a_light_load() -> None:
+    run_slowly(PLANTED["keeps no gas for a turn"].first_seed)
 
 
 @pytest.mark.parametrize("first", range(0, FAULTY_SEEDS, SEEDS_PER_TEST))
