@@ -154,7 +154,8 @@ class World:
         self.clients: Final = Clients(self, traffic.to_send, Random(f"gateways {seed}"))
         apart = Random(f"operator {seed}")
         piece = apart.choice((2, 5, 1_000))
-        self.piece: Final = max(piece, 10) if traffic.has_hogs else piece
+        piece = max(piece, 10) if traffic.has_hogs else piece
+        self.piece: Final = max(piece, 100) if traffic.has_tables else piece
         """How many entries are swept at once."""
         self._operator: Final = Operator(self, traffic.splits, apart, insists=insists)
         self._halves: Final = Halves(self)
