@@ -96,4 +96,6 @@ def apply_credits(draft: BlockDraft) -> None:
 def credit_fees(journal: Journal, coinbase: Recipient, fees: Wei) -> None:
     """Add `fees` to the coinbase's balance."""
     if fees:
-        journal.credit(Address(coinbase, home_key(coinbase)), fees)
+        # Away from its home, a contract without code is only found under its own key.
+        key = journal.key_of(Address(coinbase, home_key(coinbase)))
+        journal.credit(Address(coinbase, key), fees)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quarkparsec.chain.legs import Credit, Legs
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.legs import apply_credits
-from quarkparsec.types import Recipient, ShardId, ShardKey, Wei
+from quarkparsec.shard.lanes.legs import apply_credits, credit_fees
+from quarkparsec.types import Address, Recipient, ShardId, ShardKey, Wei
 from tests.runners.scene import Scene, recipient
 
 NOBODY, SOMEBODY, FAR = recipient(1, home=4), recipient(2), recipient(3, home=1)
@@ -36,6 +36,14 @@ def test_a_new_account_gets_its_home_key_or_the_credits_key_away_from_home() -> 
     apply_credits(made)
     assert made.journal.entry(NOBODY).shard_key == 4
     assert made.journal.entry(FAR).shard_key == 6
+
+
+def test_fees_reach_a_coinbase_that_is_a_contract_without_code_away_from_its_home() -> None:
+    scene = Scene(shard_count=2)
+    scene.state.put(FAR, nonce=1, shard_key=6)
+    credit_fees(scene.journal, FAR, Wei(7))
+    scene.journal.begin_transaction(ShardKey(6), [Address(FAR, ShardKey(6))])
+    assert scene.journal.entry(FAR).balance == 7
 
 
 def test_a_credit_of_zero_creates_no_account() -> None:
