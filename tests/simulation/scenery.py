@@ -49,6 +49,30 @@ def relay_of(group: int) -> Recipient:
     return Recipient(b"\x7e" * 16 + group.to_bytes(4, "big"))
 
 
+def _alloc(
+    groups: int, *, has_hogs: bool, spreads: bool, has_tables: bool
+) -> dict[Recipient, GenesisEntry]:
+    money = 10**24 if has_tables else 10**18
+    alloc = {
+        wallet.recipient: GenesisEntry(home_key(wallet.recipient), 0, money, b"", {})
+        for members in wallets(groups, WALLETS_PER_SHARD).values()
+        for wallet in members
+    }
+    for group in range(groups):
+        alloc[ledger_of(group)] = GenesisEntry(ShardKey(group), 1, 10**9, LEDGER, {})
+        alloc[factory_of(group)] = GenesisEntry(ShardKey(group), 1, 10**9, FACTORY, {})
+        alloc[relay_of(group)] = GenesisEntry(ShardKey(group), 1, 0, RELAY, {})
+        if has_hogs:
+            code = restless(oracle_of((group + 1) % groups))
+            alloc[restless_of(group)] = GenesisEntry(ShardKey(group), 1, 0, code, {})
+            alloc[oracle_of(group)] = GenesisEntry(ShardKey(group), 1, 0, ORACLE, ORACLE_STORAGE)
+    if spreads:
+        alloc[TALLY] = GenesisEntry(ShardKey(1), 1, 0, TALLY_CODE, {}, Spread.STORAGE)
+    if has_tables:
+        alloc |= tables_and_walkers(groups)
+    return alloc
+
+
 @cache
 def genesis_of(
     shard_count: int,
@@ -69,25 +93,9 @@ def genesis_of(
     owner. With `spreads`, contracts can be spread, and a counter is. With `has_tables`, there are
     tables to walk through, and the accounts can afford a load that goes on.
     """
-    groups = groups or shard_count
-    money = 10**24 if has_tables else 10**18
-    alloc = {
-        wallet.recipient: GenesisEntry(home_key(wallet.recipient), 0, money, b"", {})
-        for members in wallets(groups, WALLETS_PER_SHARD).values()
-        for wallet in members
-    }
-    for group in range(groups):
-        alloc[ledger_of(group)] = GenesisEntry(ShardKey(group), 1, 10**9, LEDGER, {})
-        alloc[factory_of(group)] = GenesisEntry(ShardKey(group), 1, 10**9, FACTORY, {})
-        alloc[relay_of(group)] = GenesisEntry(ShardKey(group), 1, 0, RELAY, {})
-        if has_hogs:
-            code = restless(oracle_of((group + 1) % groups))
-            alloc[restless_of(group)] = GenesisEntry(ShardKey(group), 1, 0, code, {})
-            alloc[oracle_of(group)] = GenesisEntry(ShardKey(group), 1, 0, ORACLE, ORACLE_STORAGE)
-    if spreads:
-        alloc[TALLY] = GenesisEntry(ShardKey(1), 1, 0, TALLY_CODE, {}, Spread.STORAGE)
-    if has_tables:
-        alloc |= tables_and_walkers(groups)
+    alloc = _alloc(
+        groups or shard_count, has_hogs=has_hogs, spreads=spreads, has_tables=has_tables
+    )
     return Genesis(
         chain_id=CHAIN_ID,
         fork="prague",

@@ -63,6 +63,11 @@ class Traffic(NamedTuple):
         """The final number of shards."""
         return self.shard_count << self.splits
 
+    @property
+    def piece_min(self) -> int:
+        """A sweep must take this many entries at once, or it outlasts the run."""
+        return 100 if self.has_tables else 10 if self.has_hogs else 1
+
 
 TRANSACTIONS_PER_WALLET: Final = 8
 TRANSACTIONS_MAX: Final = 96

@@ -155,9 +155,7 @@ class World:
         self._build(traffic)
         self.clients: Final = Clients(self, traffic.to_send, Random(f"gateways {seed}"))
         apart = Random(f"operator {seed}")
-        piece = apart.choice((2, 5, 1_000))
-        piece = max(piece, 10) if traffic.has_hogs else piece
-        self.piece: Final = max(piece, 100) if traffic.has_tables else piece
+        self.piece: Final = max(apart.choice((2, 5, 1_000)), traffic.piece_min)
         """How many entries are swept at once."""
         self._operator: Final = Operator(self, traffic.splits, apart, insists=insists)
         self._halves: Final = Halves(self)
