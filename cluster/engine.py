@@ -65,7 +65,7 @@ _LIBRARIES: Final = (
         160,
     ),
     _Library("coincurve", "coincurve", "checking signatures", 60),
-    _Library("safe-pysha3", "sha3", "hashing in Lua contracts", 2),
+    _Library("safe-pysha3", "sha3", "hashing in Lua contracts", 3),
 )
 
 

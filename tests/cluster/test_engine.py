@@ -146,7 +146,7 @@ def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeyp
         ("blake2b", "blake2b-py is missing", 190),
         ("mclbn256", "mclbn256 is missing", 160),
         ("coincurve", "coincurve is missing", 60),
-        ("sha3", "safe-pysha3 is missing", 2),
+        ("sha3", "safe-pysha3 is missing", 3),
     ],
 )
 def test_a_node_on_a_fallback_says_what_a_stranger_could_do(module, words, seconds):

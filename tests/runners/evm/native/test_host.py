@@ -151,7 +151,17 @@ def test_a_call_of_another_machine_with_little_gas(gas, code):
 
 
 @pytest.mark.parametrize(
-    "name", ["SLOAD", "SSTORE", "BALANCE", "EXTCODESIZE", "EXTCODEHASH", "EXTCODECOPY", "CALL", "DELEGATECALL"]
+    "name",
+    [
+        "SLOAD",
+        "SSTORE",
+        "BALANCE",
+        "EXTCODESIZE",
+        "EXTCODEHASH",
+        "EXTCODECOPY",
+        "CALL",
+        "DELEGATECALL",
+    ],
 )
 @pytest.mark.parametrize("left", [0, 99, 100])
 def test_a_callee_without_the_gas_for_an_access_has_still_tried_it(name, left):
