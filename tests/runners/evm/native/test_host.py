@@ -19,7 +19,7 @@ from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.native import host, layout
 from quarkparsec.runners.evm.native.arena import GUARD_BYTES, Arena
-from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.evm.world import OutOfTime, World
 from quarkparsec.runners.machines import CALL_GAS_MIN
 from quarkparsec.runners.outcome import NeedKeys
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
@@ -78,10 +78,12 @@ def test_frames_beyond_the_arena_run_in_the_plain_interpreter():
     assert int.from_bytes(alike(assemble(counting), gas=2**60).output) == CALL_DEPTH_MAX + 1
 
 
-def test_too_much_memory_in_one_frame_ends_the_transaction_and_not_the_process():
+def test_a_frame_with_more_memory_than_an_arena_holds_runs_in_the_plain_interpreter():
     with native():
-        done = run([assemble(f"1 {layout.MEMORY_BYTES_MAX} MSTORE")], gas=2**60)
-        assert "given up" in done.error
+        done = run(
+            [assemble(f"1 {layout.MEMORY_BYTES_MAX} MSTORE MSIZE {returning(1)}")], gas=2**60
+        )
+        assert int.from_bytes(done.output) == layout.MEMORY_BYTES_MAX + 32
         assert run([assemble(f"7 {returning(1)}")]).output == (7).to_bytes(32)
 
 
@@ -235,8 +237,8 @@ def test_an_abandoned_run_is_charged_for_all_its_frames(monkeypatch):
 )
 def test_a_run_stops_when_its_time_is_up(code):
     answers = iter([False] * 3)
-    with native():
-        assert "given up" in run([code], trial=Trial(0, lambda: next(answers, True))).error
+    with native(), pytest.raises(OutOfTime):
+        run([code], trial=Trial(0, lambda: next(answers, True)))
 
 
 def test_threads_do_not_share_an_arena():
