@@ -167,7 +167,7 @@ def _releases_when_prepared(
     if not isinstance(item, lanes.Prepare):
         return said
     for key in [key for key, lock in self.locks._locks.items() if item.ticket in lock.holders]:
-        self.locks._locks[key].holders.clear()
+        del self.locks._locks[key].holders[item.ticket]
         self.locks._pump(key)
         self.locks._tickets[item.ticket].held.clear()
     return said
