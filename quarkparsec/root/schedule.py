@@ -26,6 +26,7 @@ grants any.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, Final, NamedTuple
 
@@ -40,7 +41,7 @@ from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
 from quarkparsec.root.store import tickets_batch
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.epoch import LaneEnded, Round, Tickets, Work
 
 CAUTION_MS: Final = 60_000
@@ -92,7 +93,10 @@ class Pace:
         self._interval_ms = genesis.min_epoch_ms
         self._light_until_ms = 0
         self._cautious_until_ms = 0
-        self._rotation = 0
+        self._chosen_ms: Final = defaultdict[ShardId, int](int)
+        """When each shard was last chosen for heavy transactions by the cautious pace."""
+        self._behind: set[ShardId] = set()
+        """The shards in which the last epoch had no time for some transactions, or put them off."""
         self._had_turn = False
         """Whether the last epoch that wasn't light was planned with a turn."""
         self._wanting: Final[dict[ShardId, int]] = {}
@@ -117,8 +121,13 @@ class Pace:
         together: dict[str, list[ShardId]] = {}
         for shard_id in present:
             together.setdefault(topology.holder(shard_id), []).append(shard_id)
-        self._rotation += 1
-        return SlowWork(frozenset(some[self._rotation % len(some)] for some in together.values()))
+        chosen = [min(some, key=self._place_in_line) for some in together.values()]
+        self._chosen_ms.update(dict.fromkeys(chosen, now_ms))
+        return SlowWork(frozenset(chosen))
+
+    def _place_in_line(self, shard_id: ShardId) -> tuple[bool, int]:
+        """Shards in which transactions wait come first, and among them the one that was chosen longest ago."""
+        return shard_id not in self._behind, self._chosen_ms[shard_id]
 
     def _next_turn(self, present: Collection[ShardId]) -> ShardId | None:
         return next((each for each in self._wanting if each in present), None)
@@ -130,6 +139,7 @@ class Pace:
     def lanes_ended(self, reports: Collection[LaneEnded]) -> None:
         """The participants of the attempt have ended their last lane."""
         self._reports = reports
+        self._behind = {each.shard_id for each in reports if each.demand != Demand.MET}
         self._wanting.update(
             sorted([(each.shard_id, each.turn_gas) for each in reports if each.wants_turn])
         )

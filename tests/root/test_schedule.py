@@ -14,7 +14,7 @@ from quarkparsec.root.schedule import (
     participants,
 )
 from quarkparsec.root.topology import Topology, alone
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import JoinAttempt, LaneEnded, Round, Work
 from tests.simulation.scenery import genesis_of
@@ -122,11 +122,19 @@ def test_after_the_pause_a_slaves_shards_take_turns_with_heavy_transactions() ->
     end_ms = START_MS + LONG_EPOCH_MS
     busy.lanes_ended([report(heavy_ms=LONG_EPOCH_MS // 2)])
     busy.committed(end_ms, 1)
-    chosen = [takes_heavy(busy, end_ms + LONG_EPOCH_MS) for _ in range(4)]
+    chosen = [takes_heavy(busy, end_ms + LONG_EPOCH_MS + later) for later in range(4)]
     assert {len(shards & {0, 2}) for shards in chosen} == {1}
     assert {len(shards & {1, 3}) for shards in chosen} == {1}
     assert frozenset().union(*chosen) == {0, 1, 2, 3}
     assert takes_heavy(busy, end_ms + CAUTION_MS) == {0, 1, 2, 3}
+
+
+def test_the_cautious_pace_prefers_the_shards_in_which_heavy_transactions_wait() -> None:
+    busy = pace(50)
+    busy.lanes_ended([report(heavy_ms=LONG_EPOCH_MS), report(2, demand=Demand.PUT_OFF)])
+    busy.committed(START_MS + LONG_EPOCH_MS, 1)
+    chosen = [takes_heavy(busy, START_MS + 2 * LONG_EPOCH_MS + later) for later in range(2)]
+    assert chosen == [{2, 1}, {2, 3}]
 
 
 def test_after_a_short_epoch_heavy_transactions_continue_at_once() -> None:
@@ -179,7 +187,7 @@ def test_after_a_long_turn_epochs_take_either_a_turn_or_heavy_transactions() -> 
         made.lanes_ended([report(2, wants_turn=True)])
         chosen.append(slow_work(made, START_MS + 2 * LONG_EPOCH_MS))
     assert [each.turn for each in chosen] == [2, None, 2, None]
-    assert [sorted(each.takes_heavy) for each in chosen] == [[], [2, 3], [], [0, 1]]
+    assert [sorted(each.takes_heavy) for each in chosen] == [[], [0, 1], [], [2, 3]]
 
 
 def test_an_awaited_block_is_due_even_without_work() -> None:

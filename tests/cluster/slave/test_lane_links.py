@@ -18,7 +18,7 @@ from quarkparsec.limits import FRAME_BYTES_MAX, TRANSACTION_BYTES_MAX
 from quarkparsec.root.topology import first_topology
 from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey
 from quarkparsec.wire.epoch import Round
-from quarkparsec.wire.lanes import Execute, LaneMessages, Prepare
+from quarkparsec.wire.lanes import LaneMessages, Prepare, Submit, Submitted
 from quarkparsec.wire.session import Role
 from tests.cluster.bus.test_connection import Recorder
 from tests.cluster.one_loop import make_identity
@@ -141,7 +141,8 @@ def test_a_message_that_is_too_large_for_a_frame_arrives_in_parts(
     raw = bytes(TRANSACTION_BYTES_MAX)
     count = FRAME_BYTES_MAX // TRANSACTION_BYTES_MAX + 1
     items = tuple(
-        Execute(n, 0, 0, raw, Recipient(bytes(20)), ShardKey(0), (), ()) for n in range(count)
+        Submit(n, (Submitted(raw, Recipient(bytes(20)), 0, ShardKey(0), ()),))
+        for n in range(count)
     )
 
     async def scene() -> None:
@@ -154,8 +155,8 @@ def test_a_message_that_is_too_large_for_a_frame_arrives_in_parts(
             zero.lanes.send(LaneMessages(ShardId(0), ShardId(1), ROUND, 2, items))
             await say_until_heard(zero, message(0, 1, 2), heard)
             assert all(len(part.items) <= LANE_ITEMS_MAX for part in heard)
-            executes = [one for part in heard for one in part.items if isinstance(one, Execute)]
-            assert [one.ticket for one in executes] == list(range(count))
+            submissions = [one for part in heard for one in part.items if isinstance(one, Submit)]
+            assert [one.ticket for one in submissions] == list(range(count))
 
     asyncio.run(scene())
 
