@@ -268,6 +268,8 @@ class ClusterNode:
         found = await self._search.find_status(transaction_hash)
         if found is None:
             return await self.upstream.status(transaction_hash) if self.upstream else None
+        if found.stage is Stage.REFUSED:  # or a split would bring it back
+            self._admission.withdraw(transaction_hash)
         is_seen = is_committed(self, found.epoch)
         return TransactionStatus(
             found.stage if is_seen else min(found.stage, Stage.SEALED),

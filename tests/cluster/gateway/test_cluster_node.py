@@ -10,6 +10,7 @@ import pytest
 
 from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.chain.transaction import Authorization
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected
 from quarkparsec.queries.accounts import (
@@ -21,8 +22,9 @@ from quarkparsec.queries.accounts import (
 )
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import Account
-from quarkparsec.types import Address, Epoch, Gas, Recipient, ShardKey, Slot, Wei, home_key
-from tests.cluster.one_loop import ALICE, BOB, make_identity, running
+from quarkparsec.types import Address, Epoch, Gas, Recipient, ShardKey, Slot, Stage, Wei, home_key
+from tests.attacks.forging import typed
+from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running
 
 WHO = recipient_of(ALICE)
 HOME = home_key(WHO)
@@ -115,3 +117,23 @@ def test_two_draws_of_entropy_differ(tmp_path: Path) -> None:
         assert len({node.entropy() for _ in range(10)}) == 10
 
     ask(tmp_path, scene)
+
+
+def test_a_transaction_that_was_reported_as_refused_is_not_kept_for_resubmission(tmp_path) -> None:
+    first = typed(nonce=5)
+    second = typed(nonce=5, tip=10**11, fee_cap=10**12)
+
+    async def scene() -> None:
+        identity = make_identity(tmp_path)
+        async with running(identity) as (router, admission):
+            node = ClusterNode(identity, router, admission, "test")
+            for raw in (first, second):
+                await admit(admission, raw)
+            stages = [
+                (await node.transaction_status(keccak(raw))).stage for raw in (first, second)
+            ]
+            assert stages == [Stage.REFUSED, Stage.ADMITTED]
+            assert admission.admitted_ms(keccak(first)) is None
+            assert admission.admitted_ms(keccak(second)) is not None
+
+    asyncio.run(scene())
