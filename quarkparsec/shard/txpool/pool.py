@@ -140,10 +140,10 @@ class Pool:
         queue = self._accounts.get(sender)
         return Nonce(queue.next_nonce) if queue else None
 
-    def runnable(self, base_fee: Wei) -> list[Hash32]:
+    def runnable(self, base_fee: Wei) -> list[Candidate]:
         """Each sender's next transaction, if it is pending and pays the base fee."""
         queues = (each for each in self._accounts.values() if _is_payable(each, 0, base_fee))
-        return [queue.pending[0].candidate.transaction.hash for queue in queues]
+        return [queue.pending[0].candidate for queue in queues]
 
     def work(self, base_fee: Wei) -> Work:
         """The most urgent work that waits for a block with this base fee."""

@@ -2,6 +2,7 @@
 
 A transaction *could run* if it is its sender's next one, is pending, and pays the base fee. Its wait counts from
 then, not from its arrival. So a nonce gap, a fee cap below the base fee, or a long queue that moves is no starvation.
+Nor is a long call that gets one turn after another: its wait counts from the last one.
 
 The pool is sampled, about once a second. That costs admissions and commits nothing, and needs no blocks: a chain that
 has stalled is noticed, too.
@@ -24,8 +25,8 @@ class StarvationDetector:
 
     def __init__(self, pool: Pool) -> None:
         self._pool: Final = pool
-        self._since_ms: dict[Hash32, int] = {}
-        """Since when each transaction could run."""
+        self._since_ms: dict[tuple[Hash32, int, int], int] = {}
+        """Since when each transaction could run, by its hash and the two counts of which every turn changes one."""
         self.longest_ms = 0
         """The longest wait at the last look."""
 
@@ -35,9 +36,12 @@ class StarvationDetector:
         `next_block_ms`: the chain's settings allow no block before this time, so no wait begins earlier.
         """
         known, begin_ms = self._since_ms.get, max(now_ms, next_block_ms)
-        since_ms = {each: known(each, begin_ms) for each in self._pool.runnable(base_fee)}
-        self._since_ms = since_ms
+        waiting = [
+            (each.transaction.hash, each.progress, each.setbacks)
+            for each in self._pool.runnable(base_fee)
+        ]
+        self._since_ms = since_ms = {each: known(each, begin_ms) for each in waiting}
         self.longest_ms = max(0, now_ms - min(since_ms.values(), default=now_ms))
         if self.longest_ms < STARVING_MS:
             return None
-        return Starving(min(since_ms, key=since_ms.__getitem__), self.longest_ms // 1000)
+        return Starving(min(since_ms, key=since_ms.__getitem__)[0], self.longest_ms // 1000)

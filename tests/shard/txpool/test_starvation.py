@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+from msgspec.structs import replace
+
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.starvation import STARVING_MS, StarvationDetector
 from quarkparsec.types import Nonce, Wei
@@ -71,3 +74,14 @@ def test_the_wait_begins_with_the_first_block_that_the_settings_allow() -> None:
     assert detector.longest_ms == 0
     assert detector.look(60_000 + STARVING_MS - 1, CHEAP, 120_000) is None
     assert detector.look(60_000 + STARVING_MS, CHEAP, 120_000) == Starving(signed().hash, 30)
+
+
+@pytest.mark.parametrize("outcome", [{"progress": 128}, {"setbacks": 1}])
+def test_the_wait_begins_again_after_a_turn_but_not_after_a_miss(outcome) -> None:
+    pool, detector = watched(signed())
+    (candidate,) = pool.runnable(CHEAP)
+    pool.follow({}, (), [replace(candidate, misses=8)])
+    assert detector.look(30_000, CHEAP, 0) == Starving(signed().hash, 30)
+    pool.follow({}, (), [replace(candidate, misses=8, **outcome)])
+    assert detector.look(31_000, CHEAP, 0) is None
+    assert detector.look(61_000, CHEAP, 0) == Starving(signed().hash, 30)
