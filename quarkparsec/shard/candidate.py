@@ -49,9 +49,9 @@ class Candidate(Struct, frozen=True, gc=False):
     delays: int = 0
     """Counts the blocks in which lane 2 had time neither for it, nor for another of its kind from its shard."""
     progress: int = 0
-    """The most keys that one of its turns has used of those that were known before."""
+    """How many keys its last turn has used of those that were known before."""
     setbacks: int = 0
-    """Counts its turns that have ended without a result, and without more progress."""
+    """Counts its turns that have ended without a result, and without more progress than the one before."""
 
     @property
     def needs_turn(self) -> bool:

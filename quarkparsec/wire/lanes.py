@@ -60,7 +60,6 @@ class Submitted(Struct, frozen=True, array_like=True):
     is_overdue: bool = False
     """Only release 0.3.0 sets these three fields, and only that release reads them."""
     misses: CountField = 0
-    setbacks: CountField = 0
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):

@@ -43,7 +43,7 @@ SETBACKS_MAX: Final = 8
 """A transaction is dropped after this many turns without a result and without progress."""
 
 ALWAYS_NEW: Final = (
-    "dropped unpaid: in every run, it needs more of other shards than a block has time to fetch"
+    "dropped unpaid: what it reads of other shards keeps changing, and is too much for one block"
 )
 
 _NEED_BYTES: Final = 64
@@ -218,7 +218,6 @@ class Submitter:
             candidate.frame_key,
             self._lane_router.needs_of(candidate),
             misses=candidate.misses,
-            setbacks=candidate.setbacks,
         )
 
     def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:
@@ -235,9 +234,8 @@ class Submitter:
         )
         if obstacle is Obstacle.NEEDS_TURN:
             known = replace(known, misses=max(known.misses, MISSES_MAX))
-            if (
-                sent.item.is_turn and not refusal.index
-            ):  # the later ones had only what time was left
+            # The later ones of a turn had only the time that was left.
+            if sent.item.is_turn and not refusal.index:
                 known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
             if (source, kind_of(transaction)) not in self._served:
@@ -257,9 +255,8 @@ class Submitter:
 
 def _after_turn(candidate: Candidate, progress: int) -> Candidate:
     """The candidate after a turn without a result."""
-    if progress > candidate.progress:
-        return replace(candidate, progress=progress)
-    return replace(candidate, setbacks=candidate.setbacks + 1)
+    is_setback = progress <= candidate.progress
+    return replace(candidate, progress=progress, setbacks=candidate.setbacks + is_setback)
 
 
 def takes_tickets(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:

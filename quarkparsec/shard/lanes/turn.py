@@ -37,8 +37,8 @@ from quarkparsec.types import LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResponse
 
-FETCHES: Final = (16, 32, 64, 128)
-"""The fetches that a turn gets even if its time is up, by the setbacks of its first transaction."""
+FETCHES: Final = 128
+"""The fetches that a turn's first transaction gets even if the time is up."""
 
 TURN_MS_MAX: Final = 20_000
 """No turn fetches for longer, however slow the network is. The master trusts a working shard three times as long."""
@@ -138,9 +138,10 @@ class Turn:
         first, took_ms = self._tasks[0], now_ms - self._began_ms
         if first.is_executed or first.refusal is not None:
             return took_ms < self._turn_ms
-        owed = FETCHES[min(first.submitted.setbacks, len(FETCHES) - 1)]
         # One fetch brings what was known. Without a second one, the turn would find out nothing.
-        return self._fetches <= (owed if took_ms < TURN_MS_MAX else 1) or took_ms < self._turn_ms
+        return took_ms < self._turn_ms or self._fetches <= (
+            FETCHES if took_ms < TURN_MS_MAX else 1
+        )
 
 
 def _stop_for(needs: Mapping[ShardId, Needs]) -> Copies | None:

@@ -156,7 +156,7 @@ def test_a_message_that_is_too_large_for_a_frame_arrives_in_parts(
             await say_until_heard(zero, message(0, 1, 2), heard)
             assert all(len(part.items) <= LANE_ITEMS_MAX for part in heard)
             submissions = [one for part in heard for one in part.items if isinstance(one, Submit)]
-            assert [one.ticket for one in submissions] == list(range(count))
+            assert [one.number for one in submissions] == list(range(count))
 
     asyncio.run(scene())
 

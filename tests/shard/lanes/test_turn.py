@@ -14,7 +14,7 @@ from quarkparsec.runners.evm.precompiles.table import PRAGUE
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.lua.machine import PREFIX
 from quarkparsec.shard.candidate import DELAYS_MAX, MISSES_MAX
-from quarkparsec.shard.lanes import fetching_loan
+from quarkparsec.shard.lanes import fetching_loan, turn
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints
@@ -97,11 +97,21 @@ def test_a_turn_runs_each_transaction_once_and_fetches_each_key_once(runs):
     assert len(slots) == len(set(slots)) == 1 + 3 * 39
 
 
-def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several():
-    links = (SETBACKS_MAX + 4) * FETCHES[0]
+def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monkeypatch):
+    monkeypatch.setattr(turn, "FETCHES", 16)
+    links = (SETBACKS_MAX + 4) * 16
     shards = Neighbours({TABLE: VISITING, contract_at(0): walking(links)})
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=6_000_000)], **SLOW) == [1]
     assert shards.epoch > SETBACKS_MAX
+
+
+def test_a_long_chain_that_changes_once_near_its_end_is_walked_again(monkeypatch):
+    monkeypatch.setattr(turn, "FETCHES", 16)
+    turns = SETBACKS_MAX + 4
+    walk = walking(16 * (turns + 2), f"{turns} NUMBER GT")
+    shards = Neighbours({TABLE: VISITING, contract_at(0): walk})
+    assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=8_000_000)], **SLOW) == [1]
+    assert shards.epoch > 2 * turns
 
 
 def until_dropped(shards: Neighbours, transaction, **network):
@@ -116,13 +126,13 @@ def until_dropped(shards: Neighbours, transaction, **network):
     raise AssertionError("it is never dropped")
 
 
-def test_a_walk_that_is_new_in_every_block_gets_more_fetches_until_it_ends():
-    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES[-1] - 8, "NUMBER")})
+def test_a_walk_that_is_new_in_every_block_ends_within_the_fetches_that_it_is_owed():
+    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES - 8, "NUMBER")})
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)], **SLOW) == [1]
 
 
 def test_a_longer_walk_that_is_new_in_every_block_is_dropped_unpaid():
-    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES[-1] + 8, "NUMBER")})
+    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES + 8, "NUMBER")})
     call = sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)
     assert until_dropped(shards, call, **SLOW) == ALWAYS_NEW
 
