@@ -134,7 +134,7 @@ FOUND_BY: Final = {
     "returns only the first writes": 8,
     "doesn't update the loan": 3,
     "commits without locks": 90,
-    "knows contracts too early": 22,
+    "knows contracts too early": 35,
     "prepares too early": 40,
     "ignores wounds": 11,
     "reuses ticket numbers": 100,
@@ -149,11 +149,11 @@ FOUND_BY: Final = {
     "hides its sweep": 4,
     "shows foreign money": 12,
     "hides the cursor": 4,
-    "forgets its place": 11,
+    "forgets its place": 18,
     "commits before persisting": 1,
     "doesn't judge": 5,
-    "answers before commits arrive": 1,
+    "answers before commits arrive": 13,
     "executes repeated submissions": 59,
-    "tells readers no position": 68,
+    "tells readers no position": 110,
 }
 """The first seed to try for bugs that few seeds find."""
