@@ -112,6 +112,11 @@ class Agent:
         return self._await(AgentStage.COMMITTING, commits) if commits else self._finish()
 
     @property
+    def release_ms(self) -> int | None:
+        """When the ticket must release its locks, if it has a deadline and is still undecided."""
+        return self.deadline_ms if self.is_undecided else None
+
+    @property
     def is_undecided(self) -> bool:
         """Whether the agent is still asking for locks."""
         return self.stage in (AgentStage.LOCKING, AgentStage.PREPARING)

@@ -105,19 +105,14 @@ class Broker:
         """When to wake the broker at the latest; None if no ticket waits for an answer."""
         agents = self._live()
         due = [agent.said_ms + RESEND_MS for agent in agents if agent.awaits_answers]
-        due += [
-            each.deadline_ms
-            for each in agents
-            if each.is_undecided and each.deadline_ms is not None
-        ]
+        due += [agent.release_ms for agent in agents if agent.release_ms is not None]
         return max(now_ms + 1, min(due)) if due else None
 
     def wake(self, now_ms: int) -> list[Outgoing]:
         """Wake the agents that have run out of time, or have waited too long for an answer."""
         said: list[Outgoing] = []
         for agent in self._live():
-            is_late = agent.deadline_ms is not None and now_ms >= agent.deadline_ms
-            if agent.is_undecided and is_late:
+            if agent.release_ms is not None and now_ms >= agent.release_ms:
                 said += agent.release(now_ms)
             elif now_ms - agent.said_ms >= RESEND_MS:
                 said += agent.repeat(now_ms)
