@@ -13,6 +13,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import PurePath
 from typing import Final, NamedTuple
 
+from tests.parsing import parse
+
 FILE_LINES_MAX: Final = 600
 FOLDER_MODULES_MAX: Final = 20
 FUNCTION_LINES_MAX: Final = 60
@@ -71,7 +73,7 @@ class Source(NamedTuple):
 
 def complaints(source: Source) -> Iterator[str]:
     """Everything that breaks a rule in one file."""
-    tree = ast.parse(source.text)
+    tree = parse(source.text)
     yield from _names(source)
     yield from _sizes(source, tree)
     for node in ast.walk(tree):
@@ -166,7 +168,7 @@ def shared_class_names(sources: Iterable[Source]) -> dict[str, list[PurePath]]:
     """Class names that several modules of one package define, with their paths."""
     found: dict[tuple[PurePath, str], list[PurePath]] = {}
     for source in sources:
-        for node in ast.parse(source.text).body:
+        for node in parse(source.text).body:
             if isinstance(node, ast.ClassDef):
                 found.setdefault((source.path.parent, node.name), []).append(source.path)
     return {name: paths for (_, name), paths in found.items() if len(paths) > 1}
@@ -174,6 +176,6 @@ def shared_class_names(sources: Iterable[Source]) -> dict[str, list[PurePath]]:
 
 def listed_modules(package: Source) -> list[str]:
     """The modules and folders that the docstring of a package lists, each before its description."""
-    text = ast.get_docstring(ast.parse(package.text)) or ""
+    text = ast.get_docstring(parse(package.text)) or ""
     rows = re.findall(r"^ *([a-z_]+/?(?:, [a-z_]+)*)  +\S", text, re.MULTILINE)
     return [name for row in rows for name in row.split(", ")]

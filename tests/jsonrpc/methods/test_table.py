@@ -17,6 +17,7 @@ from quarkparsec.jsonrpc.method import Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
+from tests.parsing import parse
 
 HERE = Path(__file__).parent
 MANUAL = "\n".join((ROOT / "docs" / name).read_text() for name in ("json-rpc.md", "dev-chain.md"))
@@ -33,7 +34,7 @@ each_method = pytest.mark.parametrize("method", ALL.values(), ids=ALL)
 
 def checked_strings(source: str) -> set[object]:
     """The constants of all tests that compare a value, with those of the tables and functions that these use."""
-    body = ast.parse(source).body
+    body = parse(source).body
     functions = [node for node in body if isinstance(node, ast.FunctionDef)]
     defined: dict[str, ast.AST] = {node.name: node for node in functions}
     for node in body:
