@@ -10,6 +10,7 @@ import msgspec
 import pytest
 
 from cluster.limits import SANDBOXES_MAX
+from cluster.slave import calls as calls_module
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.calls import Calls
 from cluster.slave.sandbox import AskCluster
@@ -30,6 +31,11 @@ from tests.cluster.sandboxed import (
 )
 from tests.runners.assembler import assemble, returning
 from tests.state.words import new_account
+
+HOUR_MS = 3_600_000
+FAR = Recipient(b"\x66" * 16 + b"\0\0\0\x01")
+"""An account of shard 1."""
+READS_FAR = assemble(f"0x{FAR.hex()} BALANCE {returning(1)}")
 
 
 class Host:
@@ -78,28 +84,30 @@ async def cancel(tasks: list[asyncio.Task[Any]]) -> None:
     await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def test_a_client_with_many_endless_calls_does_not_delay_others() -> None:
+@pytest.mark.parametrize(("clients", "calls_each"), [(1, 20), (20, 2)])
+def test_clients_with_calls_that_never_end_do_not_keep_others_out(
+    clients: int, calls_each: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The calls wait for a silent shard, without any time limit. So no speed of the machine lets one end."""
+    monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", HOUR_MS)
+    monkeypatch.setattr(calls_module, "CALL_WAIT_MS_MAX", HOUR_MS)
+
+    async def silent_shard(_query: object) -> Message:
+        return await asyncio.Future()
+
     async def scene(calls: Calls, host: Any) -> None:
-        greedy = endless(calls, host, 20)
+        greedy = [
+            asyncio.create_task(calls.handle(host, creation(READS_FAR, f"greedy {client}")))
+            for client in range(clients)
+            for _ in range(calls_each)
+        ]
         await asyncio.sleep(0)
         for _ in range(5):
             assert await number(calls, host, "honest") == 7
         assert not any(task.done() for task in greedy)
         await cancel(greedy)
 
-    play(scene)
-
-
-def test_many_clients_with_endless_calls_do_not_delay_others() -> None:
-    async def scene(calls: Calls, host: Any) -> None:
-        greedy = [task for each in range(20) for task in endless(calls, host, 2, f"greedy {each}")]
-        await asyncio.sleep(0.05)
-        for _ in range(5):
-            assert await number(calls, host, "honest") == 7
-        assert not any(task.done() for task in greedy)
-        await cancel(greedy)
-
-    play(scene)
+    play(scene, silent_shard)
 
 
 def test_a_long_call_that_had_to_stop_for_others_is_answered_later() -> None:
@@ -165,8 +173,7 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", 50)
-    far = Recipient(b"\x66" * 16 + b"\0\0\0\x01")
-    looks = creation(assemble(f"0x{far.hex()} BALANCE {returning(1)}"))
+    looks = creation(READS_FAR)
     answers: list[Message | Exception] = []
 
     async def ask_shard(query: object) -> Message:
@@ -186,8 +193,8 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
         answers.append(Elsewhere("shard 1 was split"))
         with pytest.raises(Elsewhere, match="was split"):
             await calls.handle(host, looks)
-        account = new_account(home_key(far), Wei(42)).encode()
-        answers.append(Response(msgspec.msgpack.encode(EntryCopy(far, account))))
+        account = new_account(home_key(FAR), Wei(42)).encode()
+        answers.append(Response(msgspec.msgpack.encode(EntryCopy(FAR, account))))
         for _ in range(2):  # the second time from the sandbox's cache
             answer = await calls.handle(host, looks)
             assert isinstance(answer, CallResponse)
