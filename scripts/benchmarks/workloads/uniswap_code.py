@@ -40,7 +40,8 @@ def install_uniswap() -> None:
 
 @cache
 def creation_code(package: str, name: str) -> bytes:
-    """The code of a contract in an installed package."""
+    """The code of a contract in a package, which is fetched if it is missing. Raises Unavailable."""
+    install_uniswap()
     folder = "build" if package.startswith("v2") else f"artifacts/contracts/{name}.sol"
     with tarfile.open(_archive(package)) as archive:
         file = archive.extractfile(f"package/{folder}/{name}.json")

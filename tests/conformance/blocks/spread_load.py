@@ -14,7 +14,7 @@ import tarfile
 from itertools import cycle
 
 from benchmarks.npm import run_npm
-from benchmarks.workloads.uniswap_code import creation_code, install_uniswap
+from benchmarks.workloads.uniswap_code import creation_code
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
@@ -94,7 +94,6 @@ class SpreadLoad(Load):
 
     def set_up(self):
         receipts = super().set_up()
-        install_uniswap()
         self._send([self._sign(one, SPREAD_ADDRESS, SWITCH_ON, 30_000) for one in self._spreaders])
         code, own = self._create(self._codes["Coin"]), self._create(self._codes["Coin"])
         self._deed = self._create(self._codes["Deed"])

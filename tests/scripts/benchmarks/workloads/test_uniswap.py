@@ -10,7 +10,6 @@ import pytest
 from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.workloads import uniswap
 from benchmarks.workloads.applications import APPLICATIONS
-from benchmarks.workloads.uniswap_code import install_uniswap
 
 from cluster.commands.loadtest.workload import Action
 from quarkparsec.errors import Rejected
@@ -23,7 +22,6 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def local() -> Iterator[LocalCluster]:
-    install_uniswap()
     with running_cluster(4, 2, at_rest=False) as running:
         yield running
 
