@@ -36,7 +36,7 @@ QUARKPARSEC: Final = ("-c", "from cluster.commands.entry import main; main()")
 LOOPBACK: Final = "http://127.0.0.1:8545"
 PUBLISHED: Final = "http://127.0.0.2:8545"
 """Like a published port, this reaches only a server that listens on all addresses."""
-SLOW: Final = "library can't be loaded"
+SLOW: Final = "mclbn256 can't be loaded"
 
 pytestmark = pytest.mark.processes
 

@@ -73,7 +73,7 @@ _FAULTS: Final = {
 }
 
 _ONLY: Final = {
-    "accepts old credits": ("create", "fund", "near", "far"),
+    "accepts old credits": ("create", "fund", "far"),
     "wounds prepared tickets": ("spawn", "deploy"),
     **dict.fromkeys(_CONTENDED, ("relay",)),
     "executes repeated submissions": ("call",),
@@ -141,7 +141,7 @@ FOUND_BY: Final = {
     "drops old destinations": 27,
     "debits twice": 25,
     "accepts old answers": 25,
-    "accepts old credits": 145,
+    "accepts old credits": 44,
     "accepts everything": 27,
     "ignores missed blocks": 75,
     "remembers late answers": 4,

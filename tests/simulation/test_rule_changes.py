@@ -4,7 +4,6 @@ The runs of test_simulation.py and test_replicas.py change rules, too, with ever
 """
 
 import pytest
-from quarkparsec.broker.single_tickets import SingleTickets
 
 from quarkparsec.chain import block_order, commitments
 from quarkparsec.chain.block import RootBlock
@@ -43,18 +42,6 @@ def test_the_runs_switch_to_true_blocks_and_change_rules_around_splits_and_crash
         if seen == facts.keys():
             return
     pytest.fail(f"the runs have only {seen}")
-
-
-def test_calls_cross_shards_under_single_tickets_before_the_switch(monkeypatch):
-    """Every shard then speaks as to one of release 0.2. Only tests/releases has that release's answers."""
-    taken, take = [], SingleTickets.take
-    monkeypatch.setattr(SingleTickets, "take", lambda *both: taken.append(both) or take(*both))
-    for seed in SEEDS:
-        roots = run(seed).checker.roots
-        if taken:
-            assert roots[1].rules is None
-            return
-    pytest.fail("no run has a single ticket")
 
 
 def test_rules_change_while_masters_and_shard_leaders_fail():

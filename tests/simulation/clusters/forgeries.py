@@ -307,8 +307,10 @@ def a_loan_that_never_was(epoch):
 def more_comes_back_than_a_call_left(epoch):
     for shard_id, block in epoch.blocks.items():
         last = block.legs.tickets[-1:]
-        if last and isinstance(last[0], WriteSet) and richer(last[0].returned[0]):
-            leg = last[0]._replace(returned=(richer(last[0].returned[0]), *last[0].returned[1:]))
+        copy = last[0].returned[0] if last and isinstance(last[0], WriteSet) else None
+        # A home that learns of a new contract takes no money back, and another check says so.
+        if copy and richer(copy) and Account.decode(copy.account).shard_key % 4 == shard_id:
+            leg = last[0]._replace(returned=(richer(copy), *last[0].returned[1:]))
             epoch.change(shard_id, tickets=(*block.legs.tickets[:-1], leg))
             return epoch.root()
     return None
