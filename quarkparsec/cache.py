@@ -11,6 +11,7 @@ cache.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from typing import Final, Generic, TypeVar
 
 SHARDS_AT_EASE: Final = 4
@@ -53,6 +54,26 @@ class Cache(Generic[K, V]):
         if len(young) >= self._generation_max:
             self._old = young
             self._young = {}
+
+    def get_all(self, keys: Iterable[K]) -> dict[K, V]:
+        """The values of those keys that have one. They become the most recently used ones."""
+        young, old = self._young, self._old
+        found, renewed = {}, {}
+        for key in keys:
+            if (value := young.get(key)) is not None:
+                found[key] = value
+            elif old and (value := old.pop(key, None)) is not None:
+                found[key] = renewed[key] = value
+        self.put_all(renewed)
+        return found
+
+    def put_all(self, values: Mapping[K, V]) -> None:
+        """Add values as the most recently used ones."""
+        if len(self._young) + len(values) < self._generation_max:
+            self._young.update(values)
+        else:
+            for key, value in values.items():
+                self.put(key, value)
 
     def copy(self) -> Cache[K, V]:
         """Another cache with the same values."""

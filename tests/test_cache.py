@@ -63,3 +63,12 @@ def test_the_total_size_of_all_shards_caches_is_limited(size: int, sharers: int)
     assert share <= size
     assert share * sharers <= size * SHARDS_AT_EASE
     assert share == size or sharers > SHARDS_AT_EASE
+
+
+def test_many_values_at_once_keep_the_bound_and_renew_those_that_are_found() -> None:
+    cache = Cache[int, int](8)
+    cache.put_all({number: number for number in range(100)})
+    assert len(cache) <= 8
+    assert cache.get_all([0, 99]) == {99: 99}
+    cache.put_all({100: 100, 101: 101, 102: 102})
+    assert cache.get_all([98, 99]) == {99: 99}

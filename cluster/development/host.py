@@ -219,7 +219,7 @@ class Host:
                         hashes, epoch, clock_ms // 1_000, each.shard_id, Stage.ADMITTED
                     )
                 )
-                self._arrivals[slave].note(clock_ms, each.raw, each.sender)
+                self._arrivals[slave].note(clock_ms, [each])
         return queries.Admitted(verdicts, acks)
 
     def _obey(self, order: wire.Order | wire.Drop | Reshard | ChangeRules | Operation) -> Message:

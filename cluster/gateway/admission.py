@@ -17,11 +17,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Sequence
+from collections import defaultdict, deque
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final
-
-from msgspec import Struct
+from typing import Final, NamedTuple
 
 from cluster.driver import now_ms
 from cluster.gateway.network.forwarding import Forwarder
@@ -39,44 +38,91 @@ from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId, ShardKey
+from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """Stands in for the sender, so that only the producer recovers it."""
 
-Verdict = asyncio.Future[Acknowledged | QuarkparsecError]
-_Raw = tuple[bytes, Verdict]
+Verdict = Acknowledged | QuarkparsecError
+
+_Waiting = dict[int, Transaction]
+"""Transactions without a verdict, by their positions in a batch."""
 
 
-class _Waiting(Struct, frozen=True):
-    transaction: Transaction
-    verdict: Verdict
+class _Request(NamedTuple):
+    """Transactions that one client has sent together: at most as many as a batch takes."""
+
+    raws: Sequence[bytes]
+    verdicts: asyncio.Future[list[Verdict]]
+
+
+class _Batch:
+    """Requests that are admitted together. Each is answered once its own transactions have their verdicts."""
+
+    def __init__(self, requests: Sequence[_Request]) -> None:
+        self.raws: Final = [raw for request in requests for raw in request.raws]
+        self.accepted_count = 0
+        self._requests: Final = requests
+        self._verdicts: Final[dict[int, Verdict]] = {}
+
+    def decide(self, verdicts: Mapping[int, Verdict]) -> None:
+        """Give transactions their verdicts, by their positions."""
+        known, start = self._verdicts, 0
+        known.update(verdicts)
+        for raws, answer in self._requests:
+            positions = range(start, start + len(raws))
+            start = positions.stop
+            if not answer.done() and all(map(known.__contains__, positions)):
+                answer.set_result([known[each] for each in positions])
+
+    def fail(self, error: QuarkparsecError) -> None:
+        """Give `error` to the transactions that have no verdict yet."""
+        if len(self._verdicts) < len(self.raws):
+            self.decide(dict.fromkeys(range(len(self.raws)), error) | self._verdicts)
 
 
 class _Entrance:
-    """A queue of raw transactions, and the tasks that admit its batches."""
+    """A queue of requests, and the tasks that admit its batches."""
 
-    def __init__(self, admit: Callable[[list[_Raw]], Coroutine[None, None, None]]) -> None:
-        self.queue: Final[list[_Raw]] = []
+    def __init__(self, admit: Callable[[_Batch], Coroutine[None, None, None]]) -> None:
+        self.waiting_count = 0
+        """The transactions in the queue."""
+        self._queue: Final = deque[_Request]()
         self._admit: Final = admit
         self._batches: Final[set[asyncio.Task[None]]] = set()
 
-    def start_batch(self) -> None:
+    def enter(self, raws: Sequence[bytes]) -> list[asyncio.Future[list[Verdict]]]:
+        """Queue transactions. Their verdicts come in parts."""
+        loop = asyncio.get_running_loop()
+        requests = [
+            _Request(raws[start : start + ADMISSION_BATCH_MAX], loop.create_future())
+            for start in range(0, len(raws), ADMISSION_BATCH_MAX)
+        ]
+        self._queue.extend(requests)
+        self.waiting_count += len(raws)
+        self._start_batch()
+        return [request.verdicts for request in requests]
+
+    def _start_batch(self) -> None:
         """Start one, unless nothing waits or enough are running."""
-        if self.queue and len(self._batches) < ADMISSION_THREADS:
+        if self._queue and len(self._batches) < ADMISSION_THREADS:
             task = asyncio.get_running_loop().create_task(self._admit_next())
             self._batches.add(task)
             task.add_done_callback(self._batch_done)
 
     async def _admit_next(self) -> None:
-        batch = self.queue[:ADMISSION_BATCH_MAX]
-        del self.queue[:ADMISSION_BATCH_MAX]
-        await self._admit(batch)
+        requests, count = [], 0
+        while self._queue and count + len(self._queue[0].raws) <= ADMISSION_BATCH_MAX:
+            requests.append(self._queue.popleft())
+            count += len(requests[-1].raws)
+        self.waiting_count -= count
+        if requests:
+            await self._admit(_Batch(requests))
 
     def _batch_done(self, task: asyncio.Task[None]) -> None:
         self._batches.discard(task)
-        self.start_batch()
+        self._start_batch()
 
 
 class Admission:
@@ -103,22 +149,21 @@ class Admission:
         router.root.on_new_role = lambda: self._resubmit(list(map(ShardId, range(SHARDS_MAX))))
         router.on_way_back = self._local.clear
 
-    async def submit(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
+    async def submit(self, raws: Sequence[bytes]) -> list[Verdict]:
         """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
         if self.forwarder.is_needed:
             return await self._forward(raws)
-        loop = asyncio.get_running_loop()
-        verdicts: list[Verdict] = [loop.create_future() for _ in raws]
         entrance = self._alone if len(raws) == 1 else self._in_batches
-        room = ADMISSION_QUEUE_MAX - len(self._alone.queue) - len(self._in_batches.queue)
-        entrance.queue.extend(zip(raws[:room], verdicts, strict=False))
+        room = ADMISSION_QUEUE_MAX - self._alone.waiting_count - self._in_batches.waiting_count
+        verdicts: list[Verdict] = []
+        for part in entrance.enter(raws[:room]):
+            verdicts += await part
         if len(raws) > room:
-            _fail(
-                verdicts[room:],
-                Unavailable("too many transactions are being admitted, try again in a moment"),
+            crowded = Unavailable(
+                "too many transactions are being admitted, try again in a moment"
             )
-        entrance.start_batch()
-        return [await verdict for verdict in verdicts]
+            verdicts += [crowded] * (len(raws) - room)
+        return verdicts
 
     def admitted_ms(self, transaction_hash: Hash32) -> int | None:
         """When a transaction was admitted, if that was here and not long ago."""
@@ -132,11 +177,11 @@ class Admission:
         """Stop the threads."""
         self._threads.shutdown(wait=False, cancel_futures=True)
 
-    async def _forward(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
-        decoded = self._decode_all(raws, _ANYBODY)
-        valid = [each.raw for each in decoded if isinstance(each, Transaction)]
-        outcomes = iter(await self.forwarder.submit(valid) if valid else ())
-        return [next(outcomes) if isinstance(each, Transaction) else each for each in decoded]
+    async def _forward(self, raws: Sequence[bytes]) -> list[Verdict]:
+        valid, refused = self._decode_all(raws, _ANYBODY)
+        outcomes = await self.forwarder.submit([raws[each] for each in valid]) if valid else ()
+        verdicts = refused | dict(zip(valid, outcomes, strict=True))
+        return [verdicts[each] for each in range(len(raws))]
 
     def _resubmit(self, shards: Sequence[ShardId]) -> None:
         """The pools of these shards may lack the transactions that were waiting."""
@@ -152,134 +197,120 @@ class Admission:
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
             await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
 
-    async def _admit_in_turn(self, batch: list[_Raw]) -> None:
+    async def _admit_in_turn(self, batch: _Batch) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
             while pause_ms := self._backpressure.pause_ms(now_ms(), router.root.head().number):
                 await asyncio.wait_for(router.head_changed.wait(), pause_ms / 1000)
         await self._admit_batch(batch)
-        verdicts = [verdict.result() for _, verdict in batch if not verdict.cancelled()]
-        self._backpressure.accepted(sum(isinstance(each, Acknowledged) for each in verdicts))
+        self._backpressure.accepted(batch.accepted_count)
 
-    async def _admit_batch(self, batch: list[_Raw]) -> None:
-        verdicts = [verdict for _, verdict in batch]
+    async def _admit_batch(self, batch: _Batch) -> None:
         try:
-            waiting = await self._decode(batch)
+            waiting, refused = await self._decode(batch.raws)
+            if refused:
+                batch.decide(refused)
             while waiting:
                 known = self._router.arrangement
-                waiting = await self._send_all(waiting, known.shard_count)
+                waiting = await self._send_all(batch, waiting, known.shard_count)
                 if waiting:
                     await self._router.rearranged(known)
         except QuarkparsecError as error:
-            _fail(verdicts, error)
+            batch.fail(error)
         finally:
-            _fail(verdicts, Unavailable("the transaction could not be admitted"))
+            batch.fail(Unavailable("the transaction could not be admitted"))
 
-    async def _decode(self, batch: Sequence[_Raw]) -> list[_Waiting]:
-        loop = asyncio.get_running_loop()
-        raws = [raw for raw, _ in batch]
+    async def _decode(self, raws: Sequence[bytes]) -> tuple[_Waiting, dict[int, Verdict]]:
         if sum(map(len, raws)) <= ADMISSION_INLINE_BYTES_MAX:
-            decoded = self._decode_all(raws)
-        else:
-            decoded = await loop.run_in_executor(self._threads, self._decode_all, raws)
-        valid = []
-        for (_, verdict), transaction in zip(batch, decoded, strict=True):
-            if isinstance(transaction, QuarkparsecError):
-                _fail((verdict,), transaction)
-            else:
-                valid.append(_Waiting(transaction, verdict))
-        return valid
+            return self._decode_all(raws)
+        loop = asyncio.get_running_loop()
+        return await loop.run_in_executor(self._threads, self._decode_all, raws)
 
     def _decode_all(
         self, raws: Sequence[bytes], sender: Recipient | None = None
-    ) -> list[Transaction | QuarkparsecError]:
-        decoded: list[Transaction | QuarkparsecError] = []
-        for raw in raws:
+    ) -> tuple[_Waiting, dict[int, Verdict]]:
+        """The valid transactions and the errors of the others, by their positions."""
+        chain_id = self._router.genesis.chain_id
+        valid: _Waiting = {}
+        refused: dict[int, Verdict] = {}
+        for position, raw in enumerate(raws):
+            named = impersonated_in(raw) if self._impersonates else sender
             try:
-                decoded.append(self._decode_one(raw, sender))
+                transaction = decode_transaction(raw, named, cluster=chain_id)
             except QuarkparsecError as error:
-                decoded.append(error)
-        return decoded
+                refused[position] = error
+                continue
+            if self._takes_unprotected or transaction.is_protected:
+                valid[position] = transaction
+            else:
+                refused[position] = Rejected(
+                    f"{UNPROTECTED}; the node's --rpc.allow-unprotected-txs allows others"
+                )
+        return valid, refused
 
-    def _decode_one(self, raw: bytes, sender: Recipient | None) -> Transaction:
-        sender = impersonated_in(raw) if self._impersonates else sender
-        transaction = decode_transaction(raw, sender, cluster=self._router.genesis.chain_id)
-        if not (transaction.is_protected or self._takes_unprotected):
-            raise Rejected(f"{UNPROTECTED}; the node's --rpc.allow-unprotected-txs allows others")
-        return transaction
-
-    async def _send_all(self, waiting: Sequence[_Waiting], shard_count: int) -> list[_Waiting]:
+    async def _send_all(self, batch: _Batch, waiting: _Waiting, shard_count: int) -> _Waiting:
         """Send each transaction to its shard. Returns those that must be sent again."""
-        transactions = [each.transaction for each in waiting]
-        submissions = await self._router.submissions(transactions, shard_count)
-        by_slave: dict[str, tuple[list[_Waiting], list[Submission]]] = {}
-        for one, submission in zip(waiting, submissions, strict=True):
-            holder = self._router.slaves.holder(ShardId(submission.shard_id))
-            some, sent = by_slave.setdefault(holder, ([], []))
-            some.append(one)
-            sent.append(submission)
+        submissions = await self._router.submissions(list(waiting.values()), shard_count)
+        shards = {each.shard_id for each in submissions}
+        holders = {shard_id: self._router.slaves.holder(shard_id) for shard_id in shards}
+        by_slave = defaultdict[str, dict[int, Submission]](dict)
+        for position, submission in zip(waiting, submissions, strict=True):
+            by_slave[holders[submission.shard_id]][position] = submission
         returned = await asyncio.gather(
-            *(
-                self._send(slave, some, Admit(shard_count, sent))
-                for slave, (some, sent) in by_slave.items()
-            )
+            *[
+                self._send(batch, waiting, slave, some, shard_count)
+                for slave, some in by_slave.items()
+            ]
         )
-        return [one for some in returned for one in some]
+        return {position: waiting[position] for some in returned for position in some}
 
     async def _send(
-        self, slave: str, waiting: Sequence[_Waiting], message: Admit
-    ) -> list[_Waiting]:
+        self,
+        batch: _Batch,
+        waiting: _Waiting,
+        slave: str,
+        submissions: Mapping[int, Submission],
+        shard_count: int,
+    ) -> list[int]:
+        """Send one slave its transactions. Returns the positions of those that must be sent again."""
+        slaves, message = self._router.slaves, Admit(shard_count, list(submissions.values()))
         try:
-            answer = await self._router.slaves.request(slave, message, Admitted)
+            answer = await slaves.request(slave, message, Admitted)
         except QuarkparsecError as error:
-            slaves = self._router.slaves
-            shards = {ShardId(each.shard_id) for each in message.submissions}
+            shards = {each.shard_id for each in message.submissions}
             if isinstance(error, Unavailable) and all(map(slaves.is_replicated, shards)):
-                return list(waiting)  # another leader is on its way
-            _fail([each.verdict for each in waiting], error)
+                return list(submissions)  # another leader is on its way
+            batch.decide(dict.fromkeys(submissions, error))
             return []
-        acks = {each: ack for ack in answer.acks for each in ack.hashes}
-        returned = []
-        for one, submission, refusal in zip(
-            waiting, message.submissions, answer.verdicts, strict=True
-        ):
+        acknowledged = _by_hash(answer.acks)
+        verdicts: dict[int, Verdict] = {}
+        accepted, returned = [], []
+        for position, refusal in zip(submissions, answer.verdicts, strict=True):
+            transaction = waiting[position]
             if refusal is None:
-                returned.append(one)
+                returned.append(position)
+            elif refusal or transaction.hash not in acknowledged:
+                verdicts[position] = Rejected(refusal)
             else:
-                self._tell(
-                    one, submission, refusal, acks.get(one.transaction.hash), message.shard_count
-                )
+                verdicts[position] = acknowledged[transaction.hash]
+                accepted.append((transaction, submissions[position]))
+        self._remember(accepted, shard_count)
+        batch.accepted_count += len(accepted)
+        batch.decide(verdicts)
         return returned
 
-    def _tell(
-        self,
-        waiting: _Waiting,
-        submission: Submission,
-        refusal: str,
-        ack: TransactionAck | None,
-        shard_count: int,
+    def _remember(
+        self, accepted: Sequence[tuple[Transaction, Submission]], shard_count: int
     ) -> None:
-        transaction, verdict = waiting.transaction, waiting.verdict
-        if verdict.done():
-            return
-        if refusal or ack is None:
-            verdict.set_result(Rejected(refusal))
-        else:
-            self._router.placement.remember(transaction, ShardKey(submission.frame_key))
-            shard_id = ShardId(submission.shard_id)
-            self._local.note(now_ms(), transaction.hash, transaction.raw, shard_id, shard_count)
-            if self.forwarder.is_needed:  # the handover has overtaken it
-                self._offer([transaction.raw])
-            verdict.set_result(_acknowledged(transaction.hash, ack))
+        self._router.placement.remember([(each, sent.frame_key) for each, sent in accepted])
+        self._local.note(now_ms(), {each.hash: sent for each, sent in accepted}, shard_count)
+        if accepted and self.forwarder.is_needed:  # the handover has overtaken them
+            self._offer([each.raw for each, _ in accepted])
 
 
-def _acknowledged(transaction_hash: Hash32, ack: TransactionAck) -> Acknowledged:
-    shard_id = ShardId(ack.worker)
-    return Acknowledged(transaction_hash, ack.epoch, ack.epoch_start, shard_id, ack.stage)
-
-
-def _fail(verdicts: Sequence[Verdict], error: QuarkparsecError) -> None:
-    """Give `error` to those clients that have no answer yet."""
-    for verdict in verdicts:
-        if not verdict.done():
-            verdict.set_result(error)
+def _by_hash(acks: Sequence[TransactionAck]) -> dict[Hash32, Acknowledged]:
+    return {
+        each: Acknowledged(each, ack.epoch, ack.epoch_start, ShardId(ack.worker), ack.stage)
+        for ack in acks
+        for each in ack.hashes
+    }

@@ -99,11 +99,7 @@ class Router:
     async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
         """The key of the frames of each call."""
         await self._find_anchors(calls)
-        deciding = (
-            self.placement.deciding(call.to, call.access_list, call.data) for call in calls
-        )
-        recipients = dict.fromkeys(recipient for some in deciding for recipient in some)
-        locations = await self.locate(list(recipients))
+        locations = await self.locate(self.placement.recipients_of(calls))
         return [
             self.placement.key_of_call(
                 call.to, call.key, call.sender, call.access_list, locations, call.data
@@ -176,8 +172,7 @@ class Router:
 
         A contract whose shard doesn't answer is passed over: a mention must not make a creation wait for that shard.
         """
-        placement = self.placement
-        mentioned = [some for each in sent if (some := placement.mentioned(each.to, each.data))]
+        mentioned = self.placement.mentions_of(sent)
         if not mentioned:
             return
         locations = await self.locate(list({each for some in mentioned for each in some}))

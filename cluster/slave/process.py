@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
 from inspect import isawaitable
 from typing import Any, Final
@@ -37,15 +38,14 @@ from cluster.slave.shard_host import ShardHost
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
-from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
-from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.transaction_status import acknowledge
 from quarkparsec.shard.txpool.arrivals import Arrivals
-from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
+from quarkparsec.types import ShardId
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
@@ -266,33 +266,31 @@ class Slave:
     async def _admit(self, message: queries.Admit) -> queries.Admitted:
         """Put transactions into the pools, provided that all their shards are open and the disk has room."""
         check_room(self.registry.folders.path)
-        shards = {submission.shard_id for submission in message.submissions}
-        hosts = {shard: await self._host_of_some(shard, message.shard_count) for shard in shards}
-        verdicts: list[str | None] = []
-        admitted: dict[ShardHost, list[Hash32]] = {}
-        for submission in message.submissions:
-            host = hosts[submission.shard_id]
+        submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
+        for position, submission in enumerate(submissions):
+            by_shard[submission.shard_id].append(position)
+        hosts = [await self._host_of_some(shard, message.shard_count) for shard in by_shard]
+        verdicts: list[str | None] = [None] * len(submissions)
+        acks, ahead_ms = [], clock_ahead_ms()
+        for host, positions in zip(hosts, by_shard.values(), strict=True):
             if host is None or not self._is_here(host):
-                verdicts.append(None)
                 continue
-            try:
-                transaction_hash = host.admit(_candidate(submission, self._chain_id))
-            except Rejected as refusal:
-                verdicts.append(str(refusal))
-            else:
-                verdicts.append("")
-                admitted.setdefault(host, []).append(transaction_hash)
-                self._arrivals.note(_wall_clock_ms(), submission.raw, submission.sender)
-        ahead_ms = clock_ahead_ms()
-        acks = [
-            acknowledge(host.machine, tuple(hashes), ahead_ms) for host, hashes in admitted.items()
-        ]
+            candidates = candidates_of([submissions[each] for each in positions], self._chain_id)
+            refusals, hashes = host.admit(candidates), []
+            for position, candidate, refusal in zip(positions, candidates, refusals, strict=True):
+                verdicts[position] = refusal
+                if not refusal:
+                    hashes.append(candidate.transaction.hash)
+            if hashes:
+                acks.append(acknowledge(host.machine, tuple(hashes), ahead_ms))
+        pairs = zip(submissions, verdicts, strict=True)
+        self._arrivals.note(_wall_clock_ms(), [each for each, verdict in pairs if verdict == ""])
         return queries.Admitted(verdicts, acks)
 
-    async def _host_of_some(self, shard_id: int, shard_count: int) -> ShardHost | None:
+    async def _host_of_some(self, shard_id: ShardId, shard_count: int) -> ShardHost | None:
         """The shard, if there are still `shard_count` shards and it is still here. Otherwise None."""
         with contextlib.suppress(Elsewhere):
-            host = await self.registry.host(ShardId(shard_id))
+            host = await self.registry.host(shard_id)
             await host.split_into(shard_count)
             await host.takes_transactions()
             return host
@@ -317,13 +315,6 @@ class Slave:
 
 def _wall_clock_ms() -> int:
     return now_ms() + clock_ahead_ms()
-
-
-def _candidate(submission: queries.Submission, chain_id: int) -> Candidate:
-    transaction = decode_transaction(
-        submission.raw, Recipient(submission.sender), cluster=chain_id
-    )
-    return Candidate(transaction, ShardKey(submission.frame_key), submission.runs_code)
 
 
 async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:

@@ -18,7 +18,7 @@ from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Unavailable
 from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.leader import Regrouped, lead
 from quarkparsec.replication.stream import ToFollower
@@ -122,10 +122,16 @@ class ShardHost(OpenShard):
             self.driver.step(Regrouped(frozenset(group.replicas)))
         return True
 
-    def admit(self, candidate: Candidate) -> Hash32:
-        """Put a transaction into the pool. Returns its hash. Raises Rejected."""
-        self.driver.run(lambda: self.machine.admit(now_ms(), candidate))
-        return candidate.transaction.hash
+    def admit(self, candidates: Sequence[Candidate]) -> list[str]:
+        """Put transactions into the pool. Returns for each why it is refused, or else "". Raises Unavailable."""
+        refusals: list[str] = []
+
+        def step() -> list[Any]:
+            refusals[:], effects = self.machine.admit(now_ms(), candidates)
+            return effects
+
+        self.driver.run(step)
+        return refusals
 
     async def caught_up(self) -> None:
         """Wait until every acknowledged transaction is visible here. Raises Unavailable.
@@ -162,9 +168,8 @@ class ShardHost(OpenShard):
 
     def take_over(self, candidates: Sequence[Candidate]) -> None:
         """Put transactions into the pool that waited elsewhere: in the shard that was split, or on another slave."""
-        for candidate in candidates:
-            with contextlib.suppress(Rejected, Unavailable):
-                self.admit(candidate)
+        with contextlib.suppress(Unavailable):
+            self.admit(candidates)
 
     def _announced(self, effect: Any) -> None:
         """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""

@@ -12,10 +12,11 @@ two kinds are *explicit*. For all others, the cluster knows where the accounts l
 
 Blob transactions (type 3) are refused, because there is no data availability layer to store blobs.
 
-`decode_transaction` is the only way in. A decoded transaction has exactly one encoding, one signature and one hash,
-and passes all rules that need no state: the size of numbers (EIP-1559, EIP-2681), a `to` of 0 or 20 bytes, tip ≤ fee
-cap, low s (EIP-2), and gas × price + value below 2^256. Other modules check what depends on the chain: its id, the
-gas, the size of init code (EIP-3860), the permissions and the sender's balance.
+`decode_transaction` is the only way in; `decoded_fields` passes its result on to other processes. A decoded
+transaction has exactly one encoding, one signature and one hash, and passes all rules that need no state: the size of
+numbers (EIP-1559, EIP-2681), a `to` of 0 or 20 bytes, tip ≤ fee cap, low s (EIP-2), and gas × price + value below
+2^256. Other modules check what depends on the chain: its id, the gas, the size of init code (EIP-3860), the
+permissions and the sender's balance.
 
 An *unprotected* transaction is of type 0 and names no chain, as before EIP-155. It spends its sender's home account
 like one that is signed for the cluster, so that account's nonce keeps it from running twice.
@@ -52,6 +53,10 @@ UNPROTECTED: Final = "only replay-protected (EIP-155) transactions allowed over 
 
 _LEGACY_FIELDS: Final = 9
 _TYPED_FIELDS: Final = {ACCESS_LIST: 11, DYNAMIC_FEE: 12, SET_CODE: 13, NATIVE: 14}
+_LEGACY_BITS: Final = 256, 256, 256, 64, 64, 256
+"""Of r, s, gas price, nonce, gas limit and value."""
+_TYPED_BITS: Final = 64, 64, 256, 256, 64, 256, 8, 256, 256
+"""Of chain id, nonce, tip, fee cap, gas limit, value, parity, r and s."""
 
 
 # --- access lists (EIP-2930)
@@ -251,7 +256,7 @@ def decode_transaction(
 
 def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
     """Raise Rejected if a chain with these permissions doesn't let the sender send this."""
-    sender, limit = transaction.sender, permissions.initcode_size_limit
+    sender = transaction.sender
     if permissions.senders and sender not in permissions.senders:
         raise Rejected(
             f"sender not authorized: 0x{sender.hex()} is not among the senders that this chain allows"
@@ -262,7 +267,7 @@ def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
         raise Rejected(
             f"deployer not authorized: 0x{sender.hex()} is not among the deployers that this chain allows"
         )
-    if len(transaction.data) > limit:
+    if len(transaction.data) > (limit := permissions.initcode_size_limit):
         raise InitcodeTooLarge(
             f"max initcode size exceeded: code size {len(transaction.data)} limit {limit}"
         )
@@ -278,26 +283,28 @@ def _decode_legacy(raw: bytes, sender: Recipient | None, cluster: int | None) ->
     fields = rlp.decode_list(raw)
     if len(fields) != _LEGACY_FIELDS:
         raise InvalidInput("rlp: a legacy transaction has nine fields")
-    nonce, price_item, gas_limit, to, value, data, v, r_item, s_item = fields
+    nonce_item, price_item, gas_item, to_item, value_item, data_item, v, r_item, s_item = fields
     chain_id, parity = _read_v(v)
     if not chain_id and sender is None and cluster is None:
         raise Rejected(UNPROTECTED)  # before any other fault of its fields
-    r, s = rlp.scalar(r_item), rlp.scalar(s_item)
+    r, s, price, nonce, gas_limit, value = rlp.scalars(
+        (r_item, s_item, price_item, nonce_item, gas_item, value_item), _LEGACY_BITS
+    )
+    to, data = _read_call(to_item, data_item)
     check_signature(parity, r, s)
     if sender is None:
         sender = recover(legacy_signing_hash(raw, chain_id, parity, r, s), parity, r, s)
-    price = rlp.scalar(price_item)
     _, key = split_chain_id(chain_id, cluster)
     return Transaction(
         LEGACY,
         chain_id,
-        rlp.scalar(nonce, bits=64),
+        nonce,
         price,
         price,
-        rlp.scalar(gas_limit, bits=64),
-        _read_to(to),
-        rlp.scalar(value),
-        _read_data(data),
+        gas_limit,
+        to,
+        value,
+        data,
         (),
         (),
         parity,
@@ -320,28 +327,35 @@ def _decode_typed(
     if kind == ACCESS_LIST:
         fields.insert(2, fields[2])  # the gas price is both tip and fee cap
     authorizations = decode_authorizations(fields.pop(9)) if kind == SET_CODE else ()
-    chain_id = rlp.scalar(fields.pop(0), bits=64)
-    from_key, to_key = _read_keys(kind, chain_id, cluster, fields)
-    nonce, tip, fee_cap, gas_limit, to, value, data, accessed, *signature = fields
-    parity = rlp.scalar(signature[0], bits=8)
-    r, s = rlp.scalar(signature[1]), rlp.scalar(signature[2])
-    if is_signed:
-        check_signature(parity, r, s)
+    from_key = to_key = None
+    if kind == NATIVE:
+        from_key, to_key = map(ShardKey, rlp.scalars((fields.pop(5), fields.pop(5)), (32, 32)))
+    to, data = _read_call(fields.pop(5), fields.pop(6))
+    accessed = fields.pop(6)
+    access_list = () if accessed == [] else decode_access_list(accessed)
+    chain_id, nonce, tip, fee_cap, gas_limit, value, parity, r, s = rlp.scalars(
+        fields, _TYPED_BITS
+    )
+    if kind != NATIVE and chain_id != cluster:
+        from_key = to_key = split_chain_id(chain_id, cluster)[1]
     if sender is None:
         sender = recover(typed_signing_hash(raw, parity, r, s), parity, r, s)
-    elif impersonated_in(raw) == sender:
-        from_key = impersonated_key(raw, sender)
+    else:
+        if is_signed:
+            check_signature(parity, r, s)
+        if impersonated_in(raw) == sender:
+            from_key = impersonated_key(raw, sender)
     return Transaction(
         kind,
         chain_id,
-        rlp.scalar(nonce, bits=64),
-        rlp.scalar(tip),
-        rlp.scalar(fee_cap),
-        rlp.scalar(gas_limit, bits=64),
-        _read_to(to),
-        rlp.scalar(value),
-        _read_data(data),
-        decode_access_list(accessed),
+        nonce,
+        tip,
+        fee_cap,
+        gas_limit,
+        to,
+        value,
+        data,
+        access_list,
         authorizations,
         parity,
         r,
@@ -354,17 +368,6 @@ def _decode_typed(
     )
 
 
-def _read_keys(
-    kind: int, chain_id: int, cluster: int | None, fields: list[rlp.Item]
-) -> tuple[ShardKey | None, ShardKey | None]:
-    """The signed shard keys of sender and target, if any. Those of a native transaction are removed from `fields`."""
-    if kind != NATIVE:
-        _, key = split_chain_id(chain_id, cluster)
-        return key, key
-    from_key, to_key = fields.pop(4), fields.pop(4)
-    return ShardKey(rlp.scalar(from_key, bits=32)), ShardKey(rlp.scalar(to_key, bits=32))
-
-
 def _read_v(item: rlp.Item) -> tuple[int, int]:
     """Chain id and parity of a legacy signature."""
     v = rlp.scalar(item, bits=72)
@@ -375,16 +378,12 @@ def _read_v(item: rlp.Item) -> tuple[int, int]:
     return split_legacy_v(v)
 
 
-def _read_to(item: rlp.Item) -> Recipient | None:
-    if not isinstance(item, bytes) or len(item) not in (0, RECIPIENT_BYTES):
+def _read_call(to: rlp.Item, data: rlp.Item) -> tuple[Recipient | None, bytes]:
+    if not isinstance(to, bytes) or len(to) not in (0, RECIPIENT_BYTES):
         raise InvalidInput("rlp: a destination has 0 or 20 bytes")
-    return Recipient(item) if item else None
-
-
-def _read_data(item: rlp.Item) -> bytes:
-    if not isinstance(item, bytes):
+    if not isinstance(data, bytes):
         raise InvalidInput("rlp: expected bytes of data, found a list")
-    return item
+    return Recipient(to) if to else None, data
 
 
 def _check_rules(transaction: Transaction) -> None:
@@ -429,7 +428,7 @@ def split_legacy_v(v: int) -> tuple[int, int]:
 
 def legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) -> Hash32:
     """The hash that was signed in `raw`, a well-formed legacy transaction."""
-    signature_bytes = _size(legacy_v(chain_id, parity)) + _size(r) + _size(s)
+    signature_bytes = _size(legacy_v(chain_id, parity), r, s)
     signed = raw[rlp.list_payload_offset(raw) : -signature_bytes]
     chain = rlp.encode_scalar(chain_id) + b"\x80\x80" if chain_id else b""
     return keccak(rlp.wrap_list(signed + chain))
@@ -437,11 +436,13 @@ def legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) 
 
 def typed_signing_hash(raw: bytes, parity: int, r: int, s: int) -> Hash32:
     """The hash that was signed in `raw`, a well-formed typed transaction."""
-    signature_bytes = _size(parity) + _size(r) + _size(s)
-    signed = raw[rlp.list_payload_offset(raw, 1) : -signature_bytes]
+    signed = raw[rlp.list_payload_offset(raw, 1) : -_size(parity, r, s)]
     return keccak(raw[:1] + rlp.wrap_list(signed))
 
 
-def _size(value: int) -> int:
-    """The size of the RLP of a number below 2^440."""
-    return 1 if value < 0x80 else 1 + (value.bit_length() + 7 >> 3)
+def _size(*numbers: int) -> int:
+    """The size of the RLP of these numbers, each below 2^440."""
+    size = 0
+    for number in numbers:
+        size += 1 if number < 0x80 else 1 + (number.bit_length() + 7 >> 3)
+    return size

@@ -88,6 +88,17 @@ def scalar(item: Item, bits: int = 256) -> int:
     return _from_bytes(item)
 
 
+def scalars(items: Sequence[Item], bits: Sequence[int]) -> list[int]:
+    """Read several numbers, each below 2 to the power of its `bits`. Raises InvalidInput."""
+    numbers = []
+    for item, width in zip(items, bits, strict=True):
+        if type(item) is bytes and len(item) << 3 <= width and (not item or item[0]):
+            numbers.append(_from_bytes(item))
+        else:
+            numbers.append(scalar(item, width))
+    return numbers
+
+
 def flag(item: Item) -> bool:
     """Read a boolean from a decoded item. Raises InvalidInput unless it is 0 or 1."""
     number = scalar(item, bits=8)

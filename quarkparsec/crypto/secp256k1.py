@@ -13,7 +13,8 @@ Signer = Callable[[bytes], bytes]
 """Signs a 32-byte hash (RFC 6979, low s)."""
 
 try:
-    from coincurve import PrivateKey, PublicKey
+    from coincurve import GLOBAL_CONTEXT, PrivateKey
+    from coincurve._libsecp256k1 import ffi, lib
 except ImportError:
     from eth_keys.backends.native import ecdsa
     from eth_keys.exceptions import BadSignature
@@ -40,6 +41,10 @@ except ImportError:
             return None
 
 else:
+    _SIGNATURE, _POINT, _KEY = map(
+        ffi.typeof,
+        ("secp256k1_ecdsa_recoverable_signature *", "secp256k1_pubkey *", "unsigned char[65]"),
+    )
 
     def public_key_of(private_key: bytes) -> bytes:
         """The public key of a private one."""
@@ -52,9 +57,18 @@ else:
 
     def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
         """The key that made a signature, or None if no key can have made it."""
-        try:
-            point = PublicKey.from_signature_and_message(signature, message_hash, hasher=None)
-        except ValueError:
+        # The library is called directly, because coincurve's classes are slow. It relies on these sizes.
+        if len(message_hash) != 32 or len(signature) != 65 or signature[64] > 3:
             return None
-        key: bytes = point.format(compressed=False)
-        return key[1:]
+        context, parsed, point = GLOBAL_CONTEXT.ctx, ffi.new(_SIGNATURE), ffi.new(_POINT)
+        if not (
+            lib.secp256k1_ecdsa_recoverable_signature_parse_compact(
+                context, parsed, signature, signature[64]
+            )
+            and lib.secp256k1_ecdsa_recover(context, point, parsed, message_hash)
+        ):
+            return None
+        key = ffi.new(_KEY)
+        lib.secp256k1_ec_pubkey_serialize(context, key, [65], point, lib.SECP256K1_EC_UNCOMPRESSED)
+        coordinates: bytes = ffi.buffer(key)[1:]
+        return coordinates

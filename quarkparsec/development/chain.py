@@ -19,7 +19,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
-from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.development.amendments import (
     Amendment,
     amended,
@@ -41,7 +41,7 @@ from quarkparsec.root.rule_changes import Outlook, outlook_of
 from quarkparsec.root.store import gap_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.validity import check_target
-from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.candidate import Candidate, Invalid, candidates_of
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
@@ -91,9 +91,9 @@ class DevChain:
         self._minted = 0
         self._take_amendments(read_amendments(self.databases.root, self.head.number))
         self.pools = Pools(rules_of(self.genesis, self._rules), self.head.shard_count)
-        for each in waiting:
+        for candidate in candidates_of(waiting, self.genesis.chain_id):
             with contextlib.suppress(Rejected):  # a limit may have been lowered since
-                self._add(self._candidate(each))
+                self._add(candidate)
 
     @property
     def head(self) -> RootBlock:
@@ -109,7 +109,7 @@ class DevChain:
         """Take a transaction. With automine, blocks are made until nothing waits that could run. Raises
         Rejected."""
         required, self._must_succeed = self._must_succeed, None
-        candidate = self._candidate(submission)
+        (candidate,) = candidates_of([submission], self.genesis.chain_id)
         transaction = candidate.transaction
         if not self.settings.at_once:
             self._add(candidate)
@@ -141,12 +141,6 @@ class DevChain:
         ):
             self._pending = self._filled(self.head, plan)[0].seal()
         return self._pending
-
-    def _candidate(self, submission: Submission) -> Candidate:
-        transaction = decode_transaction(
-            submission.raw, Recipient(submission.sender), cluster=self.genesis.chain_id
-        )
-        return Candidate(transaction, ShardKey(submission.frame_key), submission.runs_code)
 
     def _add(self, candidate: Candidate) -> None:
         transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
@@ -288,7 +282,7 @@ class DevChain:
         return tuple(
             [
                 Submission(
-                    0,
+                    ShardId(0),
                     each.transaction.raw,
                     each.transaction.sender,
                     each.frame_key,

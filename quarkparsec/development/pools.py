@@ -38,9 +38,7 @@ class Pools:
     def add(self, candidate: Candidate, sender: Account | None, epoch: Epoch) -> None:
         """Raises Rejected."""
         self._arrivals += 1
-        pool = self.of_shard[self.shard_of(candidate)]
-        pool.add(candidate, sender, self._arrivals, epoch)
-        pool.refusals.forget(candidate.transaction.hash)
+        self.of_shard[self.shard_of(candidate)].add(candidate, sender, self._arrivals, epoch)
 
     def wait_for_less_than(self, base_fee: Wei, price_min: int) -> bool:
         """Whether empty blocks would lower the base fee to what an executable transaction offers."""

@@ -33,11 +33,13 @@ from typing import Final
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.gateway.mentions import mentions
 from quarkparsec.limits import DEPENDENCIES_MAX, LOCATION_CACHE_MAX, SUBMITTED_CACHE_MAX
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of, is_portable
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
@@ -72,17 +74,22 @@ class Placement:
         self._expected: Cache[Recipient, Location] = Cache(SUBMITTED_CACHE_MAX)
         """Contracts of admitted transactions that aren't in a block yet."""
         self._is_anchor: Cache[Recipient, bool] = Cache(LOCATION_CACHE_MAX)
-        self._admitted: Final[Cache[Hash32, tuple[ShardKey, ShardKey]]] = Cache(
+        self._admitted: Final[Cache[Hash32, tuple[Recipient, ShardKey | None, ShardKey]]] = Cache(
             SUBMITTED_CACHE_MAX
         )
-        """By transaction, the keys of its sender and of its frames."""
+        """By transaction: its sender, the key that it names for that account, and the key of its frames."""
 
     # --- decisions
 
-    def recipients_of(self, transactions: Iterable[Transaction]) -> list[Recipient]:
-        """The recipients whose locations `submissions` needs."""
-        deciding = (self.deciding(each.to, each.access_list, each.data) for each in transactions)
-        return list(dict.fromkeys(recipient for some in deciding for recipient in some))
+    def recipients_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Recipient]:
+        """The recipients whose locations decide the keys of the frames of transactions or calls."""
+        recipients: list[Recipient] = []
+        for each in sent:
+            if each.to is not None and each.to not in self._everywhere:
+                recipients.append(each.to)
+            else:
+                recipients += self._followed(each)
+        return list(dict.fromkeys(recipients))
 
     def submissions(
         self,
@@ -97,7 +104,7 @@ class Placement:
         for transaction in transactions:
             to, key, sender = transaction.to, transaction.to_key, transaction.sender
             if to is not None and to not in self._everywhere:
-                frame_key, runs_code = self._called(known[to], key)
+                frame_key, runs_code = known[to] if key is None else self._called(known[to], key)
             elif key is not None:
                 frame_key, runs_code = key, True
             else:
@@ -105,33 +112,20 @@ class Placement:
                 frame_key = self._chosen_key(sender, transaction.access_list, anchors, known)
                 runs_code = True
             shard_id = shard_of(transaction.origin_key, shard_count)
-            submissions.append(Submission(shard_id, transaction.raw, sender, frame_key, runs_code))
+            fields = fields_of(transaction)
+            submissions.append(
+                Submission(shard_id, transaction.raw, sender, frame_key, runs_code, fields)
+            )
             if to is None:
                 contract = _created_by(transaction)
                 known[contract] = Location(frame_key, True)
                 created[contract] = not is_portable(transaction.data)
         return submissions
 
-    def deciding(
-        self, to: Recipient | None, access_list: AccessList, data: bytes = b""
-    ) -> Sequence[Recipient]:
-        """The recipients whose locations decide the key of a transaction's frames."""
-        if to is not None and to not in self._everywhere:
-            return (to,)
-        named = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
-        listed = [recipient for recipient in named if recipient not in self._everywhere]
-        return [*listed, *self.mentioned(to, data)]
-
-    def mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
-        """The recipients that a creation follows if they are anchors, best first. Other transactions have none."""
-        if not self._follows_mentions or not (to is None or to in self._deployers):
-            return ()
-        well_known = self._genesis.well_known
-        return [
-            recipient
-            for recipient in mentions(data if to is None else data[_SALT_BYTES:])
-            if recipient not in self._everywhere and recipient not in well_known
-        ]
+    def mentions_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Sequence[Recipient]]:
+        """For each creation that has any, the recipients that it follows if they are anchors, best first."""
+        creations = [each for each in sent if each.to is None or each.to in self._deployers]
+        return [some for each in creations if (some := self._mentioned(each.to, each.data))]
 
     def key_of_call(
         self,
@@ -158,14 +152,12 @@ class Placement:
 
     def known(self, recipients: Iterable[Recipient]) -> dict[Recipient, Location]:
         """The cached locations. The directory has to be asked for the others."""
-        found = ((recipient, self._locations.get(recipient)) for recipient in recipients)
-        return {recipient: location for recipient, location in found if location is not None}
+        return self._locations.get_all(recipients)
 
     def learn(self, locations: Mapping[Recipient, Location], asked_at: Epoch) -> None:
         """Cache the directory's answer, if root block `asked_at` is still the last one."""
         if asked_at == self._head:
-            for recipient, location in locations.items():
-                self._locations.put(recipient, location)
+            self._locations.put_all(locations)
 
     def is_anchor(self, contract: Recipient) -> bool | None:
         """Whether creations follow a contract that they mention. None if its code has to be read first."""
@@ -196,17 +188,24 @@ class Placement:
         self._is_anchor = Cache(LOCATION_CACHE_MAX)
         self.take(block)
 
-    def remember(self, admitted: Transaction, frame_key: ShardKey) -> None:
-        """Remember an admitted transaction and the key of its frames."""
-        self._admitted.put(admitted.hash, (admitted.origin_key, frame_key))
-        if admitted.to is None:
-            contract = _created_by(admitted)
-            self._expected.put(contract, Location(frame_key, True))
-            self._is_anchor.put(contract, not is_portable(admitted.data))
+    def remember(self, admitted: Iterable[tuple[Transaction, ShardKey]]) -> None:
+        """Remember admitted transactions, each with the key of its frames."""
+        keys = {}
+        for transaction, frame_key in admitted:
+            keys[transaction.hash] = transaction.sender, transaction.from_key, frame_key
+            if transaction.to is None:
+                contract = _created_by(transaction)
+                self._expected.put(contract, Location(frame_key, True))
+                self._is_anchor.put(contract, not is_portable(transaction.data))
+        self._admitted.put_all(keys)
 
     def keys_of(self, transaction_hash: Hash32) -> Sequence[ShardKey]:
         """The keys of the sender and of the frames, if this gateway has admitted the transaction."""
-        return self._admitted.get(transaction_hash) or ()
+        admitted = self._admitted.get(transaction_hash)
+        if admitted is None:
+            return ()
+        sender, from_key, frame_key = admitted
+        return home_key(sender) if from_key is None else from_key, frame_key
 
     # --- within
 
@@ -216,11 +215,28 @@ class Placement:
             return location
         return Location(key, location.is_contract)
 
+    def _followed(self, sent: Transaction | CallMessage) -> list[Recipient]:
+        """The recipients that decide about a creation, or a call of a contract that runs in every shard."""
+        named = (recipient for recipient, _ in sent.access_list[:DEPENDENCIES_MAX])
+        listed = [recipient for recipient in named if recipient not in self._everywhere]
+        return [*listed, *self._mentioned(sent.to, sent.data)]
+
+    def _mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
+        """The recipients that a creation follows if they are anchors, best first. Other transactions have none."""
+        if not self._follows_mentions or not (to is None or to in self._deployers):
+            return ()
+        well_known = self._genesis.well_known
+        return [
+            recipient
+            for recipient in mentions(data if to is None else data[_SALT_BYTES:])
+            if recipient not in self._everywhere and recipient not in well_known
+        ]
+
     def _anchors(
         self, to: Recipient | None, data: bytes, created: Mapping[Recipient, bool]
     ) -> Iterator[Recipient]:
         """The anchors that a creation mentions. `created` says which contracts of the same batch are anchors."""
-        for recipient in self.mentioned(to, data):
+        for recipient in self._mentioned(to, data):
             if created.get(recipient) or self.is_anchor(recipient):
                 yield recipient
 
@@ -243,12 +259,8 @@ class Placement:
 
     def _or_expected(self, locations: Mapping[Recipient, Location]) -> dict[Recipient, Location]:
         """The locations of recipients, including contracts that admitted transactions will create."""
-        known = dict(locations)
-        for recipient, location in locations.items():
-            expected = None if location.is_contract else self._expected.get(recipient)
-            if expected is not None:
-                known[recipient] = expected
-        return known
+        others = [recipient for recipient, found in locations.items() if not found.is_contract]
+        return {**locations, **self._expected.get_all(others)}
 
 
 def _created_by(transaction: Transaction) -> Recipient:

@@ -7,7 +7,7 @@ Those that are in a block by then are refused, which does no harm.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from msgspec import Struct
@@ -15,6 +15,7 @@ from msgspec import Struct
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.queries import Submission
 
 
 class _Local(Struct, frozen=True, gc=False):
@@ -33,23 +34,19 @@ class LocalTransactions:
     def __init__(self) -> None:
         self._local: Final[OrderedDict[Hash32, _Local]] = OrderedDict()
 
-    def note(
-        self,
-        now_ms: int,
-        transaction_hash: Hash32,
-        raw: bytes,
-        shard_id: ShardId,
-        shard_count: int,
-    ) -> None:
-        """A shard has accepted a transaction."""
-        earlier = self._local.get(transaction_hash)
-        first_ms = now_ms if earlier is None else earlier.first_ms
-        self._local[transaction_hash] = _Local(raw, shard_id, shard_count, now_ms, first_ms)
-        self._local.move_to_end(transaction_hash)
-        oldest = next(iter(self._local.values()))
-        while len(self._local) > RESUBMISSIONS_MAX or now_ms - oldest.since_ms > RESUBMISSION_MS:
-            self._local.popitem(last=False)
-            oldest = next(iter(self._local.values()))
+    def note(self, now_ms: int, accepted: Mapping[Hash32, Submission], shard_count: int) -> None:
+        """Shards have accepted transactions."""
+        local = self._local
+        for transaction_hash, each in accepted.items():
+            earlier = local.pop(transaction_hash, None)
+            first_ms = now_ms if earlier is None else earlier.first_ms
+            local[transaction_hash] = _Local(
+                each.raw, each.shard_id, shard_count, now_ms, first_ms
+            )
+        for _ in range(len(local) - RESUBMISSIONS_MAX):
+            local.popitem(last=False)
+        while local and now_ms - next(iter(local.values())).since_ms > RESUBMISSION_MS:
+            local.popitem(last=False)
 
     def admitted_ms(self, transaction_hash: Hash32) -> int | None:
         """When a shard first accepted a transaction; None if it isn't among these."""

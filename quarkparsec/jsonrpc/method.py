@@ -59,7 +59,7 @@ class Client(NamedTuple):
     network_address: str
     """Its IP address."""
     spend: Callable[[int], bool]
-    """Pays a cost from the client's budget. Returns False if there isn't enough left."""
+    """Pays a cost from the client's budget. If there isn't enough left, it pays nothing and returns False."""
     add_bytes: Callable[[int], bool]
     """Makes room for more bytes of the answer. Once there is none, it always returns False."""
     batch_turn: AbstractAsyncContextManager[object]

@@ -45,6 +45,7 @@ class InvalidRequest(NamedTuple):
     """An invalid request, with its id if it has one."""
 
     id: Id
+    method: None = None
 
 
 def parse_body(body: bytes) -> object:

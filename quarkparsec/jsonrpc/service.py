@@ -20,11 +20,13 @@ from __future__ import annotations
 
 from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
-from itertools import chain
-from typing import Any, Final, NamedTuple, Union
+from itertools import chain, groupby
+from operator import attrgetter
+from typing import Any, Final, NamedTuple, Union, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
+from orjson import Fragment
 
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import read_arguments
@@ -69,6 +71,11 @@ ReportFault = Callable[[str, Exception], None]
 _SILENCE: Final = b""
 """The answer to a notification."""
 
+_NULL: Final = Fragment(b"null")
+"""The result null."""
+
+_method_of: Final = attrgetter("method")
+
 _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
 
@@ -88,6 +95,7 @@ class _Refusal(NamedTuple):
     id: Id
     is_notification: bool
     error: RpcError
+    method: None = None
 
 
 _Unit = Union[list[_Call], _Refusal]
@@ -130,7 +138,7 @@ class Service:
             return self._encode_error(None, error)
         if type(message) is list:
             return await self._handle_batch(message, client)
-        request = self._prepare(0, message, client)
+        (request,) = self._prepare([message], client)
         (answer,) = await self._run(request if isinstance(request, _Refusal) else [request])
         client.add_bytes(len(answer or _SILENCE))
         check_budget(client)
@@ -141,13 +149,7 @@ class Service:
             return self._encode_error(None, invalid_request("empty batch"))
         if len(messages) > RPC_BATCH_MAX:
             return self._encode_error(None, invalid_request("batch too large"))
-        hurried = client._replace(may_wait=False)
-        prepared = [
-            self._prepare(
-                position, message, client if position < RPC_BATCH_PARALLEL_MAX else hurried
-            )
-            for position, message in enumerate(messages)
-        ]
+        prepared = self._prepare(messages, client)
         answers, spent_bytes = [_SILENCE] * len(prepared), 0
         waiting = deque(_units(prepared))
         while waiting:
@@ -167,25 +169,26 @@ class Service:
         heard = [answer for answer in answers if answer]
         return encode_batch(heard) if heard else _SILENCE
 
-    def _prepare(self, position: int, message: object, client: Client) -> _Call | _Refusal:
-        request = read_request(message)
-        if not isinstance(request, Request):
-            return _Refusal(position, request.id, False, invalid_request())
-        method = self._methods.get(request.method)
-        self._counts.methods["unknown" if method is None else method.name] += 1
-        try:
+    def _prepare(self, messages: list[object], client: Client) -> list[_Call | _Refusal]:
+        """Read requests and their arguments, and let the client pay for them."""
+        prepared: list[_Call | _Refusal] = []
+        for name, alike in groupby(map(read_request, messages), _method_of):
+            start = len(prepared)
+            if name is None:
+                for position, invalid in enumerate(alike, start):
+                    prepared.append(_Refusal(position, invalid.id, False, invalid_request()))
+                continue
+            requests = cast("list[Request]", list(alike))
+            method = self._methods.get(name)
+            self._counts.methods["unknown" if method is None else method.name] += len(requests)
             if method is None:
-                raise method_not_found(request.method)
-            client.pay(method.cost)
-            arguments = read_arguments(method.arguments, request.params)
-        except RpcError as error:
-            _drop_frames(error)
-            return _Refusal(position, request.id, request.is_notification, error)
-        if method.sees_client:
-            arguments.insert(0, client)
-        return _Call(
-            position, request.id, request.is_notification, method, arguments, method.run_many
-        )
+                for position, each in enumerate(requests, start):
+                    prepared.append(
+                        _Refusal(position, each.id, each.is_notification, method_not_found(name))
+                    )
+            else:
+                prepared += _calls(method, requests, start, client)
+        return prepared
 
     async def _in_turn(self, unit: _Unit, client: Client) -> Answers:
         """The answers to a unit's requests; none if there is no room for them."""
@@ -195,7 +198,7 @@ class Service:
 
     async def _run(self, unit: _Unit) -> Answers:
         if isinstance(unit, _Refusal):
-            return [self._encode(unit, unit.error)]
+            return self._encode([unit], [unit.error])
         first = unit[0]
         try:
             outcomes: Sequence[object] = [None]
@@ -203,38 +206,43 @@ class Service:
                 outcomes = await first.run_many(self._node, [call.arguments for call in unit])
             if len(unit) == 1 and outcomes[0] is None:
                 outcome = await first.method.run(self._node, *first.arguments)
-                return [self._encode(first, self._expected(unit, outcome))]
-            return [
-                None if outcome is None else self._encode(call, self._expected(unit, outcome))
-                for call, outcome in zip(unit, outcomes, strict=True)
-            ]
+                # Only from `run_many` does None mean that there is no answer yet.
+                outcomes = [_NULL if outcome is None else outcome]
+            return self._encode(unit, outcomes)
         except Exception as error:  # noqa: BLE001 no exception may get past this point
-            return [self._encode(call, self._expected(unit, error)) for call in unit]
+            return self._encode(unit, [error] * len(unit))
 
-    def _expected(self, calls: list[_Call], outcome: object) -> object:
-        """Return a result unchanged, and an exception as the error that the client gets."""
-        if not isinstance(outcome, Exception):
-            return outcome
+    def _encode(self, requests: Sequence[_Call | _Refusal], outcomes: Sequence[object]) -> Answers:
+        """The answer to each request that has an outcome: a result, or an exception."""
+        answers: Answers = []
+        for request, outcome in zip(requests, outcomes, strict=True):
+            error = self._expected(request, outcome) if isinstance(outcome, Exception) else None
+            if outcome is None:
+                answers.append(None)
+            elif request.is_notification:
+                answers.append(_SILENCE)
+            elif error is not None:
+                answers.append(self._encode_error(request.id, error))
+            elif len(answer := encode_result(request.id, outcome)) > RPC_RESPONSE_BYTES_MAX:
+                answers.append(self._encode_error(request.id, _TOO_LARGE))
+            else:
+                answers.append(answer)
+        return answers
+
+    def _expected(self, request: _Call | _Refusal, error: Exception) -> RpcError:
+        """An exception as the error that the client gets."""
+        if isinstance(request, _Refusal):
+            return request.error
         told = (
-            as_rpc_error(outcome, self._node.first_kept)
-            if isinstance(outcome, QuarkparsecError)
+            as_rpc_error(error, self._node.first_kept)
+            if isinstance(error, QuarkparsecError)
             else None
         )
         if told is None:
-            self._report_fault(calls[0].method.name, outcome)
+            self._report_fault(request.method.name, error)
             return RpcError(INTERNAL_ERROR, "internal error")
-        _drop_frames(outcome)
+        _drop_frames(error)
         return told
-
-    def _encode(self, request: _Call | _Refusal, outcome: object) -> bytes:
-        if request.is_notification:
-            return _SILENCE
-        if isinstance(outcome, RpcError):
-            return self._encode_error(request.id, outcome)
-        answer = encode_result(request.id, outcome)
-        if len(answer) > RPC_RESPONSE_BYTES_MAX:
-            return self._encode_error(request.id, _TOO_LARGE)
-        return answer
 
     def _encode_error(self, request_id: Id, error: RpcError) -> bytes:
         self._counts.errors[error.code] += 1
@@ -246,28 +254,45 @@ def _drop_frames(error: Exception) -> None:
     error.__traceback__ = error.__cause__ = error.__context__ = None
 
 
+def _calls(
+    method: Method, requests: Sequence[Request], start: int, client: Client
+) -> list[_Call | _Refusal]:
+    """Consecutive requests for one method, the first of which is at position `start`."""
+    # A client that can't pay for all of them pays for as many as it can.
+    is_paid = len(requests) > 1 and client.spend(method.cost * len(requests))
+    is_long = start + len(requests) > RPC_BATCH_PARALLEL_MAX
+    hurried = client._replace(may_wait=False) if is_long else client
+    calls: list[_Call | _Refusal] = []
+    for position, each in enumerate(requests, start):
+        try:
+            if not is_paid:
+                client.pay(method.cost)
+            arguments = read_arguments(method.arguments, each.params)
+        except RpcError as error:
+            _drop_frames(error)
+            calls.append(_Refusal(position, each.id, each.is_notification, error))
+            continue
+        if method.sees_client:
+            arguments.insert(0, client if position < RPC_BATCH_PARALLEL_MAX else hurried)
+        calls.append(
+            _Call(position, each.id, each.is_notification, method, arguments, method.run_many)
+        )
+    return calls
+
+
 def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
     """Group consecutive requests whose method can run many at once. All others are units of their own."""
     units: list[_Unit] = []
-    is_alike = len({isinstance(each, _Call) and each.method.name for each in prepared}) == 1
-    for request in prepared:
-        last = units[-1] if units else None
-        if isinstance(request, _Refusal):
-            units.append(request)
-        elif isinstance(last, list) and _may_join(last, request, is_alike=is_alike):
-            last.append(request)
-        else:
-            units.append([request])
+    for method, group in groupby(prepared, _method_of):
+        alike: list[Any] = list(group)
+        if method is None:
+            units += alike
+            continue
+        is_mixed = len(alike) < len(prepared)
+        runs_alone = method.run_many is None or (method.has_fast_path and is_mixed)
+        size = 1 if runs_alone else method.many[-1]
+        units += [alike[start : start + size] for start in range(0, len(alike), size)]
     return units
-
-
-def _may_join(calls: list[_Call], call: _Call, *, is_alike: bool) -> bool:
-    method = call.method
-    if method.has_fast_path and not is_alike:
-        return False
-    return (
-        method is calls[0].method and method.run_many is not None and len(calls) + 1 in method.many
-    )
 
 
 def _alone(request: _Call | _Refusal) -> _Unit:

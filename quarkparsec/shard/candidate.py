@@ -7,15 +7,18 @@ for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/turn.py`
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import IntEnum
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.types import Hash32, ShardKey
 from quarkparsec.wire.borrowing import Need
+from quarkparsec.wire.queries import Submission
 
 PAYMENT_GAS_MAX: Final = 25_000
 """A transaction with at most this gas limit is a payment. It can hardly run any code, and takes a millisecond at
@@ -70,6 +73,18 @@ class Candidate(Struct, frozen=True, gc=False):
             needs=self.needs if needs is None else needs,
             misses=self.misses + misses_of(gas_used),
         )
+
+
+def candidates_of(submissions: Iterable[Submission], chain_id: int) -> list[Candidate]:
+    """The candidates that a gateway has submitted."""
+    return [
+        Candidate(
+            transaction_of(each.raw, each.sender, each.fields, chain_id),
+            each.frame_key,
+            each.runs_code,
+        )
+        for each in submissions
+    ]
 
 
 def misses_of(gas_used: int) -> int:

@@ -25,11 +25,12 @@ Between steps, the driver may read the pool and the state's head. Jobs read only
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any, Final, get_args
 
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import Effects, Job, JobDone, Persisted, Tick
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.validity import check_target
@@ -146,22 +147,34 @@ class ShardMachine:
         invariants.check_pool(before, event, removed=waiting - len(self.pool))
         return effects
 
-    def admit(self, now_ms: int, candidate: Candidate) -> list[Effect]:
-        """Add a transaction to the pool. Raises Rejected, in geth's words."""
+    def admit(
+        self, now_ms: int, candidates: Iterable[Candidate]
+    ) -> tuple[list[str], list[Effect]]:
+        """Add transactions to the pool. Returns for each why it is refused, in geth's words, or else ""."""
         self._now_ms = now_ms
-        transaction = candidate.transaction
-        sender = transaction.sender
-        if not self.shard_state.place.owns(transaction.origin_key):
-            raise Rejected(f"the account 0x{sender.hex()} is in another shard")
-        if transaction.to_key is not None:
-            check_admissible(transaction, self.pool.rules)  # a wrong chain id is the better reason
-            check_target(self._chain.journal(), transaction, self.pool.rules.fork)
-        epoch = self.root_head.next_epoch
-        self.pool.add(candidate, self.shard_state.account(sender), now_ms, epoch)
-        self.pool.refusals.forget(transaction.hash)
+        pool, state, epoch = self.pool, self.shard_state, self.root_head.next_epoch
+        refusals, senders = [], []
+        for candidate in candidates:
+            transaction = candidate.transaction
+            try:
+                if transaction.to_key is not None or not state.place.owns(transaction.origin_key):
+                    self._check_keys(transaction)
+                pool.add(candidate, state.account(transaction.sender), now_ms, epoch)
+            except Rejected as refusal:
+                refusals.append(str(refusal))
+            else:
+                refusals.append("")
+                senders.append(transaction.sender)
         if isinstance(self._state, Idle):
-            self._report.admitted(now_ms, self._term, sender)
-        return self._effects.take()
+            self._report.admitted(now_ms, self._term, senders)
+        return refusals, self._effects.take()
+
+    def _check_keys(self, transaction: Transaction) -> None:
+        """Raise Rejected if the sender is in another shard, or the target can't have the key that is named."""
+        if not self.shard_state.place.owns(transaction.origin_key):
+            raise Rejected(f"the account 0x{transaction.sender.hex()} is in another shard")
+        check_admissible(transaction, self.pool.rules)  # a wrong chain id is the better reason
+        check_target(self._chain.journal(), transaction, self.pool.rules.fork)
 
     # --- joining
 

@@ -6,6 +6,7 @@ rows to delete. Rows are deleted only when a block commits, so the deletion does
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.chain.block import SWEPT
@@ -26,11 +27,14 @@ class WorkReport:
         self._effects: Final = effects
         self._told = Work.NONE
 
-    def admitted(self, now_ms: int, term: int, sender: Recipient) -> None:
-        """Report a new transaction of `sender`, if it means more work than the master knows of."""
-        work = self._pool.work_of(sender, self._chain.root_head.base_fee)
-        if work > self._told:
-            self._say(now_ms, term, work)
+    def admitted(self, now_ms: int, term: int, senders: Iterable[Recipient]) -> None:
+        """Report new transactions of these senders, if they mean more work than the master knows of."""
+        for sender in senders:
+            if self._told == Work.READY:
+                break
+            work = self._pool.work_of(sender, self._chain.root_head.base_fee)
+            if work > self._told:
+                self._say(now_ms, term, work)
 
     def repeat(self, now_ms: int, term: int) -> None:
         """Report the waiting work of an idle shard, if there is any."""

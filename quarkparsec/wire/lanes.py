@@ -41,6 +41,7 @@ from quarkparsec.wire.borrowing import (
     ShardKeyField,
 )
 from quarkparsec.wire.epoch import CountField, Round
+from quarkparsec.wire.queries import DecodedFields
 
 Needs = tuple[Need, ...]
 
@@ -60,6 +61,8 @@ class Submitted(Struct, frozen=True, array_like=True):
     is_overdue: bool = False
     """Only release 0.3.0 sets these three fields, and only that release reads them."""
     misses: CountField = 0
+    fields: DecodedFields | None = None
+    """None from release 0.3.0."""
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):

@@ -8,7 +8,17 @@ from __future__ import annotations
 
 import msgspec
 
-from quarkparsec.types import Epoch, Fingerprint, Gas, Hash32, Recipient, ShardKey, Slot, Stage
+from quarkparsec.types import (
+    Epoch,
+    Fingerprint,
+    Gas,
+    Hash32,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Slot,
+    Stage,
+)
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 
 
@@ -60,16 +70,42 @@ class Response(BusMessage, frozen=True, tag="Answer"):
 # --- to a slave: transactions
 
 
-class Submission(msgspec.Struct, frozen=True, array_like=True):
+class DecodedFields(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The fields of a transaction (chain/decoded_fields.py). Numbers that may exceed 64 bits are big-endian bytes."""
+
+    kind: int
+    chain_id: bytes
+    nonce: int
+    max_priority_fee_per_gas: bytes
+    max_fee_per_gas: bytes
+    gas_limit: int
+    to: Recipient | None
+    value: bytes
+    data_start: int
+    data_end: int
+    """Where the transaction's bytes have its data, which may be too large to be sent twice."""
+    access_list: tuple[tuple[Recipient, tuple[Slot, ...]], ...]
+    authorizations: tuple[tuple[bytes, Recipient, int, int, bytes, bytes], ...]
+    parity: int
+    r: bytes
+    s: bytes
+    hash: Hash32
+    from_key: ShardKey | None
+    to_key: ShardKey | None
+
+
+class Submission(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True, gc=False):
     """A signed transaction with its recovered sender and the key of its frames."""
 
-    shard_id: int
+    shard_id: ShardId
     """The sender's shard."""
     raw: bytes
-    sender: bytes
-    frame_key: int
+    sender: Recipient
+    frame_key: ShardKey
     runs_code: bool
     """Whether it creates a contract or calls a known one. Otherwise it is treated as a transfer."""
+    fields: DecodedFields | None = None
+    """None from a gateway of release 0.3.0, and in the snapshots of a development chain."""
 
 
 class Admit(BusMessage, frozen=True):

@@ -67,7 +67,7 @@ def test_an_admitted_creations_location_is_remembered_until_it_is_in_a_block() -
         return submission.frame_key, submission.runs_code
 
     assert key_and_code() == (home_key(created), False)
-    placement.remember(creation, KEY)
+    placement.remember([(creation, KEY)])
     assert key_and_code() == (KEY, True)
     assert placement.keys_of(creation.hash) == (home_key(ALICE.recipient), KEY)
     placement.take(root_block(1, summary(0, Address(created, KEY)), summary(1)))
@@ -76,7 +76,7 @@ def test_an_admitted_creations_location_is_remembered_until_it_is_in_a_block() -
 
 def test_an_unsigned_call_goes_to_its_contracts_current_location() -> None:
     placement = placement_at(0)
-    placement.remember(ALICE.sign(0, None, data=b"\x00"), KEY)
+    placement.remember([(ALICE.sign(0, None, data=b"\x00"), KEY)])
     created = create_address(ALICE.recipient, 0)
     at_home = {created: Location(home_key(created), is_contract=False)}
     assert placement.key_of_call(created, None, BOB.recipient, (), at_home) == home_key(created)

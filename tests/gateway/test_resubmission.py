@@ -5,37 +5,39 @@ from __future__ import annotations
 from quarkparsec.gateway.resubmission import LocalTransactions, that_returned, with_new_leaders
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.root.topology import SlavePlace, first_topology
-from quarkparsec.types import Hash32, ShardId
+from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
+from quarkparsec.wire.queries import Submission
 
 SLAVES = tuple(
     SlavePlace(name, "127.0.0.1", port) for port, name in enumerate(("ann", "bob", "cat"))
 )
 
 
-def hash_of(number: int) -> Hash32:
-    return Hash32(number.to_bytes(32, "big"))
+def accepted(number: int, raw: bytes, shard_id: int) -> dict[Hash32, Submission]:
+    submission = Submission(ShardId(shard_id), raw, Recipient(bytes(20)), ShardKey(0), False)
+    return {Hash32(number.to_bytes(32, "big")): submission}
 
 
 def test_a_new_leader_is_offered_only_its_own_shards_transactions_in_order() -> None:
     local = LocalTransactions()
     for number in range(6):
-        local.note(0, hash_of(number), bytes((number,)), ShardId(number % 2), 2)
+        local.note(0, accepted(number, bytes((number,)), number % 2), 2)
     assert local.of([ShardId(1)]) == [b"\x01", b"\x03", b"\x05"]
 
 
 def test_a_new_half_is_offered_what_its_whole_had() -> None:
     local = LocalTransactions()
     for number in range(4):
-        local.note(0, hash_of(number), bytes((number,)), ShardId(number % 2), 2)
+        local.note(0, accepted(number, bytes((number,)), number % 2), 2)
     assert local.of([ShardId(2), ShardId(4)]) == [b"\x00", b"\x02"]
 
 
 def test_only_the_latest_are_remembered_and_not_for_ever() -> None:
     local = LocalTransactions()
     for number in range(RESUBMISSIONS_MAX + 1):
-        local.note(0, hash_of(number), number.to_bytes(3, "big"), ShardId(0), 1)
+        local.note(0, accepted(number, number.to_bytes(3, "big"), 0), 1)
     assert len(local.of([ShardId(0)])) == RESUBMISSIONS_MAX
-    local.note(RESUBMISSION_MS + 1, hash_of(0), b"new", ShardId(0), 1)
+    local.note(RESUBMISSION_MS + 1, accepted(0, b"new", 0), 1)
     assert local.of([ShardId(0)]) == [b"new"]
 
 

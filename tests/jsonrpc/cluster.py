@@ -78,7 +78,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.development import Settings
-from quarkparsec.wire.queries import StoredFilter, WriteFilter
+from quarkparsec.wire.queries import StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 from tests.jsonrpc.headers import GWEI, SHARD_COUNT, root_block, shard_header
@@ -324,7 +324,8 @@ class MemoryCluster:
             return Rejected("already known")
         key = home_key(transaction.sender)
         self.waiting[transaction.hash] = BodyEntry(raw, transaction.sender, key)
-        self.accepted.note(self.now_ms, raw, transaction.sender)
+        submission = Submission(self._home_of(transaction), raw, transaction.sender, key, False)
+        self.accepted.note(self.now_ms, [submission])
         start = self.head().header.timestamp
         return Acknowledged(
             transaction.hash, self._next_epoch(), start, self._home_of(transaction), Stage.ADMITTED
@@ -499,8 +500,10 @@ class Door:
         return error
 
     def _spend(self, cost: int) -> bool:
+        if cost > self.budget:
+            return False
         self.budget -= cost
-        return self.budget >= 0
+        return True
 
     def _add_bytes(self, size_bytes: int) -> bool:
         self.room_bytes -= size_bytes

@@ -101,10 +101,7 @@ class _Router:
                 call.key,
                 call.sender,
                 call.access_list,
-                {
-                    each: self._locate(each)
-                    for each in placement.deciding(call.to, call.access_list)
-                },
+                {each: self._locate(each) for each in placement.recipients_of([call])},
             )
             for call in calls
         ]

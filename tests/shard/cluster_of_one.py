@@ -12,6 +12,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
+from quarkparsec.errors import Rejected
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase
@@ -32,6 +33,14 @@ TERM = 1
 ROOT_0 = keccak(b"root block 0")
 ANY_KEY = ShardKey(0)
 """All these accounts live in the only shard, so a transfer's key doesn't matter."""
+
+
+def admit_one(now_ms: int, candidate: Candidate, machine: ShardMachine) -> list[Any]:
+    """The effects of admitting a transaction. Raises Rejected."""
+    (refusal,), effects = machine.admit(now_ms, [candidate])
+    if refusal:
+        raise Rejected(refusal)
+    return effects
 
 
 class Driven:
@@ -90,7 +99,7 @@ class Driven:
         return transaction.hash
 
     def take(self, candidate: Candidate) -> None:
-        self.carry_out(self.machine.admit(self.now_ms, candidate))
+        self.carry_out(admit_one(self.now_ms, candidate, self.machine))
 
     def state_name(self) -> str:
         return type(self.machine.state).__name__

@@ -11,19 +11,19 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.root.directory import Directory
-from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.machine import ShardMachine
+from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.store import MemoryStore
-from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey
+from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location
 from tests.serializability.violation import require
+from tests.shard.cluster_of_one import admit_one
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -120,12 +120,7 @@ class Gateway:
         shard = self._world.pools.get(ShardId(submission.shard_id))
         if shard is None or shard.machine is None:
             return
-        to_key = ShardKey(submission.frame_key)
-        candidate = Candidate(transaction, to_key, submission.runs_code)
+        (candidate,) = candidates_of([submission], transaction.chain_id)
         with suppress(Rejected):
-            shard.do(partial(_admit, self._world.now_ms, candidate))
-            self.placement.remember(transaction, to_key)
-
-
-def _admit(now_ms: int, candidate: Candidate, machine: ShardMachine) -> list[Any]:
-    return machine.admit(now_ms, candidate)
+            shard.do(partial(admit_one, self._world.now_ms, candidate))
+            self.placement.remember([(transaction, submission.frame_key)])

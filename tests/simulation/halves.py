@@ -6,13 +6,12 @@ need several of them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
 
-from quarkparsec.errors import Rejected
 from quarkparsec.shard.blocks import pruning
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.candidate import Candidate
@@ -52,12 +51,10 @@ class Halves:
         given = {candidate.transaction.hash for candidate in effect.candidates}
         require(kept | given == process.pooled, "a split loses what waits in the pool")
         require(not kept & given, "both halves have a transaction in their pools")
-        for candidate in effect.candidates:
-            with suppress(Rejected):
-                self._world.shards[effect.shard_id].do(partial(self._admit, candidate))
+        self._world.shards[effect.shard_id].do(partial(self._admit, effect.candidates))
 
-    def _admit(self, candidate: Candidate, machine: ShardMachine) -> list[Any]:
-        return machine.admit(self._world.now_ms, candidate)
+    def _admit(self, candidates: Sequence[Candidate], machine: ShardMachine) -> list[Any]:
+        return machine.admit(self._world.now_ms, candidates)[1]
 
 
 @contextmanager

@@ -23,9 +23,10 @@ from functools import cached_property
 from typing import Final
 
 from quarkparsec.broker.lock_table import Verdict
+from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
-from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.shard.candidate import MISSES_MAX, Kind, kind_by_gas, kind_of, misses_of
@@ -75,9 +76,8 @@ class Task:
 
     @cached_property
     def transaction(self) -> Transaction:
-        return decode_transaction(
-            self.submitted.raw, self.submitted.sender, cluster=self._chain_id
-        )
+        submitted = self.submitted
+        return transaction_of(submitted.raw, submitted.sender, submitted.fields, self._chain_id)
 
     def need(self, needs: Iterable[Need]) -> None:
         """Add to what it needs. Each key keeps its strongest lock."""

@@ -22,6 +22,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.broker.broker import TicketEnding
+from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate, Kind, kind_of
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -218,6 +219,7 @@ class Submitter:
             candidate.frame_key,
             self._lane_router.needs_of(candidate),
             misses=candidate.misses,
+            fields=fields_of(transaction),
         )
 
     def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:

@@ -15,9 +15,14 @@ as keys, because senders choose them and could make lookups slow.
 from __future__ import annotations
 
 from bisect import bisect_left
+from operator import attrgetter
+from typing import Final
 
 from quarkparsec.limits import POOL_ACCOUNT_PENDING_MAX, POOL_ACCOUNT_QUEUED_MAX
 from quarkparsec.shard.txpool.pooled import Pooled
+
+_nonce: Final = attrgetter("nonce")
+_cost: Final = attrgetter("cost")
 
 
 class AccountQueue:
@@ -53,7 +58,7 @@ class AccountQueue:
         if self.nonce <= nonce < self.next_nonce:
             return self.pending[nonce - self.nonce]
         index = self._queued_index(nonce)
-        if index < len(self.queued) and self.queued[index].transaction.nonce == nonce:
+        if index < len(self.queued) and self.queued[index].nonce == nonce:
             return self.queued[index]
         return None
 
@@ -64,7 +69,7 @@ class AccountQueue:
 
     def replace(self, held: Pooled, item: Pooled) -> None:
         """Put `item` in the place of `held`, which has the same nonce."""
-        nonce = item.transaction.nonce
+        nonce = item.nonce
         if nonce < self.next_nonce:
             self.pending[nonce - self.nonce] = item
             self.pending_cost += item.cost - held.cost
@@ -72,16 +77,30 @@ class AccountQueue:
             self.queued[self._queued_index(nonce)] = item
             self._promote()
 
+    def append(self, item: Pooled) -> bool:
+        """Add a transaction after all others, if it is pending there. Returns whether it is."""
+        count, cost = len(self.pending), self.pending_cost + item.cost
+        if (
+            item.nonce != self.nonce + count
+            or cost > self.balance
+            or count >= POOL_ACCOUNT_PENDING_MAX
+            or self.queued
+        ):
+            return False
+        self.pending.append(item)
+        self.pending_cost = cost
+        return True
+
     def insert(self, item: Pooled) -> None:
         """Add a transaction with an unused nonce. It is pending if it continues the nonces."""
-        self.queued.insert(self._queued_index(item.transaction.nonce), item)
+        self.queued.insert(self._queued_index(item.nonce), item)
         self._promote()
 
     def remove(self, item: Pooled) -> list[Pooled]:
         """Remove `item`. The transactions after it become queued; return those that exceed the limit."""
-        index = item.transaction.nonce - self.nonce
+        index = item.nonce - self.nonce
         if index >= len(self.pending):
-            del self.queued[self._queued_index(item.transaction.nonce)]
+            del self.queued[self._queued_index(item.nonce)]
             return []
         self._demote(index)
         del self.queued[0]
@@ -92,8 +111,10 @@ class AccountQueue:
         executed = nonce - self.nonce
         stale = self.pending[:executed]
         del self.pending[:executed]
-        self.pending_cost -= sum(item.cost for item in stale)
+        self.pending_cost -= sum(map(_cost, stale))
         self.nonce, self.balance = nonce, balance
+        if not self.queued and self.pending_cost <= balance:
+            return stale
         superseded = self._queued_index(nonce)
         stale += self.queued[:superseded]
         del self.queued[:superseded]
@@ -121,7 +142,7 @@ class AccountQueue:
         for item in self.queued:
             full = len(self.pending) >= POOL_ACCOUNT_PENDING_MAX
             unpayable = self.pending_cost + item.cost > self.balance
-            if full or unpayable or item.transaction.nonce != self.next_nonce:
+            if full or unpayable or item.nonce != self.next_nonce:
                 break
             self.pending.append(item)
             self.pending_cost += item.cost
@@ -132,7 +153,7 @@ class AccountQueue:
         """Move the pending transactions from `index` on back to queued."""
         demoted = self.pending[index:]
         del self.pending[index:]
-        self.pending_cost -= sum(item.cost for item in demoted)
+        self.pending_cost -= sum(map(_cost, demoted))
         self.queued[:0] = demoted
 
     def _trim_queued(self) -> list[Pooled]:
@@ -142,7 +163,3 @@ class AccountQueue:
 
     def _queued_index(self, nonce: int) -> int:
         return bisect_left(self.queued, nonce, key=_nonce)
-
-
-def _nonce(item: Pooled) -> int:
-    return item.transaction.nonce

@@ -10,11 +10,12 @@ the slave, and whoever asked before it goes on from there.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterable
 from itertools import takewhile
 from typing import Final
 
 from quarkparsec.limits import ARRIVALS_AFTER_START_MS, ARRIVALS_BYTES_MAX, ARRIVALS_MS
-from quarkparsec.wire.queries import ArrivalsResponse, IncomingTransaction
+from quarkparsec.wire.queries import ArrivalsResponse, IncomingTransaction, Submission
 
 _OVERHEAD_BYTES: Final = 200
 """What an arrival takes besides its transaction."""
@@ -29,15 +30,17 @@ class Arrivals:
         self._last = 0
         self._wanted_until_ms = now_ms + ARRIVALS_AFTER_START_MS
 
-    def note(self, now_ms: int, raw: bytes, sender: bytes) -> None:
-        """A pool has accepted a transaction."""
+    def note(self, now_ms: int, accepted: Iterable[Submission]) -> None:
+        """Pools have accepted transactions."""
         if now_ms > self._wanted_until_ms:
             self._arrivals.clear()
             self._size_bytes = 0
             return
-        self._last = max(self._last, now_ms * 1000) + 1
-        self._arrivals.append(IncomingTransaction(self._last, raw, sender))
-        self._size_bytes += len(raw) + _OVERHEAD_BYTES
+        self._last = max(self._last, now_ms * 1000)
+        for each in accepted:
+            self._last += 1
+            self._arrivals.append(IncomingTransaction(self._last, each.raw, each.sender))
+            self._size_bytes += len(each.raw) + _OVERHEAD_BYTES
         while self._size_bytes > ARRIVALS_BYTES_MAX:
             self._size_bytes -= len(self._arrivals.popleft().raw) + _OVERHEAD_BYTES
 

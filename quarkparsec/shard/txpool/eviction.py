@@ -36,6 +36,7 @@ class EvictionOrder:
 
     def changed(self, recipient: Recipient, queue: AccountQueue) -> None:
         """Update the rank of an account that still has transactions."""
+        queue.version += 1
         if len(self._heap) > 2 * len(self._accounts) + _STALE_ENTRIES_MAX:
             self._heap = []
         elif self._heap:

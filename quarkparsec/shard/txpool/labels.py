@@ -41,7 +41,9 @@ def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
     if runs_code or to in PRECOMPILES[rules.fork]:
         return WHOLE_SHARD
     keys = frozenset((transaction.sender, to))
-    return _touching(keys | {ALWAYS_WARM} if rules.coinbase in keys else keys)
+    if rules.coinbase in keys:
+        keys |= {ALWAYS_WARM}
+    return Label(eager=keys, may=keys)
 
 
 def is_payment(label: Label) -> bool:

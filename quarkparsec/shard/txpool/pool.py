@@ -34,11 +34,11 @@ from quarkparsec.limits import (
     POOL_LIFETIME_MS,
     POOL_TRANSACTIONS_MAX,
 )
-from quarkparsec.shard.candidate import Candidate, Invalid, Kind, kind_of
+from quarkparsec.shard.candidate import Candidate, Invalid, Kind, kind_by_gas, kind_of
 from quarkparsec.shard.txpool.account_queue import AccountQueue
 from quarkparsec.shard.txpool.eviction import EvictionOrder
 from quarkparsec.shard.txpool.labels import label_of
-from quarkparsec.shard.txpool.pooled import Pooled, greatest_cost
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.refusals import Refusals
 from quarkparsec.shard.txpool.rules import (
     AdmissionRules,
@@ -142,7 +142,7 @@ class Pool:
 
     def runnable(self, base_fee: Wei) -> list[Candidate]:
         """Each sender's next transaction, if it is pending and pays the base fee."""
-        queues = (each for each in self._accounts.values() if _is_payable(each, 0, base_fee))
+        queues = (each for each in self._accounts.values() if _can_begin(each, base_fee))
         return [queue.pending[0].candidate for queue in queues]
 
     def work(self, base_fee: Wei) -> Work:
@@ -169,9 +169,10 @@ class Pool:
         A transaction that needs a turn may never pay its tip. So its tip doesn't count, but only how long it waits.
         """
         heads = [
-            _head(queue, 0, base_fee)
+            head
             for queue in self._accounts.values()
-            if _is_payable(queue, 0, base_fee)
+            if queue.pending
+            and (head := _head(queue, 0, base_fee, queue.pending[0].candidate.needs_turn))
         ]
         heapify(heads)
         chosen: list[Pooled] = []
@@ -182,24 +183,25 @@ class Pool:
             TURN_CANDIDATES_MAX,
         ]
         share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
-        while heads and left[Kind.PAYMENT]:
-            tip, turn, queue, index = heads[0]
+        payment = Kind.PAYMENT
+        while heads and left[payment]:
+            tip, turn, queue, index, waits_for_turn = heads[0]
             item = queue.pending[index]
-            kind = Kind.IN_TURN if _waits_for_turn(queue) else kind_of(item.transaction)
+            transaction = item.transaction
+            kind = Kind.IN_TURN if waits_for_turn else kind_by_gas(transaction.gas_limit)
             if not left[kind]:
                 heappop(heads)
                 continue
-            if kind is not Kind.PAYMENT:
-                gas = gas_by_target.get(item.transaction.to, 0)
+            if kind is not payment:
+                gas = gas_by_target.get(transaction.to, 0)
                 if gas >= share and turn < _LAST:
-                    heapreplace(heads, (tip, _LAST + turn, queue, index))
+                    heapreplace(heads, (tip, _LAST + turn, queue, index, waits_for_turn))
                     continue
-                gas_by_target[item.transaction.to] = gas + item.transaction.gas_limit
+                gas_by_target[transaction.to] = gas + transaction.gas_limit
             left[kind] -= 1
             chosen.append(item)
-            index += 1
-            if _is_payable(queue, index, base_fee):
-                heapreplace(heads, _head(queue, index, base_fee))
+            if head := _head(queue, index + 1, base_fee, waits_for_turn):
+                heapreplace(heads, head)
             else:
                 heappop(heads)
         return chosen
@@ -207,7 +209,7 @@ class Pool:
     def _work(self, queue: AccountQueue, base_fee: Wei) -> Work:
         if not queue.pending:
             return Work.NONE
-        if not _is_payable(queue, 0, base_fee):
+        if not _can_begin(queue, base_fee):
             return Work.PATIENT
         first = queue.pending[0].candidate
         if first.transaction.hash in self._stuck:
@@ -231,15 +233,18 @@ class Pool:
         queue = self._accounts.get(transaction.sender)
         if queue is None:
             queue = AccountQueue(account.nonce, account.balance) if account else AccountQueue(0, 0)
-        cost = greatest_cost(transaction)
-        check_key(transaction, account, cost)
-        held = self._check_place(queue, transaction, cost)
-        if held is not None and kind_of(transaction) is not Kind.PAYMENT:
-            # Otherwise each replacement would get its unpaid runs anew.
-            candidate = replace(candidate, misses=held.candidate.misses)
+        item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch)
+        if transaction.from_key is not None:
+            check_key(transaction, account, item.cost)
+        size_bytes = len(transaction.raw)
+        if self._is_full(1, size_bytes) or not queue.append(item):
+            item = self._fit_in(queue, item)
         self._sequence += 1
-        item = Pooled.of(candidate, self.rules, now_ms, self._sequence, epoch)
-        self._put(queue, item, held)
+        self._accounts[transaction.sender] = queue
+        self._by_hash[item.hash] = item
+        self._bytes += size_bytes
+        self._order.changed(transaction.sender, queue)
+        self.refusals.forget(item.hash)
         return item
 
     def update(
@@ -250,7 +255,7 @@ class Pool:
         if queue is not None:
             dropped = queue.advance(nonce, balance)
             for item in dropped:
-                if item.transaction.nonce >= nonce:
+                if item.nonce >= nonce:
                     is_payable = item.cost <= balance
                     self.refusals.note(item, _CROWDED if is_payable else _UNPAYABLE)
                 elif not may_have_run(item.transaction):
@@ -271,7 +276,7 @@ class Pool:
         `stuck`: transactions that wait for a shard that is away.
         """
         for recipient, account in accounts.items():
-            if account is not None:
+            if recipient in self._accounts and account is not None:
                 self.update(recipient, account.nonce, account.balance, may_have_run)
         for refused in invalid:
             self.drop(refused.transaction_hash)
@@ -339,37 +344,32 @@ class Pool:
         self._accounts[transaction.sender].replace(item, newer)
         self._by_hash[transaction.hash] = newer
 
-    def _check_place(
-        self, queue: AccountQueue, transaction: Transaction, cost: int
-    ) -> Pooled | None:
-        """Raise Rejected unless the queue and the pool have room for a transaction. May drop others to make room.
+    def _fit_in(self, queue: AccountQueue, item: Pooled) -> Pooled:
+        """Put a transaction into its queue, and return it as it is there. Raises Rejected.
 
-        Returns the transaction that the new one replaces, if any.
+        It may wait for a nonce, fill a gap, replace another one, or need others to be dropped.
         """
+        transaction, nonce = item.transaction, item.nonce
         check_nonce(transaction, queue.nonce)
-        held = queue.find(transaction.nonce)
+        held = queue.find(nonce)
         if held is not None:
             check_replacement(held.transaction, transaction)
-        executable = transaction.nonce <= queue.next_nonce
-        check_funds(cost, queue.cost_before(transaction.nonce) if executable else 0, queue.balance)
+        pending_cost = queue.cost_before(nonce) if nonce <= queue.next_nonce else 0
+        check_funds(item.cost, pending_cost, queue.balance)
         if held is None:
             self._make_room(queue, transaction)
-        elif self._is_full(0, len(transaction.raw) - len(held.transaction.raw)):
-            raise Rejected("txpool is full")
-        return held
-
-    def _put(self, queue: AccountQueue, item: Pooled, held: Pooled | None) -> None:
-        sender = item.transaction.sender
-        self._accounts[sender] = queue
-        if held is None:
             queue.insert(item)
-        else:
-            queue.replace(held, item)
-            self.refusals.note(held, "replaced by another transaction with the same nonce")
-            self._forget([held])
-        self._by_hash[item.transaction.hash] = item
-        self._bytes += len(item.transaction.raw)
-        self._settle(sender, queue)
+            return item
+        if self._is_full(0, len(transaction.raw) - len(held.transaction.raw)):
+            raise Rejected("txpool is full")
+        if kind_of(transaction) is not Kind.PAYMENT:
+            # Otherwise each replacement would get its unpaid runs anew.
+            candidate = replace(item.candidate, misses=held.candidate.misses)
+            item = replace(item, candidate=candidate, label=label_of(candidate, self.rules))
+        queue.replace(held, item)
+        self.refusals.note(held, "replaced by another transaction with the same nonce")
+        self._forget([held])
+        return item
 
     def _remove(self, item: Pooled) -> None:
         sender = item.transaction.sender
@@ -382,13 +382,12 @@ class Pool:
 
     def _forget(self, items: list[Pooled]) -> None:
         for item in items:
-            del self._by_hash[item.transaction.hash]
+            del self._by_hash[item.hash]
             self._bytes -= len(item.transaction.raw)
 
     def _settle(self, recipient: Recipient, queue: AccountQueue) -> None:
         """Update the eviction order after a change of one account."""
-        queue.version += 1
-        if len(queue):
+        if queue.pending or queue.queued:
             self._order.changed(recipient, queue)
         else:
             del self._accounts[recipient]
@@ -432,19 +431,24 @@ def _check_precedence(victim: AccountQueue, queue: AccountQueue, newcomer: Trans
         raise Rejected("transaction underpriced")
 
 
-def _head(queue: AccountQueue, index: int, base_fee: Wei) -> tuple[int, int, AccountQueue, int]:
-    """A sender's next candidate as a heap entry. Sequence numbers are unique, so queues are never compared."""
+def _head(
+    queue: AccountQueue, index: int, base_fee: Wei, waits_for_turn: bool
+) -> tuple[int, int, AccountQueue, int, bool] | None:
+    """A sender's next candidate as a heap entry; None if it has no more that pay the base fee.
+
+    `waits_for_turn`: its first one needs a turn, so that none of the later ones can run without one. Sequence numbers
+    are unique, so queues are never compared.
+    """
+    if index == len(queue.pending):
+        return None
     item = queue.pending[index]
-    transaction = item.transaction
-    tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
-    return (0 if _waits_for_turn(queue) else -tip), item.sequence, queue, index
+    tip_max = item.transaction.max_fee_per_gas - base_fee
+    if tip_max < 0:
+        return None
+    tip = 0 if waits_for_turn else min(item.transaction.max_priority_fee_per_gas, tip_max)
+    return -tip, item.sequence, queue, index, waits_for_turn
 
 
-def _waits_for_turn(queue: AccountQueue) -> bool:
-    """Whether a sender's next transaction needs a turn, so that none of the later ones can run without one."""
-    return queue.pending[0].candidate.needs_turn
-
-
-def _is_payable(queue: AccountQueue, index: int, base_fee: Wei) -> bool:
-    pending = queue.pending
-    return index < len(pending) and pending[index].transaction.max_fee_per_gas >= base_fee
+def _can_begin(queue: AccountQueue, base_fee: Wei) -> bool:
+    """Whether a sender's first transaction is pending and pays the base fee."""
+    return bool(queue.pending) and queue.pending[0].transaction.max_fee_per_gas >= base_fee

@@ -15,6 +15,8 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
     """A transaction with what the pool and the ordering machine need to know."""
 
     candidate: Candidate
+    transaction: Transaction
+    """The candidate's."""
     cost: int
     """The most it can take from its sender, in wei."""
     arrived_ms: int
@@ -40,23 +42,15 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
             transaction.nonce,
             label_of(candidate, rules),
             candidate,
-            greatest_cost(transaction),
+            transaction,
+            transaction.gas_limit * transaction.max_fee_per_gas + transaction.value,
             arrived_ms,
             sequence,
             epoch,
         )
 
     @property
-    def transaction(self) -> Transaction:
-        return self.candidate.transaction
-
-    @property
     def entry(self) -> BodyEntry:
         """The transaction as an entry of a block's body."""
         transaction = self.transaction
         return BodyEntry(transaction.raw, transaction.sender, self.candidate.frame_key)
-
-
-def greatest_cost(transaction: Transaction) -> int:
-    """The most a transaction can take from its sender: gas limit × fee cap + value."""
-    return transaction.gas_limit * transaction.max_fee_per_gas + transaction.value

@@ -65,8 +65,7 @@ def _asks_to_spread(transaction: Transaction) -> bool:
     """A block would take it for an ordinary transaction, and a contract can't be spread later."""
     if transaction.to == SPREAD_ADDRESS and transaction.data == SWITCH_ON:
         return True
-    listed = transaction.access_list
-    return bool(listed) and any(recipient == SPREAD_ADDRESS for recipient, _ in listed)
+    return any(recipient == SPREAD_ADDRESS for recipient, _ in transaction.access_list)
 
 
 def _check_switch(transaction: Transaction) -> None:
@@ -75,11 +74,7 @@ def _check_switch(transaction: Transaction) -> None:
         raise Rejected("the switch for spread contracts takes the data 0x01 or 0x00, and no ether")
 
 
-def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
-    """Raise Rejected if no block with these rules can include the transaction, whatever the state."""
-    if transaction.chain_id != rules.chain_id:
-        _check_other_id(transaction, rules)
-    check_permitted(transaction, rules.permissions)
+def _check_spreading(transaction: Transaction, rules: AdmissionRules) -> None:
     if not rules.spread_contracts and _asks_to_spread(transaction):
         raise Rejected(
             "this chain has no spread contracts; its operator allows them with "
@@ -87,6 +82,15 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
         )
     if rules.spread_contracts and transaction.to == SPREAD_ADDRESS:
         _check_switch(transaction)
+
+
+def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
+    """Raise Rejected if no block with these rules can include the transaction, whatever the state."""
+    if transaction.chain_id != rules.chain_id:
+        _check_other_id(transaction, rules)
+    check_permitted(transaction, rules.permissions)
+    if transaction.access_list or transaction.to == SPREAD_ADDRESS:
+        _check_spreading(transaction, rules)
     if transaction.type == SET_CODE and rules.fork == "cancun":
         raise Rejected("transaction type not supported: set code before prague")
     if transaction.gas_limit > rules.gas_limit:

@@ -14,7 +14,7 @@ from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from quarkparsec.types import Stage
+from quarkparsec.types import Stage, home_key, shard_of
 from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
 from tests.cluster.one_loop import (
@@ -23,6 +23,7 @@ from tests.cluster.one_loop import (
     CAROL,
     admit,
     make_identity,
+    recipient_of,
     running,
     transfer,
 )
@@ -134,5 +135,34 @@ def test_batches_never_pause_on_a_development_chain(tmp_path: Path) -> None:
             with closing(Admission(router, development=True)) as admission:
                 verdicts = await admission.submit(raws[:2]) + await admission.submit(raws[2:])
             assert not any(isinstance(each, Exception) for each in verdicts)
+
+    asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
+
+
+def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def scene() -> None:
+        async with running(make_identity(tmp_path)) as (router, admission):
+            request, may_answer = router.slaves.request, asyncio.Event()
+            slow = router.slaves.holder(shard_of(home_key(recipient_of(ALICE)), 4))
+            other = next(
+                key
+                for key in (bytes([number]) * 32 for number in range(1, 99))
+                if router.slaves.holder(shard_of(home_key(recipient_of(key)), 4)) != slow
+            )
+
+            async def held_back(slave: str, *arguments: Any) -> Any:
+                if slave == slow:
+                    await may_answer.wait()
+                return await request(slave, *arguments)
+
+            monkeypatch.setattr(router.slaves, "request", held_back)
+            waiting = asyncio.create_task(admission.submit([transfer(ALICE, BOB)]))
+            (refusal,) = await asyncio.create_task(admission.submit([transfer(other, BOB)]))
+            assert "insufficient funds" in str(refusal)
+            assert not waiting.done()
+            may_answer.set()
+            assert not isinstance((await waiting)[0], Exception)
 
     asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))

@@ -211,7 +211,7 @@ def test_a_pending_contract_is_followed_unless_it_is_in_lua(
         async with running(make_identity(tmp_path)) as (router, _):
             first, second = await targets(router, made, creation(ALICE, data=data))
             assert second.to_key == key
-            router.placement.remember(decode_transaction(made), ShardKey(first.to_key))
+            router.placement.remember([(decode_transaction(made), ShardKey(first.to_key))])
             assert await key_of_creation(router, data) == key
 
     asyncio.run(scene())
@@ -253,13 +253,13 @@ def test_an_admitted_creation_can_be_called_before_it_is_in_a_block(
             assert await targets(router, call) == [Target(home_key(created), runs_code=False)]
             made = creation(ALICE, PLACED)
             assert await targets(router, made, call, dependent) == [there] * 3
-            router.placement.remember(decode_transaction(made), PLACED_KEY)
+            router.placement.remember([(decode_transaction(made), PLACED_KEY)])
             assert await targets(router, call, dependent) == [there] * 2
             assert likely(router, made) == ["slave-0"]
-            router.placement.remember(decode_transaction(dependent), PLACED_KEY)
+            router.placement.remember([(decode_transaction(dependent), PLACED_KEY)])
             assert likely(router, dependent) == ["slave-0"]
             far = transfer(ALICE, BOB)
-            router.placement.remember(decode_transaction(far), ShardKey(1))
+            router.placement.remember([(decode_transaction(far), ShardKey(1))])
             assert likely(router, far) == ["slave-0", "slave-1"]
 
     asyncio.run(scene())

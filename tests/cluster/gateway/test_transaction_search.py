@@ -125,7 +125,7 @@ async def _search(
 ) -> Found:
     async with searching(make_identity(folder), *slaves) as (search, router):
         if remembered:
-            router.placement.remember(CALL, ShardKey(1))
+            router.placement.remember([(CALL, ShardKey(1))])
         return await look(search, CALL.hash)
 
 

@@ -16,7 +16,7 @@ from cluster.slave.shard_host import ShardHost
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.replication.stream import ToFollower
 from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
@@ -128,12 +128,12 @@ def test_another_chains_database_is_corrupt(tmp_path: Path) -> None:
 def test_a_valid_transaction_enters_the_pool_and_an_invalid_one_is_refused(tmp_path: Path) -> None:
     async def scene() -> None:
         host, _ = open_host(tmp_path)
-        good = decode_transaction(transfer(ALICE, BOB))
-        host.admit(Candidate(good, HOME, False))
-        assert host.machine.pool.find(good.hash) is not None
-        for raw, words in ((transfer(ALICE, BOB), "known"), (typed(gas=1), "intrinsic gas")):
-            with pytest.raises(Rejected, match=words):
-                host.admit(Candidate(decode_transaction(raw), HOME, False))
+        raws = transfer(ALICE, BOB), transfer(ALICE, BOB), typed(gas=1)
+        candidates = [Candidate(decode_transaction(raw), HOME, False) for raw in raws]
+        taken, repeated, without_gas = host.admit(candidates)
+        assert (taken, repeated) == ("", "already known")
+        assert without_gas.startswith("intrinsic gas too low")
+        assert [item.candidate for item in host.machine.pool] == candidates[:1]
         assert not host.driver.failed.done()
         host.close()
 

@@ -170,7 +170,7 @@ def _probe_transaction(nonce: int) -> Transaction:
 
 def _probe(driven: Driven, nonce: int) -> None:
     transaction = _probe_transaction(nonce)
-    driven.carry_out(driven.machine.admit(0, Candidate(transaction, ShardKey(0))))
+    driven.take(Candidate(transaction, ShardKey(0)))
 
 
 def _make_block(driven: Driven, epoch: int) -> None:
