@@ -247,6 +247,9 @@ READ_AHEAD_CALLS_MIN: Final = 3
 READ_AHEAD_WORDS_MAX: Final = 8
 """Words that are predicted for one call. For a full batch, that takes a quarter of its time."""
 
+PREDICTORS_MAX: Final = 256
+"""Functions whose storage words a sandbox can predict without a slow first call. Each takes 10 KB at most."""
+
 READ_AHEAD_MS: Final = 0.5
 """How long a slave goes on reading words for one query of a sandbox. That blocks its event loop."""
 

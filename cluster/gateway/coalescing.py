@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
 from functools import partial
 from typing import Final, Generic, TypeVar
@@ -47,16 +48,19 @@ class _Queue(Generic[Item, Found]):
         """The one that still takes queries."""
         self._timer: asyncio.TimerHandle | None = None
 
-    def pack(self, item: Item) -> _Batch[Item, Found]:
-        """The batch that will bring the answer."""
-        batch = self._batches.get(item)
-        if batch is None:
-            batch = self._batches[item] = self._open or self._begin()
-            batch.found[item] = None
-            if len(batch.found) >= BATCH_MAX:
-                self._send_off()
-                self._open = None
-        return batch
+    def pack(self, items: Iterable[Item]) -> dict[Item, _Batch[Item, Found]]:
+        """For each query, the batch that will bring its answer."""
+        packed = {}
+        for item in items:
+            batch = self._batches.get(item)
+            if batch is None:
+                batch = self._batches[item] = self._open or self._begin()
+                batch.found[item] = None
+                if len(batch.found) >= BATCH_MAX:
+                    self._send_off()
+                    self._open = None
+            packed[item] = batch
+        return packed
 
     def _begin(self) -> _Batch[Item, Found]:
         batch = self._open = _Batch()
@@ -111,8 +115,13 @@ class Coalescer(Generic[Route, Item, Found]):
 
     async def request(self, queries: Iterable[tuple[Route, Item]]) -> dict[Item, Found]:
         """The answers that came. A batch is withdrawn if nobody waits for it any more."""
-        packed = [(item, self._queue(route).pack(item)) for route, item in queries]
-        batches = {batch for _, batch in packed}
+        by_route = defaultdict[Route, list[Item]](list)
+        for route, item in queries:
+            by_route[route].append(item)
+        packed: dict[Item, _Batch[Item, Found]] = {}
+        for route, items in by_route.items():
+            packed |= self._queue(route).pack(items)
+        batches = set(packed.values())
         for batch in batches:
             batch.askers += 1
         try:
@@ -123,7 +132,9 @@ class Coalescer(Generic[Route, Item, Found]):
                 batch.askers -= 1
                 if not batch.askers and batch.task is not None:
                     batch.task.cancel()
-        return {item: found for item, each in packed if (found := each.found[item]) is not None}
+        return {
+            item: found for item, each in packed.items() if (found := each.found[item]) is not None
+        }
 
     def _queue(self, route: Route) -> _Queue[Item, Found]:
         queue = self._queues.get(route)

@@ -7,6 +7,7 @@ share a batch, because clients take turns in the sandboxes.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final, TypeVar
@@ -109,20 +110,27 @@ class _StateAfter:
     ) -> Mapping[SimpleCall, bytes]:
         found, missing = _look_up(self._outputs, calls)
         if missing:
-            located, placement = (
-                await self._locate([each.to for each in missing]),
-                self._router.placement,
-            )
-            keys = {
-                call: placement.key_of_call(call.to, None, call.sender, (), located)
-                for call in missing
-                if call.to in located
-            }
-            routed = [((self._shard_of(key), client), (call, key)) for call, key in keys.items()]
-            for (call, _), output in (await self._calling.request(routed)).items():
-                self._outputs.put(call, output)
-                found[call] = output
+            answers = await self._calling.request(await self._routed(client, missing))
+            outputs = {call: output for (call, _), output in answers.items()}
+            self._outputs.put_all(outputs)
+            found |= outputs
         return found
+
+    async def _routed(
+        self, client: str, calls: Sequence[SimpleCall]
+    ) -> list[tuple[CallRoute, KeyedCall]]:
+        """The calls whose contracts were found, each with its route and its key."""
+        by_parties = defaultdict[tuple[Recipient, Recipient], list[SimpleCall]](list)
+        for call in calls:
+            by_parties[call.to, call.sender].append(call)
+        located = await self._locate([to for to, _ in by_parties])
+        routed = []
+        for (to, sender), alike in by_parties.items():
+            if to in located:
+                key = self._router.placement.key_of_call(to, None, sender, (), located)
+                route = self._shard_of(key), client
+                routed += [(route, (call, key)) for call in alike]
+        return routed
 
     async def _account_infos_away(
         self, contracts: Sequence[Recipient]
@@ -130,8 +138,7 @@ class _StateAfter:
         located = (await self._locate(contracts)).items()
         routed = [(self._shard_of(location.shard_key), each) for each, location in located]
         found = await self._reading.request(routed)
-        for recipient, account_info in found.items():
-            self._account_infos.put(recipient, account_info)
+        self._account_infos.put_all(found)
         return found
 
     async def _locate(self, recipients: Sequence[Recipient]) -> dict[Recipient, Location]:
@@ -156,14 +163,8 @@ def _look_up(
     cache: Cache[Asked, Known], queries: Sequence[Asked]
 ) -> tuple[dict[Asked, Known], list[Asked]]:
     """The known answers, and the other queries."""
-    found, missing = {}, []
-    for each in queries:
-        known = cache.get(each)
-        if known is None:
-            missing.append(each)
-        else:
-            found[each] = known
-    return found, missing
+    found = cache.get_all(queries)
+    return found, [each for each in queries if each not in found]
 
 
 async def _ask_directory(router: Router, _: None, recipients: list[Recipient]) -> list[Location]:

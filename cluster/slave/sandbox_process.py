@@ -22,6 +22,7 @@ import signal
 import socket
 import sys
 import time
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
@@ -130,12 +131,18 @@ def _timers(query: SandboxQuery) -> StartTimer:
     wait_ms = TRACE_WAIT_MS_MAX if isinstance(query, TraceQuery) else CALL_WAIT_MS_MAX
     waited_s = time.monotonic() + wait_ms / 1000
 
-    def is_over(worked_s: float) -> bool:
-        if time.monotonic() > waited_s:
+    def is_over(earliest_s: float, worked_s: float) -> bool:
+        now_s = time.monotonic()
+        if now_s > waited_s:
             raise Unavailable(WAITED_TOO_LONG)
-        return time.process_time() > worked_s
+        # Reading the CPU time takes a system call, and it never passes faster than the clock.
+        return now_s > earliest_s and time.process_time() > worked_s
 
-    return lambda time_ms: partial(is_over, time.process_time() + time_ms / 1000)
+    def start(time_ms: float) -> Callable[[], bool]:
+        time_s = time_ms / 1000
+        return partial(is_over, time.monotonic() + time_s, time.process_time() + time_s)
+
+    return start
 
 
 class ForkServer:

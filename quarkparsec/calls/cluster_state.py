@@ -49,6 +49,8 @@ class ClusterState:
         """Codes that came from other shards."""
         self.words_here: Final[dict[bytes, int]] = {}
         """Words of `here` that were read in advance, by recipient ‖ slot."""
+        self.missed_count = 0
+        """Words of `here` that were not."""
 
     def account(self, recipient: Recipient) -> Account | None:
         found = self._where_it_lives(recipient)
@@ -62,7 +64,10 @@ class ClusterState:
         key = self._keys.get(recipient)
         if key is None or self._here.place.owns(key):
             known = self.words_here.get(recipient + slot)
-            return self._here.storage(recipient, slot) if known is None else known
+            if known is not None:
+                return known
+            self.missed_count += 1
+            return self._here.storage(recipient, slot)
         ((_, word),) = self._ask(Lend(recipient, key, self._epoch, (slot,))).slots
         return int.from_bytes(word, "big")
 

@@ -37,6 +37,7 @@ from quarkparsec.limits import (
     ASKING_MS,
     CODE_CACHE_MAX,
     KNOWN_ROWS_MAX,
+    PREDICTORS_MAX,
     READING_REST_MS_MIN,
     READING_SAVED_MS_MAX,
     READING_SHARE_PERCENT,
@@ -47,6 +48,7 @@ from quarkparsec.queries.accounts import Lend, LendMany
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import encode_query, read_response
+from quarkparsec.runners.prediction import Predictor
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.state.tables import ACCOUNT, CODE, HEAD_KEY, PLACE_KEY, STORAGE
 from quarkparsec.types import Epoch, shard_of
@@ -68,6 +70,8 @@ class KnownRows:
 
         Also the answers of other shards, by block and query. Large ones are among the codes.
         """
+        self.predictors: Final[Cache[tuple[str, bytes], Predictor]] = Cache(PREDICTORS_MAX)
+        """By client, and contract ‖ selector (`batch`)."""
 
 
 class RemoteReader:
@@ -75,7 +79,7 @@ class RemoteReader:
 
     def __init__(self, task: SandboxTask, known: KnownRows, ask: AskSlave) -> None:
         self._task: Final = task
-        self._known: Final = known
+        self.known: Final = known
         self._ask: Final = ask
         self._version: Final = task.query.shard_id.to_bytes(4, "big") + task.head
         self._hashes: Final[dict[bytes, bytes]] = {}
@@ -84,9 +88,9 @@ class RemoteReader:
     def get(self, key: bytes) -> bytes | None:
         table = key[:1]
         if table in (ACCOUNT, STORAGE):
-            return self._remembered(self._known.rows, self._version + key, key)
+            return self._remembered(self.known.rows, self._version + key, key)
         if table == CODE:
-            return self._remembered(self._known.codes, key, key)
+            return self._remembered(self.known.codes, key, key)
         if table == ROOT:
             return self._hashes.get(key) or self._get(key) or self._old_hash(key)
         if key == HEAD_KEY:
@@ -121,7 +125,7 @@ class RemoteReader:
         if value is None:
             value = self._get(key) or b""
             # A code that one shard lacks may be in the next one.
-            if value or cache is self._known.rows:
+            if value or cache is self.known.rows:
                 cache.put(name, value)
         return value or None
 

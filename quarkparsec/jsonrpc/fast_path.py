@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import starmap
 from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
@@ -55,14 +56,14 @@ async def nonces(node: Node, requests: Requests) -> list[str | None]:
 async def outputs(node: Node, requests: Requests) -> list[str | None]:
     """The results of eth_call that the read cache has."""
     client: Client = requests[0][0]
-    wanted = [_simple(*arguments) for _, *arguments in requests]
-    found: Mapping[SimpleCall, bytes] = {}
+    wanted = list(starmap(_simple, requests))
+    found: Mapping[Any, bytes] = {}
     if node.read_cache is not None:
         with suppress(QuarkparsecError):
             found = await node.read_cache.outputs(
                 client.network_address, list(filter(None, wanted))
             )
-    return [data(found[each]) if each and each in found else None for each in wanted]
+    return [None if output is None else data(output) for output in map(found.get, wanted)]
 
 
 async def _account_infos(node: Node, requests: Requests) -> list[AccountInfo | None]:
@@ -74,7 +75,9 @@ async def _account_infos(node: Node, requests: Requests) -> list[AccountInfo | N
     return [found.get(each) if each else None for each in wanted]
 
 
-def _simple(wanted: CallObject, block: BlockReference, *overrides: Any) -> SimpleCall | None:
+def _simple(
+    _: Client, wanted: CallObject, block: BlockReference, *overrides: Any
+) -> SimpleCall | None:
     """The call, unless it says more than who calls whom with what."""
     request = wanted.request
     says_more = (

@@ -38,16 +38,29 @@ class Called(Protocol):
     def data(self) -> bytes: ...
 
 
+Predictor = Callable[[Called], list[bytes]]
+"""Gives the keys (recipient ‖ slot) that a call will probably use."""
+
+_Words = Sequence[bytes]
+"""The sender and the first arguments of a call."""
+
+
 class _Given(NamedTuple):
     """A word of the call."""
 
     position: int
+
+    def value(self, words: _Words) -> bytes:
+        return words[self.position] if self.position < len(words) else bytes(32)
 
 
 class _Fixed(NamedTuple):
     """A word that doesn't depend on the call."""
 
     word: bytes
+
+    def value(self, _: _Words) -> bytes:
+        return self.word
 
 
 class _Hashed(NamedTuple):
@@ -57,6 +70,10 @@ class _Hashed(NamedTuple):
     second: _Formula
     offset: int
 
+    def value(self, words: _Words) -> bytes:
+        hashed = keccak(self.first.value(words) + self.second.value(words))
+        return (int.from_bytes(hashed) + self.offset).to_bytes(33)[1:] if self.offset else hashed
+
 
 class _OfRows(NamedTuple):
     """The account of an owner's rows."""
@@ -64,14 +81,15 @@ class _OfRows(NamedTuple):
     seed: _Formula
     owner: _Formula
 
+    def value(self, words: _Words) -> bytes:
+        return _padded(row_account(self.seed.value(words), self.owner.value(words)))
+
 
 _Formula = _Given | _Fixed | _Hashed | _OfRows
 
 
-def predictor(
-    call: Called, keys: Sequence[bytes], hashed: Mapping[int, bytes]
-) -> Callable[[Called], list[bytes]]:
-    """A function that gives the keys (recipient ‖ slot) of another call.
+def predictor(call: Called, keys: Sequence[bytes], hashed: Mapping[int, bytes]) -> Predictor:
+    """The predictor for other calls of a function, from one that has used these keys.
 
     `hashed`: the pairs of words that this one has hashed, by their hashes.
     """
@@ -80,9 +98,7 @@ def predictor(
 
     def keys_of(other: Called) -> list[bytes]:
         words = _words(other)
-        return [
-            _value(at, words)[-RECIPIENT_BYTES:] + _value(slot, words) for at, slot in patterns
-        ]
+        return [at.value(words)[-RECIPIENT_BYTES:] + slot.value(words) for at, slot in patterns]
 
     return keys_of
 
@@ -90,7 +106,7 @@ def predictor(
 class _Finder:
     """Finds the formulas behind the keys of one call."""
 
-    def __init__(self, words: Sequence[bytes], hashed: Mapping[int, bytes]) -> None:
+    def __init__(self, words: _Words, hashed: Mapping[int, bytes]) -> None:
         self._positions: Final = {word: at for at, word in reversed([*enumerate(words)])}
         self._hashed: Final = hashed
 
@@ -121,24 +137,12 @@ class _Finder:
         return _Fixed(word)
 
 
-def _value(formula: _Formula, words: Sequence[bytes]) -> bytes:
-    match formula:
-        case _Given(position):
-            return words[position] if position < len(words) else bytes(32)
-        case _Fixed(word):
-            return word
-        case _Hashed(first, second, offset):
-            hashed = int.from_bytes(keccak(_value(first, words) + _value(second, words)), "big")
-            return (hashed + offset).to_bytes(33, "big")[1:]
-        case _OfRows(seed, owner):
-            return _padded(row_account(_value(seed, words), _value(owner, words)))
-
-
-def _words(call: Called) -> list[bytes]:
-    """The sender and the first arguments."""
+def _words(call: Called) -> _Words:
     data = call.data[_SELECTOR_BYTES : _SELECTOR_BYTES + 32 * _ARGUMENTS_MAX]
-    arguments = [data[start : start + 32].ljust(32, b"\0") for start in range(0, len(data), 32)]
-    return [_padded(call.sender), *arguments]
+    words = [_padded(call.sender)]
+    for start in range(0, len(data), 32):
+        words.append(data[start : start + 32].ljust(32, b"\0"))
+    return words
 
 
 def _padded(recipient: bytes) -> bytes:

@@ -342,7 +342,7 @@ class CallResponse(BusMessage, frozen=True, tag="CallAnswer"):
     """If the call failed: the first contract that it couldn't use because of its shard key, and that key."""
 
 
-class SimpleCall(msgspec.Struct, frozen=True, array_like=True):
+class SimpleCall(msgspec.Struct, frozen=True, array_like=True, cache_hash=True, gc=False):
     """A call of a contract without value, fees or assumptions."""
 
     sender: Recipient

@@ -62,8 +62,9 @@ class Slave:
         self._genesis = genesis_with({TOKEN: {"code": f"0x{code.hex()}", "storage": storage}}, 1)
         self.store = first_stores(self._genesis)[ShardId(0)]
         self.queries: list[Get | GetWords] = []
+        self._known = KnownRows()
 
-    def run(self, holders: Sequence[int]) -> list[int]:
+    def run(self, holders: Sequence[int], client: str = "client") -> list[int]:
         """What the contract returns for each holder at genesis."""
         calls = [
             (
@@ -72,11 +73,9 @@ class Slave:
             )
             for each in holders
         ]
-        query = BatchCalls(
-            0, 1, calls, BlockEnvironment(0, 1, b"", bytes(32), bytes(32)), "client"
-        )
+        query = BatchCalls(0, 1, calls, BlockEnvironment(0, 1, b"", bytes(32), bytes(32)), client)
         head, place = (self.store.get(key) or b"" for key in (HEAD_KEY, PLACE_KEY))
-        reader = RemoteReader(SandboxTask(query, head, place), KnownRows(), self._answer)
+        reader = RemoteReader(SandboxTask(query, head, place), self._known, self._answer)
         chain = parameters_of(self._genesis)
         answer = execute_quickly(chain, reader, no_other_shard, query, lambda: False)
         return [int.from_bytes(each or b"failed", "big") for each in answer.outputs]
@@ -98,6 +97,25 @@ def ample_time(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_only_the_first_call_of_a_function_asks_for_its_own_word() -> None:
     slave = Slave(BALANCE)
     assert slave.run([*HOLDERS, 99]) == [*(10 * each for each in HOLDERS), 0]
+    assert [type(each) for each in slave.queries] == [Get, GetWords]
+
+
+def test_a_later_batch_of_the_same_client_asks_for_all_its_words_together() -> None:
+    slave = Slave(BALANCE)
+    slave.run(HOLDERS[:5])
+    slave.queries.clear()
+    assert slave.run(HOLDERS[5:10]) == [60, 70, 80, 90, 100]
+    assert [type(each) for each in slave.queries] == [GetWords]
+    slave.run(HOLDERS[10:], "another client")
+    assert [type(each) for each in slave.queries] == [GetWords, Get, GetWords]
+
+
+def test_a_prediction_that_was_wrong_is_made_anew_in_the_next_batch() -> None:
+    """Holders up to 10 are in another mapping."""
+    slave = Slave(BALANCE.replace(" 7 ", " 10 4 CALLDATALOAD GT 7 MUL "))
+    assert slave.run([1, 2, 3, 4]) + slave.run([11, 12, 13, 14]) == [0] * 4 + [110, 120, 130, 140]
+    slave.queries.clear()
+    assert slave.run([15, 16, 17, 18]) == [150, 160, 170, 180]
     assert [type(each) for each in slave.queries] == [Get, GetWords]
 
 

@@ -35,11 +35,11 @@ def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
     if len(params) > len(arguments):
         raise invalid_params(f"too many arguments, want at most {len(arguments)}")
     values: list[Any] = []
-    for (_, parse, default), value in zip_longest(arguments, params):
-        if value is None and default is REQUIRED:
+    for argument, value in zip_longest(arguments, params):
+        if value is None and argument.default is REQUIRED:
             raise invalid_params(f"missing value for required argument {len(values)}")
         try:
-            values.append(default if value is None else parse(value))
+            values.append(argument.default if value is None else argument.parse(value))
         except InvalidInput as error:
             raise invalid_params(f"invalid argument {len(values)}: {error}") from None
     return values

@@ -7,11 +7,12 @@ and `networkId`), and so is `type`, as in geth. Blobs are refused.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.transaction import AccessList, Authorization
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional, required
+from quarkparsec.jsonrpc.arguments.members import Members, as_list, parse_members, required
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_count,
@@ -35,6 +36,7 @@ _ENTRY_MEMBERS: Final = Members("address storageKeys")
 _AUTHORIZATION_MEMBERS: Final = Members("chainId address nonce yParity r s")
 
 _FEE_MEMBERS: Final = frozenset({"gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"})
+_FREE: Final = Wei(0), Wei(0)
 
 
 class CallObject(NamedTuple):
@@ -55,45 +57,35 @@ def parse_call(value: object) -> CallObject:
     members = CALL_MEMBERS.of(value)
     if members.get("blobVersionedHashes") or members.get("blobs"):
         raise InvalidInput("transaction type not supported: blob transactions")
-    max_fee, max_priority_fee = _parse_fees(members)
-    gas_limit = optional(members, "gas", parse_uint64)
-    request = CallMessage(
-        sender=optional(members, "from", parse_recipient, _NOBODY),
-        to=optional(members, "to", parse_recipient),
-        gas_limit=Gas(CALL_GAS_MAX if gas_limit is None else min(gas_limit, CALL_GAS_MAX)),
-        max_fee_per_gas=max_fee,
-        max_priority_fee_per_gas=max_priority_fee,
-        value=Wei(optional(members, "value", parse_uint256, 0)),
-        data=_parse_input(members),
-        access_list=optional(members, "accessList", _parse_access_list, ()),
-        authorizations=optional(members, "authorizationList", _parse_authorizations, ()),
-    )
-    return CallObject(
-        request,
-        optional(members, "chainId", parse_uint256),
-        optional(members, "nonce", parse_count),
-        gas_limit,
-        optional(members, "maxFeePerBlobGas", parse_uint256),
-    )
-
-
-def _parse_input(members: dict[str, Any]) -> bytes:
-    data = optional(members, "data", parse_bytes)
-    given = optional(members, "input", parse_bytes, data)
-    if data is not None and data != given:
+    given = parse_members(members, _PARSERS)
+    max_fee, tip = _FREE if _FEE_MEMBERS.isdisjoint(given) else _fees(given)
+    data = given.get("data", given.get("input", b""))
+    if data != given.get("input", data):
         raise InvalidInput(
             'both "data" and "input" are set and not equal.'
             ' Please use "input" to pass transaction call data'
         )
-    return given or b""
+    gas_limit = given.get("gas")
+    request = CallMessage(
+        given.get("from", _NOBODY),
+        given.get("to"),
+        Gas(CALL_GAS_MAX if gas_limit is None else min(gas_limit, CALL_GAS_MAX)),
+        given.get("value", 0),
+        data,
+        max_fee,
+        tip,
+        given.get("accessList", ()),
+        given.get("authorizationList", ()),
+    )
+    return CallObject(
+        request, given.get("chainId"), given.get("nonce"), gas_limit, given.get("maxFeePerBlobGas")
+    )
 
 
-def _parse_fees(members: dict[str, Any]) -> tuple[Wei, Wei]:
-    if _FEE_MEMBERS.isdisjoint(members):
-        return Wei(0), Wei(0)
-    price = optional(members, "gasPrice", parse_uint256)
-    cap = optional(members, "maxFeePerGas", parse_uint256)
-    tip = optional(members, "maxPriorityFeePerGas", parse_uint256)
+def _fees(given: dict[str, Any]) -> tuple[Wei, Wei]:
+    """The fee cap and the tip."""
+    price = given.get("gasPrice")
+    cap, tip = given.get("maxFeePerGas"), given.get("maxPriorityFeePerGas")
     if price is not None:
         if cap is not None or tip is not None:
             raise InvalidInput(
@@ -131,3 +123,14 @@ def _parse_authorization(entry: dict[str, Any]) -> Authorization:
         r=required(entry, "r", parse_uint256),
         s=required(entry, "s", parse_uint256),
     )
+
+
+_PARSERS: Final[dict[str, Callable[[object], Any]]] = {
+    **dict.fromkeys(("from", "to"), parse_recipient),
+    **dict.fromkeys(("data", "input"), parse_bytes),
+    **dict.fromkeys((*_FEE_MEMBERS, "maxFeePerBlobGas", "value", "chainId"), parse_uint256),
+    "gas": parse_uint64,
+    "nonce": parse_count,
+    "accessList": _parse_access_list,
+    "authorizationList": _parse_authorizations,
+}

@@ -5,7 +5,7 @@ geth reads names in any case, and programs in Go rely on that: they send `Tracer
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Final, TypeVar
 
 from quarkparsec.errors import InvalidInput
@@ -50,6 +50,17 @@ def as_list(value: object) -> list[object]:
     if type(value) is not list:
         raise InvalidInput("expected a list")
     return value
+
+
+def parse_members(
+    members: dict[str, Any], parsers: Mapping[str, Callable[[object], Any]]
+) -> dict[str, Any]:
+    """Read those members that are there and have a parser."""
+    parsed = {}
+    for name, value in members.items():
+        if value is not None and name in parsers:
+            parsed[name] = _named(name, parsers[name], value)
+    return parsed
 
 
 def optional(
