@@ -57,7 +57,7 @@ class _Request(NamedTuple):
     verdicts: asyncio.Future[list[Verdict]]
 
 
-class _Batch:
+class _AdmissionBatch:
     """Requests that are admitted together. Each is answered once its own transactions have their verdicts."""
 
     def __init__(self, requests: Sequence[_Request]) -> None:
@@ -85,7 +85,7 @@ class _Batch:
 class _Entrance:
     """A queue of requests, and the tasks that admit its batches."""
 
-    def __init__(self, admit: Callable[[_Batch], Coroutine[None, None, None]]) -> None:
+    def __init__(self, admit: Callable[[_AdmissionBatch], Coroutine[None, None, None]]) -> None:
         self.waiting_count = 0
         """The transactions in the queue."""
         self._queue: Final = deque[_Request]()
@@ -118,7 +118,7 @@ class _Entrance:
             count += len(requests[-1].raws)
         self.waiting_count -= count
         if requests:
-            await self._admit(_Batch(requests))
+            await self._admit(_AdmissionBatch(requests))
 
     def _batch_done(self, task: asyncio.Task[None]) -> None:
         self._batches.discard(task)
@@ -197,7 +197,7 @@ class Admission:
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
             await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
 
-    async def _admit_in_turn(self, batch: _Batch) -> None:
+    async def _admit_in_turn(self, batch: _AdmissionBatch) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
             while pause_ms := self._backpressure.pause_ms(now_ms(), router.root.head().number):
@@ -205,7 +205,7 @@ class Admission:
         await self._admit_batch(batch)
         self._backpressure.accepted(batch.accepted_count)
 
-    async def _admit_batch(self, batch: _Batch) -> None:
+    async def _admit_batch(self, batch: _AdmissionBatch) -> None:
         try:
             waiting, refused = await self._decode(batch.raws)
             if refused:
@@ -248,7 +248,9 @@ class Admission:
                 )
         return valid, refused
 
-    async def _send_all(self, batch: _Batch, waiting: _Waiting, shard_count: int) -> _Waiting:
+    async def _send_all(
+        self, batch: _AdmissionBatch, waiting: _Waiting, shard_count: int
+    ) -> _Waiting:
         """Send each transaction to its shard. Returns those that must be sent again."""
         submissions = await self._router.submissions(list(waiting.values()), shard_count)
         shards = {each.shard_id for each in submissions}
@@ -266,7 +268,7 @@ class Admission:
 
     async def _send(
         self,
-        batch: _Batch,
+        batch: _AdmissionBatch,
         waiting: _Waiting,
         slave: str,
         submissions: Mapping[int, Submission],

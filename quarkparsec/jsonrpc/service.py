@@ -96,6 +96,7 @@ class _Refusal(NamedTuple):
     is_notification: bool
     error: RpcError
     method: None = None
+    """No method runs for it."""
 
 
 _Unit = Union[list[_Call], _Refusal]

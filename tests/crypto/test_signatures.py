@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import recover_public_key
 from quarkparsec.crypto.signatures import (
     CURVE_ORDER,
     HALF_CURVE_ORDER,
@@ -92,3 +93,13 @@ def test_any_numbers_in_range_recover_somebody_or_are_refused(parity: int, r: in
     except InvalidInput:
         return
     assert len(signer) == 20
+
+
+def test_libsecp256k1_is_never_given_too_few_bytes_or_an_unknown_parity() -> None:
+    pytest.importorskip("coincurve")
+    parity, r, s = sign(MESSAGE, b"k" * 32)
+    numbers = r.to_bytes(32) + s.to_bytes(32)
+    assert recover_public_key(MESSAGE, numbers + bytes((parity,))) is not None
+    assert recover_public_key(MESSAGE[:31], numbers + bytes((parity,))) is None
+    assert recover_public_key(MESSAGE, numbers) is None
+    assert recover_public_key(MESSAGE, numbers + b"\x04") is None

@@ -40,7 +40,7 @@ def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
         return _listed(transaction, to)
     if runs_code or to in PRECOMPILES[rules.fork]:
         return WHOLE_SHARD
-    keys = frozenset((transaction.sender, to))
+    keys = frozenset[Key]((transaction.sender, to))
     if rules.coinbase in keys:
         keys |= {ALWAYS_WARM}
     return Label(eager=keys, may=keys)
