@@ -24,6 +24,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -33,7 +34,7 @@ from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs
 from quarkparsec.chain.rules import ChainRules, RuleChange, encode_rules
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
-from quarkparsec.codec import rlp
+from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.state.sweeping import FIRST
@@ -71,13 +72,7 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
 
     def encode(self) -> bytes:
         """rlp([raw, sender, to key, abandoned gas])."""
-        return rlp.wrap_list(
-            rlp.encode_bytes(self.raw)
-            + b"\x94"
-            + self.sender
-            + rlp.encode_scalar(self.frame_key)
-            + rlp.encode_scalar(self.abandoned_gas)
-        )
+        return BlockEntries((self,)).encoded[0]
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> BodyEntry:
@@ -88,6 +83,30 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
             Recipient(_bytes(sender, RECIPIENT_BYTES)),
             ShardKey(rlp.scalar(frame_key, bits=32)),
             Gas(rlp.scalar(abandoned_gas, bits=64)),
+        )
+
+
+class BlockEntries(tuple[BodyEntry, ...]):
+    """Entries that are encoded together, and once: a header, a sealed record and the database need them."""
+
+    @classmethod
+    def of(cls, entries: Sequence[BodyEntry]) -> BlockEntries:
+        """The same entries, and their encodings if they have them already."""
+        return entries if isinstance(entries, cls) else cls(entries)
+
+    @cached_property
+    def raws(self) -> list[bytes]:
+        """The signed transactions."""
+        return list(map(attrgetter("raw"), self))
+
+    @cached_property
+    def encoded(self) -> list[bytes]:
+        """The encoding of each entry."""
+        return columns.lists(
+            columns.strings(self.raws),
+            columns.strings(list(map(attrgetter("sender"), self))),
+            columns.scalars(list(map(attrgetter("frame_key"), self))),
+            columns.scalars(list(map(attrgetter("abandoned_gas"), self))),
         )
 
 
@@ -127,7 +146,7 @@ class ShardBlock:
 
     @property
     def called(self) -> tuple[BodyEntry, ...]:
-        """The entries of lane 2: one for each call in the legs."""
+        """The entries of lane 2: those of the calls in the legs."""
         return self.entries[self.in_shard_count : len(self.entries) - self.legs.transfer_count]
 
     @property
@@ -166,7 +185,7 @@ class ShardBlock:
 def encode_body(entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: bytes) -> bytes:
     """The `body` of a shard block."""
     return (
-        rlp.encode_sequence([entry.encode() for entry in entries])
+        rlp.encode_sequence(BlockEntries.of(entries).encoded)
         + legs.encode()
         + rlp.encode_scalar(fees)
         + rlp.encode_bytes(sweep)

@@ -26,9 +26,15 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from quarkparsec.chain.block import BodyEntry, ShardBlock, ShardSummary, encode_schedule
+from quarkparsec.chain.block import (
+    BlockEntries,
+    BodyEntry,
+    ShardBlock,
+    ShardSummary,
+    encode_schedule,
+)
 from quarkparsec.chain.block_order import BlockOrder
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
@@ -100,11 +106,15 @@ def list_parts(
     order: BlockOrder, shard_id: ShardId, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
 ) -> bytes:
     """One shard's parts of the two tries of a true block, encoded; b"" if it has no transactions."""
-    raws, encoded = {}, {}
+    indexes, gas_shifts = list[int](), list[int]()
     for _, positions, shift in order.runs_of(shard_id):
-        for position in positions:
-            raws[position + shift.transactions] = entries[position].raw
-            encoded[position + shift.transactions] = receipts[position].encode(shift.gas)
+        indexes += range(positions.start + shift.transactions, positions.stop + shift.transactions)
+        gas_shifts += [shift.gas] * len(positions)
+    totals = [
+        each.cumulative_gas_used + more for each, more in zip(receipts, gas_shifts, strict=True)
+    ]
+    raws = dict(zip(indexes, BlockEntries.of(entries).raws, strict=True))
+    encoded = dict(zip(indexes, BlockReceipts.of(receipts).encode(totals), strict=True))
     count = order.total.transactions
     parts = hash_parts(count, raws), hash_parts(count, encoded)
     return msgspec.msgpack.encode(parts) if raws else b""

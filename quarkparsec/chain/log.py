@@ -13,11 +13,12 @@ hash. The filter's answer is either a certain "no" or "perhaps".
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from functools import lru_cache
+from collections.abc import Iterable, Sequence
+from functools import lru_cache, reduce
+from operator import or_
 from typing import Final, NamedTuple
 
-from quarkparsec.codec import rlp
+from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient
@@ -46,10 +47,7 @@ class Log(NamedTuple):
 
     def encode(self) -> bytes:
         """rlp([recipient, [topic …], data]), as in a receipt."""
-        topics = b"".join([b"\xa0" + topic for topic in self.topics])
-        return rlp.wrap_list(
-            b"\x94" + self.recipient + rlp.wrap_list(topics) + rlp.encode_bytes(self.data)
-        )
+        return encode_logs((self,))[0]
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> Log:
@@ -90,21 +88,26 @@ class LogFilter(NamedTuple):
         return all(wanted is None or _any_in(bloom, wanted) for wanted in self.topics)
 
 
+def encode_logs(logs: Sequence[Log]) -> list[bytes]:
+    """The encoding of each log."""
+    if not logs:
+        return []
+    recipients, topics, data = zip(*logs, strict=True)
+    lists = columns.lists([b"\xa0".join((b"", *some)) for some in topics])
+    return columns.lists(columns.strings(recipients), lists, columns.strings(data))
+
+
 def bloom(logs: Iterable[Log]) -> bytes:
     """The 256-byte filter of every recipient and topic in `logs`."""
     bits = 0
-    for log in logs:
-        bits |= _bits(log.recipient)
-        for topic in log.topics:
-            bits |= _bits(topic)
+    for recipient, topics, _ in logs:
+        bits = reduce(or_, map(_bits, topics), bits | _bits(recipient))
     return bits.to_bytes(BLOOM_BYTES, "big")
 
 
 def union(blooms: Iterable[bytes]) -> bytes:
     """The filter that contains all of `blooms`."""
-    bits = 0
-    for each in blooms:
-        bits |= int.from_bytes(each, "big")
+    bits: int = reduce(or_, map(int.from_bytes, blooms), 0)
     return bits.to_bytes(BLOOM_BYTES, "big")
 
 

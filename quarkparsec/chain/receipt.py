@@ -10,14 +10,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
-from itertools import accumulate
+from itertools import accumulate, chain, islice, repeat
+from operator import add, attrgetter
+from typing import Any, Final
 
 from msgspec import Struct
 
-from quarkparsec.chain.log import Log, bloom
-from quarkparsec.codec import rlp
+from quarkparsec.chain.log import Log, bloom, encode_logs
+from quarkparsec.codec import columns, rlp
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Wei
+
+_TYPE_PREFIXES: Final = [bytes((kind,)) if kind else b"" for kind in range(256)]
 
 
 class Receipt(Struct, frozen=True, gc=False):
@@ -36,25 +40,11 @@ class Receipt(Struct, frozen=True, gc=False):
 
     def encode(self, gas_before: int = 0) -> bytes:
         """The consensus encoding. `gas_before` is what other shards have used earlier in the block."""
-        body = rlp.wrap_list(
-            rlp.encode_scalar(self.status)
-            + rlp.encode_scalar(gas_before + self.cumulative_gas_used)
-            + rlp.encode_bytes(self.bloom)
-            + _encode_logs(self.logs)
-        )
-        return bytes((self.type,)) + body if self.type else body
+        return BlockReceipts((self,)).encode([gas_before + self.cumulative_gas_used])[0]
 
     def encode_stored(self) -> bytes:
         """The stored encoding."""
-        return rlp.wrap_list(
-            rlp.encode_scalar(self.type)
-            + rlp.encode_scalar(self.status)
-            + rlp.encode_scalar(self.cumulative_gas_used)
-            + rlp.encode_scalar(self.gas_used)
-            + rlp.encode_scalar(self.effective_gas_price)
-            + rlp.encode_bytes(self.contract or b"")
-            + _encode_logs(self.logs)
-        )
+        return BlockReceipts((self,)).encode_stored()[0]
 
     @classmethod
     def decode_stored(cls, encoded: bytes) -> Receipt:
@@ -76,27 +66,66 @@ class Receipt(Struct, frozen=True, gc=False):
         )
 
 
+class BlockReceipts(tuple[Receipt, ...]):
+    """Receipts that are encoded together. Two tries and the database need their logs, which are encoded once."""
+
+    @classmethod
+    def of(cls, receipts: Sequence[Receipt]) -> BlockReceipts:
+        """The same receipts, and what is encoded of them already."""
+        return receipts if isinstance(receipts, cls) else cls(receipts)
+
+    @cached_property
+    def log_counts(self) -> list[int]:
+        """How many logs each has."""
+        return list(map(len, self._column("logs")))
+
+    def encode(self, gas_totals: Sequence[int] | None = None) -> list[bytes]:
+        """The consensus encodings. `gas_totals` replace the cumulative gas, which counts only within the shard."""
+        totals = self._totals if gas_totals is None else columns.scalars(gas_totals)
+        blooms = columns.strings(self._column("bloom"))
+        bodies = columns.lists(self._statuses, totals, blooms, self._logs)
+        return list(map(add, map(_TYPE_PREFIXES.__getitem__, self._column("type")), bodies))
+
+    def encode_stored(self) -> list[bytes]:
+        """The stored encodings."""
+        return columns.lists(
+            columns.scalars(self._column("type")),
+            self._statuses,
+            self._totals,
+            columns.scalars(self._column("gas_used")),
+            columns.scalars(self._column("effective_gas_price")),
+            columns.strings([each.contract or b"" for each in self]),
+            self._logs,
+        )
+
+    def _column(self, field: str) -> list[Any]:
+        return list(map(attrgetter(field), self))
+
+    @cached_property
+    def _statuses(self) -> list[bytes]:
+        return columns.scalars(self._column("status"))
+
+    @cached_property
+    def _totals(self) -> list[bytes]:
+        return columns.scalars(self._column("cumulative_gas_used"))
+
+    @cached_property
+    def _logs(self) -> list[bytes]:
+        encoded = iter(encode_logs([*chain.from_iterable(self._column("logs"))]))
+        return columns.lists(map(b"".join, map(islice, repeat(encoded), self.log_counts)))
+
+
 def in_one_block(receipts: Sequence[Receipt]) -> list[bytes]:
     """The consensus encodings of the receipts of several shards, with the gas counted in this order."""
-    totals = accumulate(receipt.gas_used for receipt in receipts)
-    return [
-        receipt.encode(total - receipt.cumulative_gas_used)
-        for receipt, total in zip(receipts, totals, strict=True)
-    ]
+    return BlockReceipts.of(receipts).encode([*accumulate(each.gas_used for each in receipts)])
 
 
 class BlockLogs(tuple[Log, ...]):
-    """The logs of a receipt in a new block. Two tries and the database need their encoding, so it is kept."""
+    """The logs of one receipt. Only programs of release 0.3.0 use this."""
 
     @cached_property
     def encoded(self) -> bytes:
-        return _encode_logs(tuple(self))
-
-
-def _encode_logs(logs: tuple[Log, ...]) -> bytes:
-    if isinstance(logs, BlockLogs):
-        return logs.encoded
-    return rlp.wrap_list(b"".join(map(Log.encode, logs)))
+        return rlp.encode_sequence(encode_logs(self))
 
 
 def _decode_logs(item: rlp.Item) -> tuple[Log, ...]:

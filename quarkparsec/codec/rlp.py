@@ -8,7 +8,7 @@ the deepest list of any transaction is at level four.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, Union
 
 from quarkparsec.errors import InvalidInput
@@ -61,7 +61,7 @@ def encode_scalar(value: int) -> bytes:
     return _STRING_PREFIXES[size] + value.to_bytes(size, "big")
 
 
-def encode_sequence(encoded_members: Sequence[bytes]) -> bytes:
+def encode_sequence(encoded_members: Iterable[bytes]) -> bytes:
     """The encoding of a list whose members are already encoded."""
     return wrap_list(b"".join(encoded_members))
 
@@ -70,6 +70,16 @@ def wrap_list(payload: bytes) -> bytes:
     """The encoding of a list with this payload."""
     size = len(payload)
     return (_LIST_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0xC0, size)) + payload
+
+
+def string_prefix(size: int) -> bytes:
+    """What comes before a byte string of this size, unless that is a single byte below 0x80."""
+    return _STRING_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0x80, size)
+
+
+def list_prefix(size: int) -> bytes:
+    """What comes before a list's payload of this size."""
+    return _LIST_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0xC0, size)
 
 
 def scalar_bytes(value: int) -> bytes:

@@ -14,9 +14,10 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
+from itertools import repeat
 from typing import Final
 
-from quarkparsec.codec import rlp
+from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX
@@ -149,8 +150,8 @@ class _ListTrie:
                 (leaf_path(rest) if rest else _NO_PATH) + rlp.encode_bytes(items[index])
             )
         if len(rest) == 1 and index:  # nearly all leaves: a branch has them without any path
-            indexes = range(index, index + stop - start)
-            leaves = [_reference(_NO_PATH + rlp.encode_bytes(items[each])) for each in indexes]
+            values = columns.strings([*map(items.__getitem__, range(index, index + stop - start))])
+            leaves = list(map(_refer_to, columns.lists(repeat(_NO_PATH), values)))
             after = BRANCH_WIDTH - rest[0] - len(leaves)
             return _reference(EMPTY * rest[0] + b"".join(leaves) + EMPTY * after)
         return self.branch(start, stop, depth, lambda *child: self.hash(items, *child))
@@ -162,8 +163,11 @@ def _path(index: int) -> bytes:
 
 
 def _reference(members: bytes) -> Reference:
-    encoded = rlp.wrap_list(members)
-    return encoded if len(encoded) <= INLINE_BYTES_MAX else hash_reference(keccak(encoded))
+    return _refer_to(rlp.wrap_list(members))
+
+
+def _refer_to(node: bytes) -> Reference:
+    return node if len(node) <= INLINE_BYTES_MAX else hash_reference(keccak(node))
 
 
 def _root(reference: Reference) -> Hash32:

@@ -7,7 +7,7 @@ import pytest
 
 from quarkparsec.chain import block_order, commitments
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.receipt import BlockReceipts
 from quarkparsec.root import rule_changes
 from quarkparsec.types import Lane
 from tests.plants import Symptom, expect
@@ -65,8 +65,8 @@ def lists_by_shard(monkeypatch):
 
 
 def counts_gas_by_shard(monkeypatch):
-    real = Receipt.encode
-    monkeypatch.setattr(Receipt, "encode", lambda receipt, _gas_before=0: real(receipt))
+    real = BlockReceipts.encode
+    monkeypatch.setattr(BlockReceipts, "encode", lambda receipts, _totals=None: real(receipts))
 
 
 def hashes_other_transactions(monkeypatch):

@@ -10,13 +10,13 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from quarkparsec.broker.broker import TicketCounts
-from quarkparsec.chain.block import ShardBlock, ShardSummary, extra_data_of
+from quarkparsec.chain.block import BlockEntries, ShardBlock, ShardSummary, extra_data_of
 from quarkparsec.chain.block_order import BlockOrder
 from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import WriteSet
-from quarkparsec.chain.log import EMPTY_BLOOM, union
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.log import union
+from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft, Positions
@@ -65,14 +65,15 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     credit_fees(draft.journal, context.coinbase, fees)
     sealed = state.seal(draft.journal, Epoch(context.number), draft.swept)
     legs = draft.legs
-    extra_data = extra_data_of(draft.entries, legs, fees, sealed.sweep, opening.rules)
-    header = _header(opening, draft, extra_data, sealed.root)
-    block = ShardBlock(header, tuple(draft.entries), legs, fees, sealed.sweep, opening.rules)
+    entries, receipts = BlockEntries(draft.entries), BlockReceipts(draft.receipts)
+    extra_data = extra_data_of(entries, legs, fees, sealed.sweep, opening.rules)
+    header = _header(opening, entries, receipts, extra_data, sealed.root)
+    block = ShardBlock(header, entries, legs, fees, sealed.sweep, opening.rules)
     summary = ShardSummary(
         shard_id=state.shard_id,
         header=block.header.encode(),
         transaction_count=len(draft.entries),
-        log_count=sum(len(receipt.logs) for receipt in draft.receipts),
+        log_count=sum(receipts.log_counts),
         tips=Wei(draft.tips),
         burned=Wei(draft.gas_used * context.base_fee + draft.journal.burned),
         created=sealed.created,
@@ -82,7 +83,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     )
     return BuiltBlock(
         block,
-        tuple(draft.receipts),
+        receipts,
         summary,
         sealed,
         tuple(draft.invalid),
@@ -116,7 +117,7 @@ def with_list_parts(built: BuiltBlock, outlines: Mapping[ShardId, bytes]) -> Bui
 def may_have_run(block: ShardBlock) -> Callable[[Transaction], bool]:
     """Tells whether a transaction of this shard may have run in the epoch of `block`: it is in the block, or another
     shard had borrowed its sender's account."""
-    raws = {entry.raw for entry in block.entries}
+    raws = set(BlockEntries.of(block.entries).raws)
     borrowed = {
         copy.recipient
         for leg in block.legs.tickets
@@ -126,19 +127,25 @@ def may_have_run(block: ShardBlock) -> Callable[[Transaction], bool]:
     return lambda transaction: transaction.raw in raws or transaction.sender in borrowed
 
 
-def _header(opening: Opening, draft: BlockDraft, commitment: bytes, state_root: Hash32) -> Header:
+def _header(
+    opening: Opening,
+    entries: BlockEntries,
+    receipts: BlockReceipts,
+    commitment: bytes,
+    state_root: Hash32,
+) -> Header:
     context = opening.context
-    blooms = [receipt.bloom for receipt in draft.receipts if receipt.logs]
+    blooms = [receipt.bloom for receipt in receipts if receipt.logs]
     return Header(
         parent_hash=opening.parent_hash,
         coinbase=context.coinbase,
         state_root=state_root,
-        transactions_root=ordered_root([entry.raw for entry in draft.entries]),
-        receipts_root=ordered_root([receipt.encode() for receipt in draft.receipts]),
-        logs_bloom=union(blooms) if blooms else EMPTY_BLOOM,
+        transactions_root=ordered_root(entries.raws),
+        receipts_root=ordered_root(receipts.encode()),
+        logs_bloom=union(blooms),
         number=Epoch(context.number),
         gas_limit=context.gas_limit,
-        gas_used=Gas(draft.gas_used),
+        gas_used=receipts[-1].cumulative_gas_used if receipts else Gas(0),
         timestamp=context.timestamp,
         extra_data=commitment,
         prevrandao=context.prevrandao,

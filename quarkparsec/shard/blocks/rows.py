@@ -23,17 +23,18 @@ it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from quarkparsec.chain.block import SWEPT, BodyEntry, ShardBlock, decode_sweep
+from quarkparsec.chain.block import SWEPT, BlockEntries, BodyEntry, ShardBlock, decode_sweep
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.chain.rules import ChainRules, decode_rules, encode_rules, mark_for
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
-from quarkparsec.codec import rlp
+from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import ROOT_HASHES_KEPT
@@ -202,11 +203,13 @@ def body_in(row: bytes, entry_rows: Iterable[bytes]) -> bytes:
 
 
 def entry_row(stored: StoredTransaction) -> bytes:
-    return rlp.wrap_list(
-        rlp.encode_scalar(stored.logs_before)
-        + stored.entry.encode()
-        + rlp.encode_bytes(stored.encoded_receipt)
-    )
+    return _entry_rows([stored.logs_before], [stored.entry.encode()], [stored.encoded_receipt])[0]
+
+
+def _entry_rows(
+    logs_before: list[int], entries: list[bytes], receipts: list[bytes]
+) -> list[bytes]:
+    return columns.lists(columns.scalars(logs_before), entries, columns.strings(receipts))
 
 
 def decode_entry_row(row: bytes) -> StoredTransaction:
@@ -245,18 +248,20 @@ def block_batch(built: BuiltBlock) -> Batch:
 
 def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
     """The rows of a block and its receipts."""
-    header, entries = block.header, block.entries
+    header, entries = block.header, BlockEntries.of(block.entries)
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
     batch: Batch = {epoch_key(HEADER, epoch): header_row(stored), **mark_for(block.rules)}
     if block.rules is not None and _has_lists(block.rules):
         batch[epoch_key(LISTS, block.rules.since)] = block.rules.encode()
-    logs = 0
-    for position, (entry, receipt) in enumerate(zip(entries, receipts, strict=True)):
-        place = place_row(epoch, position)
-        batch[ENTRY + place] = entry_row(StoredTransaction(entry, receipt.encode_stored(), logs))
-        batch[INDEX + keccak(entry.raw)] = place
-        logs += len(receipt.logs)
+    if not entries:
+        return batch
+    receipts, prefix = BlockReceipts.of(receipts), epoch_key(b"", epoch)
+    *logs_before, logs = accumulate(receipts.log_counts, initial=0)
+    rows = _entry_rows(logs_before, entries.encoded, receipts.encode_stored())
+    for position, (raw, row) in enumerate(zip(entries.raws, rows, strict=True)):
+        place = prefix + position.to_bytes(POSITION_BYTES)
+        batch[ENTRY + place], batch[INDEX + keccak(raw)] = row, place
     if logs:
         batch[epoch_key(BLOOM, epoch)] = header.logs_bloom
     return batch
