@@ -32,6 +32,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
 
+from msgspec import Struct
+
 from quarkparsec.broker.ticket_states import (
     TRANSITIONS,
     Command,
@@ -98,12 +100,11 @@ class _Ticket:
     wound: Wounded | None = None
 
 
-@dataclass(slots=True)
-class _Lock:
+class _Lock(Struct, gc=False):
     """A key that tickets hold or wait for. A writer is its only holder."""
 
-    holders: dict[int, LockType] = field(default_factory=dict)
-    queue: list[int] = field(default_factory=list)
+    holders: dict[int, LockType]
+    queue: list[int]
     """Tickets, the oldest first."""
 
     def admits(self, ticket: int, lock_type: LockType) -> bool:
@@ -147,6 +148,8 @@ class LockTable:
 
     def foresee(self, ticket: int, accessed: Mapping[bytes, LockType]) -> Verdict:
         """What `judge` would answer now. Changes nothing."""
+        if not self._locks:
+            return Verdict.PROCEED
         in_the_way = [holder for holder, _ in self._holders_against(ticket, accessed)]
         if any(holder.number < ticket for holder in in_the_way):
             return Verdict.RETRY
@@ -175,6 +178,11 @@ class LockTable:
         lock = self._locks.get(key)
         queue = [] if lock is None else lock.queue
         return {number: self._tickets[number].places[key].lock_type for number in queue}
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether no ticket holds a key or waits for one."""
+        return not self._locks
 
     def is_free(self, key: bytes) -> bool:
         """Whether no ticket holds a key or waits for it."""
@@ -248,7 +256,15 @@ class LockTable:
         """Ask for all these locks. The answer comes when the last of them is granted."""
         if needs in ticket.requests:
             return
-        wanted = _not_held(ticket, needs)
+        wanted = {}
+        for key, lock_type in _not_held(ticket, needs).items():
+            if key in self._locks:
+                wanted[key] = lock_type
+            else:  # nobody holds it or waits for it
+                self._locks[key], ticket.held[key] = (
+                    _Lock({ticket.number: lock_type}, []),
+                    lock_type,
+                )
         request = _Request(needs, len(wanted))
         if not wanted:
             self._replies.append(Granted(ticket.number, ticket.attempt, needs))
@@ -267,7 +283,7 @@ class LockTable:
         place = ticket.places.get(key)
         if place is None:
             ticket.places[key] = _Place(lock_type, [request])
-            insort(self._locks.setdefault(key, _Lock()).queue, ticket.number)
+            insort(self._locks[key].queue, ticket.number)
         else:
             place.lock_type = max(place.lock_type, lock_type)
             place.requests.append(request)
@@ -283,8 +299,12 @@ class LockTable:
     def _release(self, ticket: _Ticket) -> None:
         """Release all locks, and leave all queues."""
         for key in ticket.held:
-            del self._locks[key].holders[ticket.number]
-            self._changed[key] = None
+            lock = self._locks[key]
+            del lock.holders[ticket.number]
+            if lock.queue or key in self._changed:
+                self._changed[key] = None
+            elif not lock.holders:
+                del self._locks[key]
         for key in ticket.places:
             queue = self._locks[key].queue
             del queue[bisect_left(queue, ticket.number)]
@@ -297,10 +317,9 @@ class LockTable:
         self, ticket: int, keys: Mapping[bytes, LockType]
     ) -> Iterator[tuple[_Ticket, bytes]]:
         """The tickets whose locks on these keys `ticket` can't share."""
-        for key, lock_type in keys.items() if self._locks else ():
-            lock = self._locks.get(key)
-            if lock is not None:
-                for holder in lock.against(ticket, lock_type):
+        for key, lock_type in keys.items():
+            if key in self._locks:
+                for holder in self._locks[key].against(ticket, lock_type):
                     yield self._tickets[holder], key
 
     def _pump(self, key: bytes) -> None:

@@ -282,8 +282,8 @@ def test_a_newer_attempt_releases_the_older_ones_locks(table: LockTable, prepare
         table.apply(Prepare(1, 1))
     lock(table, 2, write(A))
     assert lock(table, 1, write(B), attempt=2) == (
-        Granted(2, 1, write(A)),
         Granted(1, 2, write(B)),
+        Granted(2, 1, write(A)),
     )
     assert table.apply(Rollback(1, 1)) == ()
     assert table.holders(B) == {1: WRITE}
