@@ -11,13 +11,14 @@ gwei, so it rises in time if an idle chain is flooded. If a chain begins with a 
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Sized
+from typing import Final, Protocol
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.transaction import Transaction
-from quarkparsec.types import Demand, Gas, Wei
+from quarkparsec.chain.transaction import AccessList, Transaction
+from quarkparsec.types import Demand, Gas, Recipient, Wei
 
 TRANSACTION_GAS: Final = 21_000
 CREATION_GAS: Final = 32_000
@@ -32,36 +33,55 @@ FLOOR_TOKEN_GAS: Final = 10
 BASE_FEE_MIN: Final = Wei(1_000_000)
 """0.001 gwei. From here, the price rises a thousandfold in 60 full blocks. From 7 wei, that takes 250."""
 
-_NONZERO_BYTE_TOKENS: Final = 4
+_NONZERO_BYTE_TOKENS: Final = NONZERO_BYTE_GAS // ZERO_BYTE_GAS
+"""A zero byte is one token."""
 _ELASTICITY: Final = 2
 _BASE_FEE_CHANGE_DENOMINATOR: Final = 8
 
 
-def intrinsic_gas(transaction: Transaction, fork: Fork) -> Gas:
-    """The gas that is used before the first instruction."""
-    data = transaction.data
-    zeros = data.count(0)
-    gas = TRANSACTION_GAS + ZERO_BYTE_GAS * zeros + NONZERO_BYTE_GAS * (len(data) - zeros)
+class Priced(Protocol):
+    """What decides the gas and the price of a transaction, or of an unsigned call."""
+
+    @property
+    def to(self) -> Recipient | None: ...
+    @property
+    def data(self) -> bytes: ...
+    @property
+    def access_list(self) -> AccessList: ...
+    @property
+    def authorizations(self) -> Sized: ...
+    @property
+    def max_fee_per_gas(self) -> int: ...
+    @property
+    def max_priority_fee_per_gas(self) -> int: ...
+
+
+def intrinsic_and_floor_gas(transaction: Priced, fork: Fork) -> tuple[Gas, Gas]:
+    """`intrinsic_gas` and `floor_gas`, with one pass over the data."""
+    size, zeros = len(transaction.data), transaction.data.count(0)
+    tokens = zeros + _NONZERO_BYTE_TOKENS * (size - zeros)
+    gas = TRANSACTION_GAS + ZERO_BYTE_GAS * tokens
     if transaction.to is None:
-        gas += CREATION_GAS + INITCODE_WORD_GAS * (len(data) + 31 >> 5)
+        gas += CREATION_GAS + INITCODE_WORD_GAS * (size + 31 >> 5)
     for _, slots in transaction.access_list:
         gas += ACCESS_RECIPIENT_GAS + ACCESS_SLOT_GAS * len(slots)
-    if fork != "cancun":
-        gas += AUTHORIZATION_GAS * len(transaction.authorizations)
-    return Gas(gas)
+    if fork == "cancun":
+        return Gas(gas), Gas(0)
+    gas += AUTHORIZATION_GAS * len(transaction.authorizations)
+    return Gas(gas), Gas(TRANSACTION_GAS + FLOOR_TOKEN_GAS * tokens)
+
+
+def intrinsic_gas(transaction: Transaction, fork: Fork) -> Gas:
+    """The gas that is used before the first instruction."""
+    return intrinsic_and_floor_gas(transaction, fork)[0]
 
 
 def floor_gas(transaction: Transaction, fork: Fork) -> Gas:
     """The minimum gas that the transaction is charged for (EIP-7623); 0 before Prague."""
-    if fork == "cancun":
-        return Gas(0)
-    data = transaction.data
-    zeros = data.count(0)
-    tokens = zeros + _NONZERO_BYTE_TOKENS * (len(data) - zeros)
-    return Gas(TRANSACTION_GAS + FLOOR_TOKEN_GAS * tokens)
+    return intrinsic_and_floor_gas(transaction, fork)[1]
 
 
-def effective_gas_price(transaction: Transaction, base_fee: Wei) -> Wei:
+def effective_gas_price(transaction: Priced, base_fee: Wei) -> Wei:
     """The price per gas that the sender pays (EIP-1559). The fee cap must cover the base fee."""
     return Wei(min(transaction.max_fee_per_gas, base_fee + transaction.max_priority_fee_per_gas))
 

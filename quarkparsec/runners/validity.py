@@ -15,10 +15,11 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
+from quarkparsec.chain.fees import effective_gas_price, intrinsic_and_floor_gas
 from quarkparsec.chain.fork import PRECOMPILES, Fork
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import SET_CODE, Transaction, UnsupportedType, check_permitted
+from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.state.account import delegate_of
@@ -60,25 +61,24 @@ def check(
     journal: Journal, transaction: Transaction, block: BlockContext, gas_left: int
 ) -> GasTerms:
     """Check a transaction in the journal's open transaction. Raises Rejected and KeysNeeded."""
-    check_sender(journal, transaction, block)
-    return _check_block(journal, transaction, block, gas_left)
-
-
-def check_sender(journal: Journal, transaction: Transaction, block: BlockContext) -> None:
-    """Check nonce, fee cap and funds. Raises Rejected, and KeysNeeded if the sender's account isn't here."""
     sender = journal.entry(transaction.sender)
-    check_nonce(transaction, sender.nonce)
-    if sender.has_code and impersonated_in(transaction.raw) != transaction.sender:
+    if transaction.nonce != sender.nonce:
+        check_nonce(transaction, sender.nonce)
+    if sender.code_hash != EMPTY_HASH and impersonated_in(transaction.raw) != transaction.sender:
         _check_sender_code(journal, sender, block)
     if transaction.max_fee_per_gas < block.base_fee:
         raise _fee_cap_too_low(transaction, block)
     cost = transaction.gas_limit * transaction.max_fee_per_gas + transaction.value
-    meant = is_meant(sender, transaction.from_key)
-    balance = sender.balance if meant else 0
-    if (
-        not meant or balance < cost
-    ):  # even if it costs nothing, because the nonce belongs to another account
-        raise insufficient_funds(sender, balance, transaction.from_key, cost)
+    # Even if it costs nothing, because the nonce belongs to another account.
+    if transaction.from_key is not None and not is_meant(sender, transaction.from_key):
+        raise insufficient_funds(sender, 0, transaction.from_key, cost)
+    if sender.balance < cost:
+        raise insufficient_funds(sender, sender.balance, transaction.from_key, cost)
+    if transaction.to_key is not None:
+        check_target(journal, transaction, block.fork)
+    if transaction.gas_limit > gas_left:
+        raise GasLimitReached(f"gas limit reached: have {gas_left}, want {transaction.gas_limit}")
+    return gas_terms(transaction, block)
 
 
 def check_nonce(transaction: Transaction, expected: int) -> None:
@@ -125,16 +125,6 @@ def check_target(journal: Journal, transaction: Transaction, fork: Fork) -> None
         )
 
 
-def _check_block(
-    journal: Journal, transaction: Transaction, block: BlockContext, gas_left: int
-) -> GasTerms:
-    """Check everything except the sender. Raises Rejected."""
-    check_target(journal, transaction, block.fork)
-    if transaction.gas_limit > gas_left:
-        raise GasLimitReached(f"gas limit reached: have {gas_left}, want {transaction.gas_limit}")
-    return gas_terms(transaction, block)
-
-
 def check_type(transaction: Transaction, fork: Fork) -> None:
     """Raise UnsupportedType if the fork has no such transactions."""
     if transaction.type == SET_CODE and fork == "cancun":
@@ -145,10 +135,9 @@ def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
     """What a transaction has to pay, whatever the state. Raises Rejected."""
     check_type(transaction, block.fork)
     check_permitted(transaction, block.permissions)
-    intrinsic = intrinsic_gas(transaction, block.fork)
+    intrinsic, floor = intrinsic_and_floor_gas(transaction, block.fork)
     if transaction.gas_limit < intrinsic:
         raise Rejected(f"intrinsic gas too low: have {transaction.gas_limit}, want {intrinsic}")
-    floor = floor_gas(transaction, block.fork)
     if transaction.gas_limit < floor:
         raise Rejected(
             f"insufficient gas for floor data gas cost: have {transaction.gas_limit}, want {floor}"

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from quarkparsec.chain.chain_ids import split_chain_id
-from quarkparsec.chain.fees import floor_gas, intrinsic_gas
+from quarkparsec.chain.fees import intrinsic_and_floor_gas
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions
@@ -102,12 +102,11 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
             f"transaction gas limit too high (cap: {rules.transaction_gas_limit}, "
             f"tx: {transaction.gas_limit})"
         )
-    needed = intrinsic_gas(transaction, rules.fork)
+    needed, floor = intrinsic_and_floor_gas(transaction, rules.fork)
     if transaction.gas_limit < needed:
         raise Rejected(
             f"intrinsic gas too low: gas {transaction.gas_limit}, minimum needed {needed}"
         )
-    floor = floor_gas(transaction, rules.fork)
     if transaction.gas_limit < floor:
         raise Rejected(
             "insufficient gas for floor data gas cost: "
