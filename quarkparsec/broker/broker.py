@@ -69,7 +69,7 @@ class Broker:
         return taken[0] if taken else None
 
     def youngest_number(self) -> int | None:
-        """Take one that only names a transaction in blocks. So a busy shard's batches don't get younger faster."""
+        """Take one that only names a call in blocks. So a busy shard's batches don't get younger faster."""
         taken, self._numbers = self._numbers[-1:], self._numbers[:-1]
         return taken[0] if taken else None
 

@@ -28,7 +28,7 @@ from quarkparsec.runners.evm.call import CallResult, call
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.prediction import Predictor, predictor
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Wei
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.queries import BatchCalls, Outputs
 
@@ -80,7 +80,8 @@ class _Scene:
         self._reader: Final = reader
         self._state: Final = ClusterState(view_of(reader, query, self._epoch), self._epoch, ask)
         self._journal: Final = Journal(self._state, EVERYWHERE)
-        self._block: Final = block_of(chain, reader, query.environment)
+        # Gas is free for all of them. With one block, they share the interpreter's cache, too.
+        self._block: Final = block_of(chain, reader, query.environment)._replace(base_fee=Wei(0))
         self._journal.history = self._block.history_contract()
         self._out_of_time: Final = out_of_time
 

@@ -49,6 +49,7 @@ class ReferredAccounts:
     ) -> None:
         """`shards`: all of them, before and after the block's epoch."""
         self._block: Final = block
+        self._order: Final = block.serial_order
         self._before, self._after = shards
         self._ask: Final = ask
         self._context_of: Final = context_of
@@ -69,10 +70,10 @@ class ReferredAccounts:
                 journal.borrow(EntryCopy(address.recipient, earlier[-1]))
 
     def _turn(self, position: int) -> _Turn:
-        calls, index = self._block.legs.calls, position - self._block.in_shard_count
-        if index < 0:
+        fingerprint, call = self._order.turn(position)
+        if fingerprint.lane == Lane.IN_SHARD:
             return Lane.IN_SHARD, self._before.own.place.shard_id, 0
-        return _turn_of(calls[index]) if index < len(calls) else (Lane.TRANSFERS, 0, 0)
+        return (Lane.TRANSFERS, 0, 0) if call is None else _turn_of(call)
 
     def _changes_of(self, address: Address) -> list[_Change]:
         epoch = self._block.number

@@ -30,6 +30,7 @@ from quarkparsec.calls.transfer_parties import TransferParties
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
 from quarkparsec.queries.accounts import Lend
@@ -44,7 +45,7 @@ from quarkparsec.runners.validity import check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.account import Account
+from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.tables import code_key
 from quarkparsec.store import Reader
@@ -168,6 +169,8 @@ class _Replay:
         for due in run_lanes(self._draft, self._block):
             if self._out_of_time():
                 raise OutOfTime(TIMED_OUT)
+            if self._after is not None:
+                self._add_codes(due.borrowed, self._after)
             yield due
             if self._parties and due.lane is Lane.TRANSFERS:
                 self._parties.pass_by(due.signed.transaction, due.signed.frame_key)
@@ -206,21 +209,23 @@ class _Replay:
         transaction, frame_key, _ = due.signed
         to = transaction.to
         if due.lane is not Lane.TRANSFERS or to is None or self._draft.journal.owns(frame_key):
-            return tuple(map(self._with_code, due.borrowed))
+            return due.borrowed
         if self._parties:
             return (self._parties.recipient(Address(to, frame_key)),)
         copy = self._shards.lend(Lend(to, frame_key, self._before))
         return (EntryCopy(to, b"") if copy.is_reference else copy,)
 
-    def _with_code(self, copy: EntryCopy) -> EntryCopy:
-        """A transaction that only reads a contract's balance doesn't borrow its code, but a tracer may show that."""
-        if self._after is None or copy.code or not copy.account:
-            return copy
-        account = Account.decode(copy.account)
-        if not account.has_code or self._reader.get(code_key(account.code_hash)):
-            return copy
-        query = Lend(copy.recipient, account.shard_key, self._block.number, with_code=True)
-        return replace(copy, code=self._after.lend(query).code)
+    def _add_codes(self, borrowed: tuple[EntryCopy, ...], after: PastShards) -> None:
+        """A call that only reads a contract's balance doesn't borrow its code, but a tracer may show that."""
+        codes = self._draft.journal.codes
+        for copy in borrowed:
+            account = account_of(copy)
+            if copy.code or account is None or not account.has_code or account.code_hash in codes:
+                continue
+            if not self._reader.get(code_key(account.code_hash)):
+                query = Lend(copy.recipient, account.shard_key, self._block.number, with_code=True)
+                code = after.lend(query).code
+                codes[keccak(code)] = code
 
 
 def _parties(block: ShardBlock, last: int | None) -> Iterator[Recipient]:

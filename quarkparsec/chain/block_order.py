@@ -5,7 +5,8 @@
       by shard             by position, then ticket    by shard
 
 In lanes 1 and 3, shards don't interact, so any order of the shards is a serial one. Lane 2 has the order of
-`serial_order`. A shard's transactions keep the order that they have in its own block.
+the calls (`legs`), each with all its transactions. A shard's transactions keep the order that they have in its own
+block.
 
 Each shard describes its block by an *outline*: the size of its lanes 1 and 3, and the place and the size of each call
 in lane 2. The outlines are in the root block. Whoever needs the order merges them, so the master doesn't have to.
@@ -18,6 +19,7 @@ from __future__ import annotations
 import struct
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
+from operator import attrgetter
 from typing import Final, NamedTuple, TypeVar
 
 from quarkparsec.chain.receipt import Receipt
@@ -107,14 +109,13 @@ class BlockOrder:
 
 def outline_of(order: SerialOrder, receipts: Sequence[Receipt]) -> bytes:
     """The outline of a shard's block."""
-    first_transfer = len(receipts) - order.transfer_count
-    first_call = first_transfer - len(order.calls)
+    starts = order.starts
     calls = [
-        _stretch(Lane.TICKETS, call.position, call.ticket, receipts[index : index + 1])
-        for index, call in enumerate(order.calls, first_call)
+        _stretch(Lane.TICKETS, call.position, call.ticket, receipts[start : start + call.size])
+        for start, call in zip(starts, order.calls, strict=False)
     ]
-    in_shard = _stretch(Lane.IN_SHARD, 0, 0, receipts[:first_call])
-    return in_shard + b"".join(calls) + _stretch(Lane.TRANSFERS, 0, 0, receipts[first_transfer:])
+    in_shard = _stretch(Lane.IN_SHARD, 0, 0, receipts[: starts[0]])
+    return in_shard + b"".join(calls) + _stretch(Lane.TRANSFERS, 0, 0, receipts[starts[-1] :])
 
 
 def plain_outline(size: Offsets) -> bytes:
@@ -131,8 +132,8 @@ def check_outline(outline: bytes) -> None:
 def _stretch(lane: Lane, position: int, ticket: int, receipts: Sequence[Receipt]) -> bytes:
     if not receipts:
         return b""
-    logs = sum([len(receipt.logs) for receipt in receipts])
-    gas = sum([receipt.gas_used for receipt in receipts])
+    logs = sum(map(len, map(attrgetter("logs"), receipts)))
+    gas = sum(map(attrgetter("gas_used"), receipts))
     return _STRETCH.pack(lane, position, ticket, len(receipts), logs, gas)
 
 

@@ -2,9 +2,10 @@
 
 Lane 2, in the serial order of the lane (position, then ticket):
 
-- *Call*: a transaction was executed here under a ticket. It is the next of the body's ticketed entries. `borrowed` is
-  what it read of other shards, so a replay needs nothing else.
-- *WriteSet*: what a transaction that was executed elsewhere changed here.
+- *Call*: transactions were executed here under one ticket, one after the other. They are the next of the body's
+  ticketed entries. `borrowed` is what they read of other shards, so a replay needs nothing else. Before revision 1 of
+  the rules, a call has one transaction.
+- *WriteSet*: what the transactions of a call in another shard changed here, all together.
 - *Intervention*: what the owner of a development chain changed here. It comes before all transactions.
 
 Lane 3: transfers are entries of the body like any other. *Row credits* are sent, too: what transactions of lanes 1
@@ -46,18 +47,23 @@ class _Kind(IntEnum):
 
 
 class Call(NamedTuple):
-    """The next ticketed entry was executed here."""
+    """The next ticketed entries were executed here."""
 
     position: int
+    """That of its first transaction. The others have the next ones."""
     ticket: int
     borrowed: tuple[EntryCopy, ...]
+    """As it was before the first transaction."""
+    size: int = 1
+    """How many transactions it has."""
 
     def encode(self) -> bytes:
-        return _encode_leg(_Kind.CALL, self.position, self.ticket, self.borrowed)
+        size = b"" if self.size == 1 else rlp.encode_scalar(self.size)
+        return _encode_leg(_Kind.CALL, self.position, self.ticket, self.borrowed, size)
 
 
 class WriteSet(NamedTuple):
-    """What a transaction that was executed elsewhere changed here."""
+    """What a call in another shard changed here."""
 
     position: int
     ticket: int
@@ -82,9 +88,12 @@ class Intervention(NamedTuple):
 TicketLeg = Call | WriteSet | Intervention
 
 
-def _encode_leg(kind: int, position: int, ticket: int, copies: tuple[EntryCopy, ...]) -> bytes:
+def _encode_leg(
+    kind: int, position: int, ticket: int, copies: tuple[EntryCopy, ...], size: bytes = b""
+) -> bytes:
+    """rlp([kind, position, ticket, [copy …]]), and the size of a call with several transactions."""
     scalars = b"".join(map(rlp.encode_scalar, (kind, position, ticket)))
-    return rlp.wrap_list(scalars + rlp.encode_sequence([_encode_copy(copy) for copy in copies]))
+    return rlp.wrap_list(scalars + rlp.encode_sequence(map(_encode_copy, copies)) + size)
 
 
 def _encode_copy(copy: EntryCopy) -> bytes:
@@ -166,13 +175,13 @@ class Legs(_LegFields):
 
     @cached_property
     def calls(self) -> tuple[Call, ...]:
-        """What was executed here; each has an entry in the body, before the transfers."""
+        """What was executed here; their entries come before the transfers in the body."""
         return tuple([leg for leg in self.tickets if isinstance(leg, Call)])
 
     @property
     def call_count(self) -> int:
         """How many of the body's entries were executed in lane 2."""
-        return len(self.calls)
+        return sum([call.size for call in self.calls])
 
     def commitment(self, sweep: bytes, rules: ChainRules | None = None) -> bytes:
         """What a header's extra data says: keccak256(rlp([legs, sweep, rules])), without rules if it has none."""
@@ -237,7 +246,7 @@ class Crossings(NamedTuple):
         """Read only this much of encoded legs. Raises InvalidInput, ValueError."""
         tickets, _, credits_, *_ = rlp.split_list(encoded_legs)
         legs = map(rlp.split_list, rlp.split_list(tickets)[:_SKIMMED_TICKETS_MAX])
-        kinds = [(_number(kind), _number(ticket)) for kind, _, ticket, _ in legs]
+        kinds = [(_number(kind), _number(ticket)) for kind, _, ticket, *_ in legs]
         sent = map(rlp.split_list, rlp.split_list(credits_))
         return cls(
             [(ShardId(_number(source)), len(rlp.split_list(some))) for source, some in sent],
@@ -273,6 +282,12 @@ def _row_credit(item: rlp.Item) -> RowCredit:
 
 
 def _ticket_leg(item: rlp.Item) -> TicketLeg:
+    fields = _fields(item)
+    if len(fields) == 5:
+        leg, size = _ticket_leg(fields[:4]), rlp.scalar(fields[4], bits=32)
+        if not isinstance(leg, Call) or size < 2:
+            raise InvalidInput("only a call with several transactions has a size")
+        return leg._replace(size=size)
     kind, position, ticket, copies = _fields(item, 4)
     place = rlp.scalar(position, bits=64), rlp.scalar(ticket, bits=64)
     entries = tuple(map(_copy, _fields(copies)))

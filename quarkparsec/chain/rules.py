@@ -48,6 +48,9 @@ AllowList = frozenset[Recipient]
 ONLY_GAS_DECIDES: Final = 1
 """The revision from which no transaction is given up (`runners.trial`), and Lua's prices bound its time."""
 
+SHARED_CALLS: Final = 1
+"""The revision from which a call of lane 2 may have several transactions (`legs`)."""
+
 LATEST_REVISION: Final = ONLY_GAS_DECIDES
 """The revision to which this release takes a chain."""
 

@@ -2,8 +2,8 @@
 
 Blocks don't store fingerprints, because they follow from a block's structure:
 
-    body   │ lane 1: 0 1 2 3 │ lane 2: a call each │ lane 3: 0 1 2 │
-    n        counts            the call's position   counts
+    body   │ lane 1: 0 1 2 3 │ lane 2: call, call, …           │ lane 3: 0 1 2 │
+    n        counts            counts from each call's position  counts
 
 In lanes 1 and 3, shards don't interact, so n counts within the shard. In lane 2, n is the position that the ticket's
 participants agreed on. Two shards may execute different tickets at the same position, and then the lower ticket comes
@@ -13,7 +13,9 @@ together.
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_right
+from functools import cached_property
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.legs import Call, Legs
@@ -31,41 +33,48 @@ class Turn(NamedTuple):
     """The call, if the transaction ran under a ticket."""
 
 
-class SerialOrder(NamedTuple):
-    """The serial order of one shard's transactions in one epoch."""
-
+class _OrderFields(NamedTuple):
     epoch: Epoch
     transaction_count: int
     calls: tuple[Call, ...]
     """The calls of lane 2, in the order of their positions."""
     transfer_count: int
 
+
+class SerialOrder(_OrderFields):
+    """The serial order of one shard's transactions in one epoch."""
+
+    @cached_property
+    def starts(self) -> list[int]:
+        """The index in the body of each call's first transaction, and last that of the first transfer."""
+        sizes = [call.size for call in self.calls]
+        return [
+            *accumulate(sizes, initial=self.transaction_count - self.transfer_count - sum(sizes))
+        ]
+
     def turn(self, index: int) -> Turn:
         """The turn of the transaction at `index` in the body."""
-        first_call = self._first_call
-        first_transfer = first_call + len(self.calls)
-        if index < first_call:
+        starts = self.starts
+        if index < starts[0]:
             return Turn(Fingerprint(self.epoch, Lane.IN_SHARD, index), None)
-        if index < first_transfer:
-            call = self.calls[index - first_call]
-            return Turn(Fingerprint(self.epoch, Lane.TICKETS, call.position), call)
-        return Turn(Fingerprint(self.epoch, Lane.TRANSFERS, index - first_transfer), None)
+        if index < starts[-1]:
+            number = bisect_right(starts, index) - 1
+            call = self.calls[number]
+            return Turn(
+                Fingerprint(self.epoch, Lane.TICKETS, call.position + index - starts[number]), call
+            )
+        return Turn(Fingerprint(self.epoch, Lane.TRANSFERS, index - starts[-1]), None)
 
     def place(self, fingerprint: Fingerprint) -> int | None:
         """The index in the body of the transaction with `fingerprint`, or None."""
         epoch, lane, n = fingerprint
-        first_call = self._first_call
         index = n
-        if lane == Lane.TICKETS:
-            index = first_call + bisect_left(self.calls, n, key=_position)
+        if lane == Lane.TICKETS and (number := bisect_right(self.calls, n, key=_position)):
+            index = self.starts[number - 1] + n - self.calls[number - 1].position
         elif lane == Lane.TRANSFERS:
-            index = first_call + len(self.calls) + n
+            index = self.starts[-1] + n
         is_there = epoch == self.epoch and index < self.transaction_count
         return index if is_there and self.turn(index).fingerprint == fingerprint else None
-
-    @property
-    def _first_call(self) -> int:
-        return self.transaction_count - len(self.calls) - self.transfer_count
 
 
 def serial_order(epoch: Epoch, transaction_count: int, legs: Legs) -> SerialOrder:

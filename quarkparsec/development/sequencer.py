@@ -25,7 +25,14 @@ from quarkparsec.runners.outcome import Done, Failed, NeedKeys
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_list_parts
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.legs import apply_write_set, include_call, intervene, run_call, sweep
+from quarkparsec.shard.lanes.legs import (
+    apply_write_set,
+    end_call,
+    include_in_call,
+    intervene,
+    run_in_call,
+    sweep,
+)
 from quarkparsec.shard.lanes.opening import BlockHash, open_block
 from quarkparsec.state.account import Account
 from quarkparsec.state.shard_state import ShardState
@@ -107,9 +114,8 @@ class Sequencer:
             lender = draft.journal.lender = _Lender(self._draft_at, draft.journal.owns, places)
             # The sender's account stands in for whatever this shard has of the same recipient.
             sender = lender.account(transaction.sender, transaction.origin_key)
-            call = Call(0, 0, () if sender is None else (sender,))
             try:
-                outcome = run_call(draft, call, transaction, key)
+                outcome = run_in_call(draft, () if sender is None else (sender,), transaction, key)
             except ExecutionFault as fault:
                 outcome = Failed(str(fault), True)
             draft.journal.lender = None
@@ -123,10 +129,9 @@ class Sequencer:
                 else Failed("its accounts aren't under the keys that it names", True)
             )
         self._position += 1
-        include_call(
-            draft, Call(self._position, self._position, lender.borrowed()), transaction, outcome
-        )
-        self._give_back(lender, outcome.returned)
+        include_in_call(draft, transaction, outcome)
+        end_call(draft, Call(self._position, self._position, lender.borrowed()))
+        self._give_back(lender, draft.journal.returned())
         self._participants.add(shard_id)
         self._gas_left, self.count = self._gas_left - outcome.gas_used, self.count + 1
         if not outcome.status:

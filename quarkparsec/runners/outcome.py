@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from quarkparsec.chain.log import Log
 from quarkparsec.types import Gas, Recipient, Wei
-from quarkparsec.wire.borrowing import EntryCopy, Need, RowCredit
+from quarkparsec.wire.borrowing import Need, RowCredit
 
 FAILURE: Final = 0
 SUCCESS: Final = 1
@@ -35,8 +35,6 @@ class Done(Struct, frozen=True, gc=False):
     """The address of the created contract, even if the creation failed. None for a call."""
     error: str | None
     """Why the outermost frame failed, as geth words it, or None."""
-    returned: tuple[EntryCopy, ...] = ()
-    """The entries that it borrowed from other shards and changed."""
     abandoned_gas: Gas = Gas(0)
     """Only in the replay of an old block: what its entry says (`trial`)."""
     row_credits: tuple[RowCredit, ...] = ()

@@ -47,8 +47,7 @@ def transfer(
 def debit(journal: Journal, transaction: Transaction, terms: GasTerms) -> Done:
     """The sender's half of a checked transfer to another shard, in the journal's open transaction."""
     done, cost = _settle(transaction, terms)
-    journal.set_nonce(transaction.sender, transaction.nonce + 1)
-    journal.add_balance(transaction.sender, -cost)
+    journal.charge(transaction.sender, cost)
     return done
 
 

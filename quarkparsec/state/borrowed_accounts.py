@@ -1,10 +1,10 @@
-"""Borrowed accounts: those that a journal has for one transaction only.
+"""Borrowed accounts: those that a journal has for one transaction, or for all transactions of a call (`chain.legs`).
 
 Most of them are copies of entries that the transaction has borrowed from other shards. The others are
 accounts of this shard that only a transaction with an explicit shard key can see, because their home is elsewhere.
 
 The transaction sees a borrowed account instead of this shard's own entry of the same recipient, which stands aside.
-Borrowed accounts leave when the next transaction begins. There is one exception: if the transaction has created a
+Borrowed accounts leave when another transaction begins. There is one exception: if the last one has created a
 contract at an address that it borrowed, that contract lives here from now on.
 """
 
@@ -44,6 +44,11 @@ class BorrowedAccounts:
         self._aside: Final[dict[Recipient, Entry]] = {}
         """Residents for which a borrowed account stands in."""
 
+    @property
+    def is_used(self) -> bool:
+        """Whether `dismiss` has anything to forget."""
+        return bool(self._present or self.references or self.codes or self.named)
+
     def admit(self, borrowed_account: Entry) -> None:
         """Show a borrowed account to the transaction."""
         recipient = borrowed_account.recipient
@@ -70,11 +75,11 @@ class BorrowedAccounts:
         """Whether an account's storage is in another shard."""
         return recipient in self.borrowed or recipient in self.stand_ins
 
-    def contracts(self) -> list[tuple[Recipient, Account]]:
-        """The contracts that the transaction has borrowed, wholly or as references, as they came."""
-        lent = [(each, account_of(copy)) for each, copy in self.borrowed.items()]
-        lent += [(each, entry.before) for each, entry in self.references.items()]
-        return [(each, account) for each, account in lent if account and account.has_code]
+    def contract(self, recipient: Recipient) -> Account | None:
+        """A contract as it came, if it is borrowed, wholly or as a reference."""
+        copy, reference = self.borrowed.get(recipient), self.references.get(recipient)
+        account = account_of(copy) if copy else reference.before if reference else None
+        return account if account and account.has_code else None
 
     def refer(self, copy: EntryCopy) -> None:
         """Remember what another shard knows about an account that doesn't live there either."""
@@ -126,7 +131,7 @@ class BorrowedAccounts:
     # --- the way back
 
     def returned(self, code_of: CodeOf) -> tuple[EntryCopy, ...]:
-        """What the transaction has changed about the entries that it borrowed."""
+        """What has changed about the entries since they were borrowed."""
         if not self.borrowed:
             return ()
         copies = (self._returned(recipient, code_of) for recipient in sorted(self.borrowed))

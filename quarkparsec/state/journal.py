@@ -18,12 +18,14 @@ for one transaction.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import repeat
+from operator import attrgetter
+from typing import Any, Final, NamedTuple
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvariantBroken, invariant
-from quarkparsec.state.account import Spread, is_portable
+from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.entry import Entry, EntryChange
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_NONCE
@@ -42,6 +44,9 @@ from quarkparsec.types import (
     home_key,
 )
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
+
+_PAYMENT_FIELDS: Final = frozenset(("nonce", "balance", "exists", "shard_key"))
+"""What a payment changes about an entry."""
 
 
 class Fault(NamedTuple):
@@ -66,6 +71,8 @@ class Journal(VisibleAccounts):
         """Wei destroyed in this epoch, without base fees: contracts that self-destruct to themselves (EIP-6780)."""
         self.faults: list[Fault] = []
         """The runs of this epoch that were undone because of an error, for the log."""
+        self.version = object()
+        """Is replaced whenever a word or a code may have changed. Until then, an interpreter may cache those."""
         self.frame_key: ShardKey = ShardKey(0)
         self.warm: set[bytes] = set()
         """Recipients, and recipients ‖ slots."""
@@ -83,6 +90,12 @@ class Journal(VisibleAccounts):
         """If somebody sets it: the pairs of words that are hashed, by their hashes (runners/prediction.py)."""
         self.newborn: list[Entry] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
+        self.keeps_borrowed = False
+        """Whether the borrowed accounts stay for the next transaction, because it belongs to the same call."""
+        self._has_deleted = False
+        """Whether this transaction has deleted an account."""
+        self._spread_in_call: set[Recipient] = set()
+        """The spread contracts whose storage the present call has used."""
         self._new_codes: list[Hash32] = []
         """What this transaction has added to `codes`. A replay never sees those of an abandoned run."""
 
@@ -99,11 +112,12 @@ class Journal(VisibleAccounts):
         `named`: accounts that it names with explicit keys. `borrowed`: what it has locked in other shards, if it runs
         under a ticket.
         """
-        self._release_borrowed()
+        if self._borrowed.is_used and not self.keeps_borrowed:
+            self._release_borrowed()
         self.missing.begin(is_scouting=False)
-        for entry in self.newborn:
-            entry.created = False
-        self.newborn.clear()
+        self._has_deleted = False
+        while self.newborn:
+            self.newborn.pop().created = False
         self._new_codes.clear()
         self._read_codes.clear()
         self.undo.clear()
@@ -116,6 +130,7 @@ class Journal(VisibleAccounts):
         self.spread_slots.clear()
         self.frame_key = frame_key
         for address in named:
+            self.version = object()
             self._admit_named(address)
         for copy in borrowed or ():
             self.borrow(copy)
@@ -124,7 +139,7 @@ class Journal(VisibleAccounts):
         """Delete the accounts that the transaction left empty (EIP-161)."""
         for recipient in self.touched:
             entry = self.entries[recipient]
-            if entry.exists and entry.is_blank:
+            if not entry.nonce and entry.exists and entry.is_blank:
                 self._delete(entry)
 
     def begin(self) -> int:
@@ -140,10 +155,13 @@ class Journal(VisibleAccounts):
             what, where, old = undo.pop()
             if isinstance(what, dict):
                 _restore(what, where, old)
+                self.version = object()
             elif isinstance(what, set):
                 what.discard(where)
             else:
                 setattr(what, where, old)
+                if where not in _PAYMENT_FIELDS:
+                    self.version = object()
 
     # --- accounts
 
@@ -189,6 +207,14 @@ class Journal(VisibleAccounts):
     def add_balance(self, recipient: Recipient, amount: int) -> None:
         """Credit an account, or debit it if `amount` is negative. Creates the entry."""
         self.set_balance(recipient, self.entry(recipient).balance + amount)
+
+    def charge(self, sender: Recipient, cost: int) -> None:
+        """Use a sender's next nonce, and take what it pays in advance."""
+        entry = self._written(sender)
+        invariant(entry.balance >= cost, "a sender can pay the cost")
+        self.undo += (entry, "nonce", entry.nonce), (entry, "balance", entry.balance)
+        entry.nonce += 1
+        entry.balance -= cost
 
     def ensure(self, address: Address) -> None:
         """Create an empty account at an address, unless its recipient has one."""
@@ -256,7 +282,7 @@ class Journal(VisibleAccounts):
     def set_code(self, recipient: Recipient, code: bytes) -> None:
         entry = self._written(recipient)
         self.undo.append((entry, "code_hash", entry.code_hash))
-        entry.code_hash = keccak(code)
+        entry.code_hash, self.version = keccak(code), object()
         if code and entry.code_hash not in self.codes:
             self.codes[entry.code_hash] = code
             self._new_codes.append(entry.code_hash)
@@ -310,15 +336,19 @@ class Journal(VisibleAccounts):
         return self.storage(recipient, slot) if original is None else original
 
     def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
-        old = self.storage(recipient, slot)
+        self.version = object()
         if recipient == HISTORY_ADDRESS and self.history:
-            self.originals.setdefault(recipient + slot, old)
+            self.originals.setdefault(recipient + slot, self.history.word(slot))
             written = self.history.written
             self.undo.append((written, slot, written.get(slot)))
             written[slot] = value
             return
-        entry = self._holder(recipient, slot) if self.spread_slots else self.entries[recipient]
-        holder = entry.recipient
+        entry = self.entries.get(recipient)
+        if entry is None or entry.spread:
+            entry = self._holder(recipient, slot)
+        holder, old = entry.recipient, entry.storage.get(slot)
+        if old is None:
+            old = self._first_word(entry, slot)
         self.originals.setdefault(holder + slot, old)
         # A part that is missing here most likely exists. A lock to create it would stop all who use other slots of
         # it.
@@ -332,6 +362,7 @@ class Journal(VisibleAccounts):
         self, recipient: Recipient, words: Mapping[Slot, int], *, is_all: bool
     ) -> None:
         """Take these words for those that the account had when the epoch began. If they are all, it had no others."""
+        self.version = object()
         if recipient == HISTORY_ADDRESS and self.history:
             self.history.assume(words, is_all=is_all)
             return
@@ -390,6 +421,12 @@ class Journal(VisibleAccounts):
         self.undo.append((self.warm, key, None))
         return True
 
+    def make_all_warm(self, keys: list[bytes]) -> None:
+        """Make keys warm that are all cold."""
+        self.warm.update(keys)
+        self.accessed.update(keys)
+        self.undo += zip(repeat(self.warm), keys, repeat(None))
+
     def touches(self, warm_before: Iterable[bytes]) -> dict[bytes, LockType]:
         """Everything that the transaction has read or written, even in frames that failed.
 
@@ -417,30 +454,61 @@ class Journal(VisibleAccounts):
         credits_ = self.row_credits
         return tuple([RowCredit.of(*each) for each in credits_.items()]) if credits_ else ()
 
-    def keep_codes(self) -> None:
-        """The transaction is in the block, so the codes that it borrowed stay in this shard.
+    @property
+    def must_end_call(self) -> bool:
+        """Whether the last transaction has created or deleted an account. Its home must see that before any other."""
+        return self._has_deleted or bool(self.newborn)
+
+    def keep_borrowed(self) -> None:
+        """The last transaction is in the block. What it has borrowed stays until `keep_codes` ends its call."""
+        self.keeps_borrowed = True
+        if self.spread_slots:
+            self._spread_in_call.update(self.spread_slots.values())
+
+    def keep_codes(self, borrowed: Sequence[EntryCopy]) -> None:
+        """End a call that has borrowed these copies. Their codes stay in this shard.
 
         If a code can run anywhere, its contract gets a reference, too. So the next call needn't borrow it. A spread
         contract gets one if its storage was used, because then every replay has its code.
         """
-        self.codes.update(self._borrowed.codes)
-        self.borrowed_codes.update(self._borrowed.codes)
-        for recipient, contract in self._borrowed.contracts():
-            code = (
-                self.codes.get(contract.code_hash) or self.source.code(contract.code_hash) or b""
-            )
-            is_spread = contract.spread and recipient in self.spread_slots.values()
-            if (is_spread or is_portable(code)) and not (row := self._row(recipient)).exists:
-                self.codes[contract.code_hash] = code
+        codes = {keccak(copy.code): copy.code for copy in borrowed if copy.code}
+        self.codes.update(codes)
+        self.borrowed_codes.update(codes)
+        self._borrowed.codes.clear()  # some may be those of a run that was undone, which no replay has
+        for recipient in map(attrgetter("recipient"), borrowed):
+            contract = self._borrowed.contract(recipient)
+            if (
+                contract
+                and self._is_referable(recipient, contract)
+                and not (row := self._row(recipient)).exists
+            ):
+                self.codes[contract.code_hash] = self._known_code(contract.code_hash)
                 row.exists, row.nonce = True, 1
                 row.code_hash, row.shard_key = contract.code_hash, contract.shard_key
                 row.spread = contract.spread
                 self.dirty.add(recipient)
+        self.keeps_borrowed = False
+        self._spread_in_call.clear()
+
+    def has_portable_code(self, recipient: Recipient) -> bool:
+        """Whether this shard knows a contract to be portable, or will when the present call has ended."""
+        if (contract := self.contract(recipient)) is not None:
+            return self.is_portable(contract)
+        borrowed = self._borrowed.contract(recipient)
+        return borrowed is not None and self._is_referable(recipient, borrowed)
+
+    def _is_referable(self, recipient: Recipient, contract: Account) -> bool:
+        is_spread = bool(contract.spread) and recipient in self._spread_in_call
+        return is_spread or is_portable(self._known_code(contract.code_hash))
+
+    def _known_code(self, code_hash: Hash32) -> bytes:
+        code = self.codes.get(code_hash) or self._borrowed.codes.get(code_hash)
+        return code or self.source.code(code_hash) or b""
 
     def take_back(self, copy: EntryCopy) -> None:
-        """Adopt what a transaction in another shard has changed about an account that it borrowed here."""
+        """Adopt what a call in another shard has changed about an account that it borrowed here."""
         self.begin_transaction(self.frame_key)
-        recipient = copy.recipient
+        recipient, self.version = copy.recipient, object()
         row = self._row(recipient)
         for slot, word in copy.slots:
             self._word(row, slot)
@@ -478,8 +546,14 @@ class Journal(VisibleAccounts):
 
     # --- entries
 
+    def _release_borrowed(self) -> None:
+        """Forget the borrowed accounts, except for new contracts: they live here now."""
+        self.version = object()
+        for recipient in self._borrowed.dismiss():
+            self._others.pop(recipient, None)
+
     def _written(self, recipient: Recipient) -> Entry:
-        entry = self.entry(recipient)
+        entry = self.entries.get(recipient) or self._find(recipient)
         if recipient not in self.touched:
             self.dirty.add(recipient)
             self.touched.add(recipient)
@@ -493,6 +567,7 @@ class Journal(VisibleAccounts):
 
     def _delete(self, entry: Entry) -> None:
         """Delete an entry without nonce, balance and code, together with its storage."""
+        self._has_deleted, self.version = True, object()
         self._set(entry, "exists", False)
         self._set(entry, "storage_root", EMPTY_TRIE_ROOT)
         self._set(entry, "storage", {})

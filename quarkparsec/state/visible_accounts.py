@@ -3,8 +3,8 @@
 This is the half of the journal that only reads. A transaction sees each account where that lives, whatever the shard:
 
 - *Residents* live here: contracts with a key of this shard, and users whose home is here.
-- *Borrowed accounts* are there for one transaction only. Most are copies of entries that the transaction has borrowed
-  from other shards; `returned` says what it changed about them. The others are accounts of this shard that only a
+- *Borrowed accounts* are there for one transaction or call. Most are copies of entries that it has borrowed from
+  other shards; `returned` says what it changed about them. The others are accounts of this shard that only a
   transaction with an explicit shard key can see, because their home is elsewhere.
 - Anything else raises KeysNeeded, which says what to borrow, and where. Only the code of a contract needs no loan if
   this shard has a *reference* to it (`visibility`).
@@ -266,11 +266,6 @@ class VisibleAccounts:
         """Whether a contract's code runs in the shard of its caller."""
         return contract.spread is Spread.STORAGE or is_portable(self._code_of(contract))
 
-    def has_portable_code(self, recipient: Recipient) -> bool:
-        """Whether this shard knows a contract to be portable."""
-        contract = self.contract(recipient)
-        return contract is not None and self.is_portable(contract)
-
     def runs_code(self, recipient: Recipient) -> bool:
         """Whether a payment to this shard's entry of a recipient runs code."""
         if recipient == HISTORY_ADDRESS and self.history:
@@ -288,11 +283,12 @@ class VisibleAccounts:
 
     def _place(self, row: Entry) -> None:
         """Sort a loaded entry: only residents are seen by every transaction."""
-        is_resident = self._residence.is_resident(row, self._is_delegated)
+        is_resident = self._residence.is_resident(row, self.is_delegated)
         rows = self.entries if is_resident else self._others
         rows[row.recipient] = row
 
-    def _is_delegated(self, row: Entry) -> bool:
+    def is_delegated(self, row: Entry) -> bool:
+        """Whether the code of this shard's own entry is a delegation (EIP-7702)."""
         return delegate_of(self._code_of(row)) is not None
 
     def _is_vacant(self, row: Entry) -> bool:
@@ -317,7 +313,7 @@ class VisibleAccounts:
     # --- between shards
 
     def returned(self) -> tuple[EntryCopy, ...]:
-        """What the transaction has changed about the entries that it borrowed."""
+        """What has changed about the entries of other shards since they were borrowed."""
         return self._borrowed.returned(self._code_of)
 
     def lend(self, address: Address, slots: Iterable[Slot], *, with_code: bool) -> EntryCopy:
@@ -366,11 +362,6 @@ class VisibleAccounts:
             )  # a contract without code, which only its home knows to be one
         else:
             self._borrowed.refer(copy)
-
-    def _release_borrowed(self) -> None:
-        """Forget the borrowed accounts, except for new contracts: they live here now."""
-        for recipient in self._borrowed.dismiss():
-            self._others.pop(recipient, None)
 
 
 def _as_lent(row: Entry) -> Account:

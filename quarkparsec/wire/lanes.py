@@ -174,7 +174,7 @@ class Fetched(Struct, frozen=True, tag=True, array_like=True):
 
 
 class MemberWrites(Struct, frozen=True, array_like=True):
-    """What one transaction of a batch has changed, and its place in the lane's serial order."""
+    """What one call of a batch has changed, and its place in the lane's serial order."""
 
     position: CountField
     ticket: CountField
@@ -190,7 +190,7 @@ class CommitTicket(Struct, frozen=True, tag=True, array_like=True):
     returned: tuple[EntryCopy, ...]
     """Always empty. The field keeps the place of the next one."""
     by_members: tuple[MemberWrites, ...] = ()
-    """What the transactions of its batch have changed here."""
+    """What the calls of its batch have changed here."""
 
     @property
     def last_position(self) -> int:

@@ -208,6 +208,10 @@ MISFITS: dict[str, tuple[Blocks, str]] = {
         _with_legs(ZERO, lambda legs: legs._replace(tickets=(WriteSet(2, 3, ()), *legs.tickets))),
         "serial order",
     ),
+    "two calls whose transactions share a position": (
+        _with_legs(ONE, lambda legs: legs._replace(tickets=(Call(0, 3, (), 2), *legs.tickets))),
+        "serial order",
+    ),
     "one leg twice": (
         _with_legs(ZERO, lambda legs: legs._replace(tickets=legs.tickets * 2)),
         "serial order",

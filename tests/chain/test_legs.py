@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 from hypothesis import given
@@ -32,7 +33,7 @@ COPIES = st.builds(
 )
 TICKET_LEGS = st.builds(
     lambda kind, position, ticket, copies: kind(position, ticket, tuple(copies)),
-    st.sampled_from((Call, WriteSet)),
+    st.sampled_from((Call, WriteSet, partial(Call, size=2), partial(Call, size=2**32 - 1))),
     NUMBERS,
     NUMBERS,
     st.lists(COPIES, max_size=3),
@@ -92,7 +93,13 @@ def test_a_sweep_is_committed_to_beside_the_legs() -> None:
 
 
 def test_calls_are_counted_among_the_legs() -> None:
-    assert Legs((WRITE_SET, CALL, WRITE_SET, CALL)).call_count == 2
+    assert Legs((WRITE_SET, CALL, WRITE_SET, CALL._replace(size=3))).call_count == 4
+
+
+@pytest.mark.parametrize(("leg", "size"), [(CALL, b""), (CALL, b"\1"), (WRITE_SET, b"\2")])
+def test_only_a_call_with_several_transactions_has_a_size(leg, size) -> None:
+    with pytest.raises(InvalidInput, match="only a call with several"):
+        Legs.from_item([[[*rlp.decode_list(leg.encode()), size]], b"", [], []])
 
 
 @given(st.integers(min_value=0), st.integers(0, 255))

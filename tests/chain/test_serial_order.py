@@ -39,12 +39,14 @@ def test_nothing_is_found_by_a_fingerprint_that_no_transaction_has(
     assert MIXED.place(Fingerprint(Epoch(epoch), lane, n)) is None
 
 
-@given(st.integers(0, 5), st.sets(st.integers(1, 50)), st.integers(0, 5))
+@given(
+    st.integers(0, 5), st.dictionaries(st.integers(1, 50), st.integers(1, 3)), st.integers(0, 5)
+)
 def test_fingerprints_are_in_the_order_of_the_body_and_find_their_transactions(
-    in_shard: int, positions: set[int], transfers: int
+    in_shard: int, sizes: dict[int, int], transfers: int
 ) -> None:
-    calls = tuple([Call(position, 100 - position, ()) for position in sorted(positions)])
-    count = in_shard + len(calls) + transfers
+    calls = tuple([Call(3 * step, 100 - step, (), sizes[step]) for step in sorted(sizes)])
+    count = in_shard + sum(sizes.values()) + transfers
     order = SerialOrder(EPOCH, count, calls, transfers)
     fingerprints = [order.turn(index).fingerprint for index in range(count)]
     assert fingerprints == sorted(set(fingerprints))

@@ -32,6 +32,7 @@ class RecordingJournal(Journal):
         access = Access(frozenset(self._reads | self._writes), frozenset(self._writes))
         self._reads.clear()
         self._writes.clear()
+        self.version = object()  # so the interpreter's cache hides no read of the next transaction
         return access
 
     def __init__(self, state: ShardState) -> None:

@@ -19,7 +19,7 @@ from quarkparsec.runners.validity import check
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import Watch
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.legs import apply_write_set, run_call, sweep
+from quarkparsec.shard.lanes.legs import apply_write_set, end_call, run_in_call, sweep
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Epoch, Lane, ShardKey
@@ -80,11 +80,13 @@ class Reexecution:
     def _run_ticket(self, leg: TicketLeg) -> None:
         place = Place(Epoch(self._block.number), Lane.TICKETS, leg.position, leg.ticket)
         if isinstance(leg, Call):
-            transaction, to_key, trial = next(self._entries)
-            outcome = run_call(self._draft, leg, transaction, to_key, trial)
-            self._journal.keep_codes()
-            self._draft.ticket_legs.append(leg)
-            self._note(place, transaction, to_key, _done(outcome), leg)
+            for index in range(leg.size):
+                transaction, to_key, trial = next(self._entries)
+                borrowed = () if index else leg.borrowed
+                outcome = run_in_call(self._draft, borrowed, transaction, to_key, trial)
+                self._journal.keep_borrowed()
+                self._note(place, transaction, to_key, _done(outcome), leg)
+            end_call(self._draft, leg)
             return
         assert isinstance(leg, WriteSet)  # the simulated chains have no owner
         apply_write_set(self._draft, leg)

@@ -20,7 +20,7 @@ from quarkparsec.shard.lanes import participant as participants
 from quarkparsec.shard.lanes.batcher import Batcher
 from quarkparsec.shard.lanes.decider import Decider, Decision
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.legs import apply_write_set, run_call
+from quarkparsec.shard.lanes.legs import apply_write_set, run_in_call
 from quarkparsec.shard.lanes.loan import Loan, Wanted
 from quarkparsec.shard.lanes.participant import Participant, copies
 from quarkparsec.shard.lanes.transfers import TransferLane
@@ -107,7 +107,7 @@ def _locks_only_for_reading(self: Wanted, key: bytes, _: LockType) -> None:
 
 
 def _returns_only_the_first_writes(self: Loan, *arguments: Any) -> None:
-    """Gives each lender back only what one transaction of the batch has changed."""
+    """Gives each lender back only what one call of the batch has changed."""
     _SETTLE(self, *arguments)
     for writes in self.writes.values():
         del writes[1:]
@@ -229,15 +229,17 @@ def _asks_no_homes(*arguments: Any) -> Any:
     unasked = {need.recipient for need in outcome.needs}
     if any(need.key not in unasked for need in outcome.needs):
         return outcome
-    draft, call, *rest = arguments
+    draft, borrowed, *rest = arguments
     free = [EntryCopy(need.recipient, b"") for need in outcome.needs]
-    outcome = _RUN_CALL(draft, call._replace(borrowed=(*call.borrowed, *free)), *rest)
-    if not isinstance(outcome, Done):
-        return outcome
-    return replace(
-        outcome,
-        returned=tuple(each for each in outcome.returned if each.recipient not in unasked),
-    )
+    outcome = _RUN_CALL(draft, (*borrowed, *free), *rest)
+    for recipient in unasked if isinstance(outcome, Done) else ():
+        _keep_from_home(draft.journal, recipient)
+    return outcome
+
+
+def _keep_from_home(journal: Journal, recipient: Recipient) -> None:
+    returned = journal.returned
+    journal.returned = lambda: tuple(each for each in returned() if each.recipient != recipient)
 
 
 def _prepares_too_early(self: Agent, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
@@ -311,7 +313,7 @@ _TAKE_BACK: Final = Journal.take_back
 _STAND_IN: Final = BorrowedAccounts.stand_in
 _RUN: Final = Decider._run
 _JUDGE: Final = Decider._judge
-_RUN_CALL: Final = run_call
+_RUN_CALL: Final = run_in_call
 _LOCKING: Final = AgentStage.LOCKING
 _PREPARING: Final = AgentStage.PREPARING
 _WOUND: Final = LockTable._wound
@@ -340,7 +342,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "omits legs": Patch(participants, "apply_write_set", _omits_legs),
     "executes repeated submissions": Patch(Batcher, "hear", _executes_repeated_submissions),
     "never rolls back": Patch(Decider, "_judge", _never_rolls_back),
-    "asks no homes": Patch(deciders, "run_call", _asks_no_homes),
+    "asks no homes": Patch(deciders, "run_in_call", _asks_no_homes),
     "prepares too early": Patch(Agent.transitions, (_LOCKING, lanes.Locked), _prepares_too_early),
     "ignores wounds": Patch(Agent.transitions, (_PREPARING, lanes.Wounded), _ignores_wounds),
     "wounds prepared tickets": Patch(LockTable, "_wound", _wounds_prepared_tickets),

@@ -23,9 +23,9 @@ def _omits_slots_of_parts(self: Journal, warm_before: Iterable[bytes]) -> dict[b
     return {key: lock_type for key, lock_type in found.items() if key not in self.spread_slots}
 
 
-def _keeps_references_without_the_flag(self: Journal) -> None:
-    new = [each for each, _ in self._borrowed.contracts() if not self._row(each).exists]
-    _KEEP_CODES(self)
+def _keeps_references_without_the_flag(self: Journal, borrowed: tuple[EntryCopy, ...]) -> None:
+    new = [each.recipient for each in borrowed if not self._row(each.recipient).exists]
+    _KEEP_CODES(self, borrowed)
     for recipient in new:
         self._row(recipient).spread = Spread.NOTHING
 

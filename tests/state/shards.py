@@ -71,7 +71,7 @@ class Shards:
                 continue
             self._check_locks(journal, borrowed, needs)
             returned = journal.returned()
-            journal.keep_codes()
+            journal.keep_codes(borrowed)
             for copy in returned:
                 self.journals[self.of(needs[copy.recipient].shard_key)].take_back(copy)
             return result

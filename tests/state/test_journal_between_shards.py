@@ -262,7 +262,7 @@ def test_borrowed_code_stays_if_the_transaction_is_in_the_block(
     journal.begin_transaction(FRAME_KEY, borrowed=borrowed)
     journal.begin_transaction(FRAME_KEY, borrowed=borrowed)
     assert journal.borrowed_codes == set()
-    journal.keep_codes()
+    journal.keep_codes(borrowed)
     shards.end_epoch()
     assert shards.states[HERE].code(keccak(OTHER_CODE)) == OTHER_CODE
 
@@ -270,8 +270,9 @@ def test_borrowed_code_stays_if_the_transaction_is_in_the_block(
 def test_a_contract_with_portable_code_can_be_called_again_without_a_loan(
     shards: Shards, journal: Journal
 ) -> None:
-    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, PORTABLE, with_code=True)])
-    journal.keep_codes()
+    borrowed = [lent(shards, PORTABLE, with_code=True)]
+    journal.begin_transaction(FRAME_KEY, borrowed=borrowed)
+    journal.keep_codes(borrowed)
     shards.end_epoch()
     again = shards.journals[HERE]
     again.begin_transaction(FRAME_KEY)

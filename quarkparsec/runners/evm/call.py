@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Set
 from typing import NamedTuple
 
-from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
+from quarkparsec.chain.fees import effective_gas_price, intrinsic_and_floor_gas
 from quarkparsec.chain.log import Log
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
@@ -25,7 +25,7 @@ from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_meant
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Gas, Recipient, ShardKey, Wei
+from quarkparsec.types import Gas, Recipient, Wei
 
 
 class GasTooLow(Rejected):
@@ -65,14 +65,13 @@ def call(
         return _run(world, call, terms)
     finally:
         journal.rollback(0)
-        journal.begin_transaction(ShardKey(0))
 
 
 def prepare(
     journal: Journal, call: CallMessage, block: BlockContext
 ) -> tuple[BlockContext, GasTerms]:
     """The block that the call sees, and what it pays. Raises Rejected if it can't start."""
-    if call.max_fee_per_gas == 0:
+    if call.max_fee_per_gas == 0 and block.base_fee:
         block = block._replace(base_fee=Wei(0))
     check_fees(call, block)
     return block, _terms(journal, call, block)
@@ -123,16 +122,15 @@ def check_fees(call: CallMessage, block: BlockContext) -> None:
 def _terms(journal: Journal, call: CallMessage, block: BlockContext) -> GasTerms:
     """What the call pays. Raises Rejected if the sender can't, or if no transaction could be like it."""
     _check_funds(journal, call)
-    transaction = call.unsigned()
-    check_type(transaction, block.fork)
-    if call.authorizations and call.to is None:
-        raise Rejected("EIP-7702 transaction cannot be used to create contract")
-    intrinsic = intrinsic_gas(transaction, block.fork)
-    floor = floor_gas(transaction, block.fork)
+    if call.authorizations:
+        check_type(call.unsigned(), block.fork)
+        if call.to is None:
+            raise Rejected("EIP-7702 transaction cannot be used to create contract")
+    intrinsic, floor = intrinsic_and_floor_gas(call, block.fork)
     if call.gas_limit < max(intrinsic, floor):
         want = max(intrinsic, floor)
         raise GasTooLow(f"intrinsic gas too low: have {call.gas_limit}, want {want}")
-    price = effective_gas_price(transaction, block.base_fee)
+    price = effective_gas_price(call, block.base_fee)
     return GasTerms(intrinsic, floor, price, Wei(price - block.base_fee))
 
 
@@ -151,10 +149,10 @@ def _begin(
 
 def _run(world: World, call: CallMessage, terms: GasTerms) -> CallResult:
     journal, limit = world.journal, call.gas_limit
-    journal.add_balance(call.sender, -limit * world.gas_price)
-    journal.set_nonce(call.sender, journal.entry(call.sender).nonce + 1)
+    journal.charge(call.sender, limit * world.gas_price)
     make_warm(world, call.to, call.access_list)
-    apply_authorizations(world, call.authorizations)
+    if call.authorizations:
+        apply_authorizations(world, call.authorizations)
     outermost = run_outermost(world, call.to, call.value, call.data, limit - terms.intrinsic_gas)
     spent = limit - outermost.gas_left
     gas_used = gas_after_refund(world, limit, outermost.gas_left, terms.floor_gas)
@@ -171,6 +169,5 @@ def _run(world: World, call: CallMessage, terms: GasTerms) -> CallResult:
 
 def _check_funds(journal: Journal, call: CallMessage) -> None:
     cost = call.gas_limit * call.max_fee_per_gas + call.value
-    balance = available(journal, call)
-    if balance < cost:
+    if cost and (balance := available(journal, call)) < cost:
         raise insufficient_funds(journal.entry(call.sender), balance, call.key, cost)

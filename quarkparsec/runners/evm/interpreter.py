@@ -59,7 +59,7 @@ def run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VMEr
         world.check_time()
     checkpoint, message = world.checkpoint(), frame.msg
     try:
-        if pays:
+        if pays and (message.value or not frame.code):  # nothing only matters to an empty account
             pay(world, message.sender, message.storage_address, message.value)
         if precompile is not None:
             run_precompile(frame, precompile)

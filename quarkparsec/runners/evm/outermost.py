@@ -41,6 +41,7 @@ def make_warm(world: World, to: Recipient | None, access_list: AccessList) -> No
         warm.add(to)
     for recipient, slots in access_list:
         warm.update(warm_keys(recipient, slots))
+        world.has_access_list = True
         world.spreads |= recipient == SPREAD_ADDRESS
 
 

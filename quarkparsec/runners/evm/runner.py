@@ -111,7 +111,6 @@ def _run_once(
         outermost.output,
         outermost.contract,
         words_of(fault) if fault else None,
-        journal.returned(),
         trial.abandoned_gas,
         journal.sent_row_credits(),
     )
@@ -133,14 +132,14 @@ def _run(
     world: World, transaction: Transaction, terms: GasTerms, abandoned_gas: Gas
 ) -> tuple[Outermost, Gas]:
     journal, sender, limit = world.journal, transaction.sender, transaction.gas_limit
-    journal.set_nonce(sender, transaction.nonce + 1)
-    journal.add_balance(sender, -limit * terms.gas_price)
-    if is_given_up(transaction, abandoned_gas):
+    journal.charge(sender, limit * terms.gas_price)
+    if abandoned_gas and is_given_up(transaction, abandoned_gas):
         outermost = give_up(world, transaction.to)
     else:
         make_warm(world, transaction.to, transaction.access_list)
         journal.missing.begin(is_scouting=True)
-        apply_authorizations(world, transaction.authorizations)
+        if transaction.authorizations:
+            apply_authorizations(world, transaction.authorizations)
         gas = limit - terms.intrinsic_gas
         outermost = run_outermost(world, transaction.to, transaction.value, transaction.data, gas)
         if journal.missing:

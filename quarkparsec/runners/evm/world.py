@@ -49,6 +49,7 @@ class World:
         "destinations",
         "destroyed",
         "gas_price",
+        "has_access_list",
         "journal",
         "logs",
         "origin",
@@ -89,6 +90,7 @@ class World:
         """Contracts to delete when the transaction ends (EIP-6780)."""
         self.stubs: list[Recipient] = []
         """Contracts with other shard keys for which it found a stub (contract_rule)."""
+        self.has_access_list = False
         self.spreads = False
         """Whether the access list asks for new contracts to be spread."""
         self.refund = 0

@@ -30,9 +30,11 @@ from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import (
     apply_write_set,
-    include_call,
+    can_share_call,
+    end_call,
+    include_in_call,
     intervene,
-    run_call,
+    run_in_call,
     sweep,
 )
 from quarkparsec.shard.lanes.opening import Opening
@@ -62,7 +64,7 @@ class Due(NamedTuple):
     signed: BodyTransaction
     lane: Lane
     borrowed: tuple[EntryCopy, ...] = ()
-    """What it has read of other shards."""
+    """What its call has read of other shards, if it is the first there. The journal keeps that for the others."""
 
 
 def replay(
@@ -135,16 +137,28 @@ def _run_tickets(
     watch(draft.journal, None)
     for leg in block.legs.tickets:
         if isinstance(leg, Call):
-            signed = _next(entries)
-            yield Due(signed, Lane.TICKETS, leg.borrowed)
-            transaction, frame_key, trial = signed
-            outcome = run_call(draft, leg, transaction, frame_key, trial)
-            include_call(draft, leg, transaction, _done(outcome))
+            yield from _run_call(draft, leg, entries)
         elif isinstance(leg, Intervention):
             intervene(draft, leg)
         else:
             apply_write_set(draft, leg)
         watch(draft.journal, leg)
+
+
+def _run_call(draft: BlockDraft, call: Call, entries: Iterator[BodyTransaction]) -> Iterator[Due]:
+    for index in range(call.size):
+        signed, borrowed = _next(entries), () if index else call.borrowed
+        transaction, frame_key, trial = signed
+        if call.size > 1 and not can_share_call(draft, transaction):
+            raise InvalidBlock(f"transaction 0x{transaction.hash.hex()} needs a call of its own")
+        if index and draft.journal.must_end_call:
+            raise InvalidBlock(
+                f"call {call.ticket} goes on after an account was created or deleted"
+            )
+        yield Due(signed, Lane.TICKETS, borrowed)
+        outcome = run_in_call(draft, borrowed, transaction, frame_key, trial)
+        include_in_call(draft, transaction, _done(outcome))
+    end_call(draft, call)
 
 
 def _look_away(_: Journal, __: TicketLeg | None) -> None:

@@ -56,6 +56,7 @@ from quarkparsec.wire.epoch import GivenBlock, LaneEnded
 
 FAULT_CHARACTERS_MAX: Final = 500
 """Of the reason why a block is invalid. It may quote the block."""
+_NOT_AT_HOME: Final = "borrowed an account of %s that isn't the one at home"
 
 
 def import_round(
@@ -91,6 +92,8 @@ class _Import:
         self._admission = rules_of(genesis, opening.rules)
         self._sent: list[Credit] = []
         """The money of lane 3."""
+        self._contracts: set[Recipient] = set()
+        """What the present call has borrowed away from its home, and is taken for a contract."""
 
     def run(self, given: GivenBlock) -> BuiltBlock:
         state, draft = self._state, self._draft
@@ -132,7 +135,7 @@ class _Import:
             self._check_transfer(due)
         elif not self._state.place.owns(frame_key):
             _blame(due, "ran under a key of another shard")
-        if due.borrowed:
+        if due.lane == Lane.TICKETS:
             self._check_places(due)
         if words := abandonment_fault(trial.abandoned_gas, self._opening.rules):
             _blame(due, words)
@@ -155,17 +158,20 @@ class _Import:
     def _check_places(self, due: Due) -> None:
         """Anybody can open an account for a recipient under another key. It must not stand in for the one at home."""
         transaction, count = due.signed.transaction, self._state.shard_count
+        if not self._draft.journal.keeps_borrowed:
+            self._contracts.clear()
         for copy in due.borrowed:
             account, recipient = account_of(copy), copy.recipient
             if account is None or copy.is_reference:
                 continue
             is_home = shard_of(account.shard_key, count) == shard_of(home_key(recipient), count)
-            is_named = Address(recipient, account.shard_key) in transaction.named
-            may_be_contract = recipient != transaction.sender and (
-                account.nonce or account.has_code
-            )
-            if not (is_home or is_named or may_be_contract):
-                _blame(due, f"borrowed an account of {recipient.hex()} that isn't the one at home")
+            if is_home or Address(recipient, account.shard_key) in transaction.named:
+                continue
+            if not (account.nonce or account.has_code):
+                _blame(due, _NOT_AT_HOME % recipient.hex())
+            self._contracts.add(recipient)
+        if transaction.sender in self._contracts:
+            _blame(due, _NOT_AT_HOME % transaction.sender.hex())
 
     def _is_payment(self, due: Due) -> bool:
         """Whether no run of a transaction can ever have run code."""

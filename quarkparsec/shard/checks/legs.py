@@ -96,9 +96,13 @@ class LegAgreement:
     def _check_order(self, report: ReportFinding) -> None:
         for shard_id in self._checked:
             order = [(leg.position, leg.ticket) for leg in self._legs[shard_id].tickets]
-            if any(later <= earlier for earlier, later in pairwise(order)):
+            calls = pairwise(self._legs[shard_id].calls)
+            overlap = any(
+                later.position < earlier.position + earlier.size for earlier, later in calls
+            )
+            if overlap or any(later <= earlier for earlier, later in pairwise(order)):
                 report(f"the legs of shard {shard_id} aren't in their serial order")
-        count = sum(legs.call_count for legs in self._legs.values())
+        count = sum(len(legs.calls) for legs in self._legs.values())
         if count != len(self._calls):
             report(f"{count} calls were executed under {len(self._calls)} tickets")
 

@@ -200,6 +200,7 @@ class Batcher:
                 is_first = not (batch.executed or batch.held_back)
                 decision = self._decider.decide(task, agent.ticket, loan, is_first=is_first)
                 if decision is Decision.WAITS:
+                    self._decider.end_call(loan)
                     return False
                 if decision is Decision.EXECUTED:
                     batch.executed += 1
@@ -213,6 +214,7 @@ class Batcher:
                         self._last_missed = task
                     self._draft.tickets.retries += decision is not Decision.REFUSED
             batch.members.popleft()
+        self._decider.end_call(loan)
         return True
 
     def _open_loan(self, agent: Agent) -> Loan:

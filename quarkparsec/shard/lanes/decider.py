@@ -12,6 +12,9 @@ So a popular contract of this shard is never locked for a round trip. The transa
 entries are free. A run that lacks something of other shards is undone, too, and a later batch borrows that. After
 too many such *misses*, the transaction needs a turn (`turn`).
 
+Transactions that follow each other share a *call*: one leg in the block, whose borrowed accounts stay in the journal
+until it ends. It ends before anything else happens in this shard, and after each run that is undone.
+
 In the lane's serial order, a transaction comes after everything that any of its participants has committed before.
 """
 
@@ -19,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum, auto
-from functools import cached_property
+from itertools import chain
 from typing import Final
 
 from quarkparsec.broker.lock_table import Verdict
@@ -34,11 +37,11 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints, function_of
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.legs import include_call, run_call
+from quarkparsec.shard.lanes.legs import can_share_call, end_call, include_in_call, run_in_call
 from quarkparsec.shard.lanes.loan import Loan
 from quarkparsec.shard.lanes.participant import Participant
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_code
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Outgoing, Submitted
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
@@ -52,8 +55,10 @@ class Task:
         self, index: int, submitted: Submitted, chain_id: int, *, is_in_turn: bool = False
     ) -> None:
         self.index: Final = index
-        self._chain_id: Final = chain_id
         self.submitted: Final = submitted
+        self.transaction: Final = transaction_of(
+            submitted.raw, submitted.sender, submitted.fields, chain_id
+        )
         self.kind: Final = Kind.IN_TURN if is_in_turn else kind_by_gas(submitted.gas_limit)
         self.needs: Final[dict[bytes, LockType]] = {}
         """What it is known to need of other shards."""
@@ -74,16 +79,12 @@ class Task:
         """Whether it has missed again and again, and runs in the time of ordinary transactions."""
         return self.misses > 1 and self.kind is not Kind.IN_TURN
 
-    @cached_property
-    def transaction(self) -> Transaction:
-        submitted = self.submitted
-        return transaction_of(submitted.raw, submitted.sender, submitted.fields, self._chain_id)
-
     def need(self, needs: Iterable[Need]) -> None:
         """Add to what it needs. Each key keeps its strongest lock."""
         for need in needs:
             self.places[need.recipient] = need.shard_key
-            self.needs[need.key] = max(need.lock_type, self.needs.get(need.key, need.lock_type))
+            if self.needs.get(need.key) is not LockType.WRITE:
+                self.needs[need.key] = need.lock_type
 
     def known_needs(self) -> Needs:
         places, locks = self.places, self.needs.items()
@@ -123,7 +124,7 @@ class Decider:
         hints: Hints,
         take_number: Callable[[], int | None],
     ) -> None:
-        """`take_number` gives each executed transaction the ticket under which blocks know it."""
+        """`take_number` gives each call the ticket under which blocks know it."""
         self.said: list[Outgoing] = []
         """For the tickets that were wounded."""
         self._draft: Final = draft
@@ -134,6 +135,8 @@ class Decider:
         self._hints: Final = hints
         self._take_number: Final = take_number
         self._has_explained = False
+        self._call: Call | None = None
+        """The position and the ticket of the call that the next transaction joins."""
 
     def obstacle_to(self, task: Task) -> Obstacle | None:
         """Why the block can't take a transaction any more, so that locking for it isn't worthwhile."""
@@ -165,6 +168,28 @@ class Decider:
         ):
             task.refuse(Obstacle.OUT_OF_TIME)
             return Decision.REFUSED
+        can_share = can_share_call(self._draft, transaction)
+        if not can_share:
+            self.end_call(loan)
+        decision = self._try(task, ticket, loan, is_first=is_first)
+        if decision is not Decision.EXECUTED or not can_share or self._draft.journal.must_end_call:
+            self.end_call(loan)
+        return decision
+
+    def end_call(self, loan: Loan) -> None:
+        """Record the leg of the transactions that were executed last, and give back what they have borrowed."""
+        if self._call is None:
+            return
+        position, ticket, *_ = self._call
+        end_call(
+            self._draft,
+            Call(position, ticket, loan.borrowed(), self._locks.position + 1 - position),
+        )
+        loan.settle(position, ticket, self._draft.journal.returned())
+        self._call = None
+
+    def _try(self, task: Task, ticket: int, loan: Loan, *, is_first: bool) -> Decision:
+        """Run a transaction, and keep it or undo it."""
         try:
             outcome = self._run(task, loan)
         except ExecutionFault as fault:
@@ -186,22 +211,24 @@ class Decider:
         if is_first or not task.has_missed:
             task.misses += misses_of(outcome.gas_used)
         task.has_missed = True
-        task.need(loan.used() + loan.used_codes() + lacking)
+        task.need(loan.used(self._accessed_by(task.transaction)) + lacking)
         return self._after_miss(task, lacking)
 
     def _run(self, task: Task, loan: Loan) -> Outcome:
         transaction, journal = task.transaction, self._draft.journal
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
-        is_here = (
-            self._lane_router.shard_of_key(transaction.origin_key) == self._lane_router.shard_id
-        )
-        sender = None if is_here else loan.account(transaction.sender, transaction.origin_key)
-        call = Call(0, 0, () if sender is None else (sender,))
+        origin_key = transaction.origin_key
+        sender = None if journal.owns(origin_key) else loan.account(transaction.sender, origin_key)
         journal.lender = loan
         hashed = journal.hashed = {} if self._is_to_explain(transaction) else None
         try:
-            outcome = run_call(self._draft, call, transaction, task.submitted.frame_key)
+            outcome = run_in_call(
+                self._draft,
+                () if sender is None else (sender,),
+                transaction,
+                task.submitted.frame_key,
+            )
         finally:
             journal.lender = journal.hashed = None
         if hashed is not None:
@@ -221,8 +248,14 @@ class Decider:
 
     def _lacking(self, done: Done, loan: Loan) -> Needs:
         """What a run that has found everything still lacks: locks for writing, or the shards of its row credits."""
-        credited = tuple([credit.need for credit in done.row_credits])
-        return loan.unlocked(done.returned) if self._lane_router.can_reach(credited) else credited
+        if done.row_credits:
+            credited = tuple([credit.need for credit in done.row_credits])
+            if not self._lane_router.can_reach(credited):
+                return credited
+        journal = self._draft.journal
+        if loan.may_write(chain(journal.touched, journal.originals)):
+            return ()
+        return loan.unlocked(journal.returned())  # it may have written what was there
 
     def _after_miss(self, task: Task, lacking: Needs) -> Decision:
         transaction = task.transaction
@@ -236,47 +269,54 @@ class Decider:
 
     def _judge(self, task: Task, ticket: int, loan: Loan, done: Done) -> Decision:
         """Commit the run, unless another ticket holds something that it accessed."""
-        transaction = task.transaction
-        accessed = self._accessed_by(transaction)
-        verdict, replies = self._locks.judge(ticket, accessed)
-        self.said += self._participant.answers(replies)
-        if verdict is not Verdict.PROCEED:
-            self._draft.journal.rollback(0)
-            task.accessed = accessed
-            return _HELD_BACK[verdict]
-        number = self._take_number()
-        if number is None:
-            self._draft.journal.rollback(0)
-            task.refuse(Obstacle.NO_ROOM)
-            return Decision.REFUSED
-        self._locks.position += 1
-        call = Call(self._locks.position, number, loan.borrowed())
-        include_call(self._draft, call, transaction, done)
-        self._learn(task, call, loan, accessed)
-        loan.settle(call.position, number, done.returned)
+        transaction, locks = task.transaction, self._locks
+        if not locks.is_empty:
+            accessed = self._accessed_by(transaction)
+            verdict, replies = locks.judge(ticket, accessed)
+            self.said += self._participant.answers(replies)
+            if verdict is not Verdict.PROCEED:
+                self._draft.journal.rollback(0)
+                task.accessed = accessed
+                return _HELD_BACK[verdict]
+        if self._call is None:
+            number = self._take_number()
+            if number is None:
+                self._draft.journal.rollback(0)
+                task.refuse(Obstacle.NO_ROOM)
+                return Decision.REFUSED
+            self._call = Call(locks.position + 1, number, ())
+        locks.position += 1
+        include_in_call(self._draft, transaction, done)
+        self._learn(task, loan)
+        loan.keep()
         task.is_executed = True
         return Decision.EXECUTED
 
-    def _learn(
-        self, task: Task, call: Call, loan: Loan, accessed: Mapping[bytes, LockType]
-    ) -> None:
+    def _learn(self, task: Task, loan: Loan) -> None:
         """Correct the hint for the sender's next call, unless it has just been good enough."""
-        transaction = task.transaction
-        parts = self._draft.journal.used_parts()
-        has_borrowed = any(copy.recipient != transaction.sender for copy in call.borrowed)
-        if task.has_missed or (not parts and has_borrowed != bool(self._hints.of(transaction))):
-            needs = [
-                need
-                for need in loan.used(accessed)
-                if need.recipient not in parts and self._will_be_needed(need, transaction)
-            ]
-            self._hints.learn(transaction, tuple(needs))
+        transaction, journal = task.transaction, self._draft.journal
+        if not task.has_missed:
+            # The sender comes first, and is borrowed in any case.
+            has_borrowed = loan.has_lent(chain(journal.accessed, transaction.warm_from_start[1:]))
+            if journal.spread_slots or has_borrowed == bool(self._hints.of(transaction)):
+                return
+        accessed, parts = self._accessed_by(transaction), journal.used_parts()
+        needs = [
+            need
+            for need in loan.used(accessed, accessed)
+            if need.recipient not in parts and self._will_be_needed(need, transaction)
+        ]
+        self._hints.learn(transaction, tuple(needs))
 
     def _will_be_needed(self, need: Need, transaction: Transaction) -> bool:
-        """The sender is known anyway, a new contract lives here, and so does portable code from now on."""
+        """The sender is known anyway, a new contract lives here, and so does all code from now on."""
         journal = self._draft.journal
         entry = journal.entries.get(need.recipient)
-        if need.key == transaction.sender or (entry is not None and entry.created):
+        if (
+            need.key == transaction.sender
+            or is_code(need.key)
+            or (entry is not None and entry.created)
+        ):
             return False
         return not (
             need.key == need.recipient

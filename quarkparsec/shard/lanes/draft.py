@@ -17,7 +17,7 @@ from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
-from quarkparsec.chain.receipt import BlockLogs, Receipt
+from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
@@ -80,11 +80,14 @@ class BlockDraft:
         """recipient ‖ slot → what this block's transactions add to rows of other shards."""
         self.credits: dict[ShardId, tuple[Credit | RowCredit, ...]] = {}
         """What other shards have sent."""
+        self._contract_keys: Final[dict[Recipient, ShardKey]] = {}
+        """Of the called contracts whose code runs where they live. Neither code nor key can change."""
 
     @property
     def gas_left(self) -> int:
         """The gas that the block has left, apart from what it keeps for a turn."""
-        return max(0, self.context.gas_limit - self.gas_used - self.kept_gas)
+        left = self.context.gas_limit - self.gas_used - self.kept_gas
+        return left if left > 0 else 0
 
     @property
     def extent(self) -> Extent:
@@ -126,7 +129,18 @@ class BlockDraft:
         self.entries.append(
             BodyEntry(transaction.raw, transaction.sender, frame_key, done.abandoned_gas)
         )
-        self.receipts.append(self._receipt(transaction, done))
+        self.receipts.append(
+            Receipt(
+                transaction.type,
+                done.status,
+                Gas(self.gas_used),
+                bloom(done.logs) if done.logs else EMPTY_BLOOM,
+                done.logs,
+                done.gas_used,
+                effective_gas_price(transaction, self.context.base_fee),
+                done.contract,
+            )
+        )
         for credit in done.row_credits:
             key = credit.need.key
             self._row_credits[key] = (self._row_credits.get(key, 0) + credit.amount) & WORD_MAX
@@ -166,27 +180,20 @@ class BlockDraft:
         is_fixed = transaction.to_key is not None and not context.any_key
         if to is None or to in context.everywhere or is_fixed:
             return frame_key
+        if to in self._contract_keys:
+            return self._contract_keys[to]
         contract = self.journal.contract(to)
         if contract is None:
             return frame_key
-        is_portable = context.any_key and self.journal.is_portable(contract)
-        return transaction.origin_key if is_portable else contract.shard_key
+        if context.any_key and self.journal.is_portable(contract):
+            return transaction.origin_key
+        if not self.journal.is_delegated(contract):
+            self._contract_keys[to] = contract.shard_key
+        return contract.shard_key
 
     def defer(self, candidate: Candidate) -> None:
         """Leave a transaction to a later lane."""
         self.deferred.setdefault(candidate.transaction.sender, []).append(candidate)
-
-    def _receipt(self, transaction: Transaction, done: Done) -> Receipt:
-        return Receipt(
-            type=transaction.type,
-            status=done.status,
-            cumulative_gas_used=Gas(self.gas_used),
-            bloom=bloom(done.logs) if done.logs else EMPTY_BLOOM,
-            logs=BlockLogs(done.logs) if done.logs else (),
-            gas_used=done.gas_used,
-            effective_gas_price=effective_gas_price(transaction, self.context.base_fee),
-            contract=done.contract,
-        )
 
 
 class Positions:

@@ -9,7 +9,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.loan import Lent, Loan, lent_of
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.types import Recipient, ShardId, ShardKey, Slot, home_key
-from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code
 from quarkparsec.wire.lanes import Needs
 
 BORROWED_CODE_BYTES_MAX: Final = 12 * 2**20
@@ -23,7 +23,11 @@ Fetcher = Callable[[Mapping[ShardId, Needs]], Copies | None]
 
 
 class FetchingLoan(Loan):
-    """A loan that grows while its transactions run. When it can't fetch any more, it is like any other loan."""
+    """A loan that grows while its transactions run. When it can't fetch any more, it is like any other loan.
+
+    Each of its calls has one transaction. A replay has all of a call's copies from the start, so an earlier
+    transaction would see a row there that only a later one has fetched.
+    """
 
     def __init__(self, lane_router: LaneRouter, fetcher: Fetcher) -> None:
         super().__init__(dict.fromkeys(lane_router.present, ()), {})
@@ -38,10 +42,8 @@ class FetchingLoan(Loan):
     @property
     def has_too_much_code(self) -> bool:
         """Whether the running transaction has borrowed more code than a block can carry."""
-        return (
-            sum([len(self._lent[each].code) for each in self._taken_codes])
-            > BORROWED_CODE_BYTES_MAX
-        )
+        sizes = [len(lent.code) for key, lent in self._taken.items() if is_code(key)]
+        return sum(sizes) > BORROWED_CODE_BYTES_MAX
 
     def fetch(self, needs: Mapping[ShardId, Needs]) -> bool:
         """Add copies of these keys to the loan. Returns False if the turn can't fetch any more."""
@@ -49,7 +51,7 @@ class FetchingLoan(Loan):
             return False
         copies = None if self.has_too_much_code else self._fetcher(needs)
         if copies is None:
-            self.used_in_time = {need.key for need in self.used() + self.used_codes()}
+            self.used_in_time = set(self._taken)
             return False
         asked = {need.recipient: need.shard_key for some in needs.values() for need in some}
         for lender, some in copies.items():

@@ -52,6 +52,8 @@ class Hints:
         self.round_trips: Final = RoundTrips()
         self._hints: Final[Cache[bytes, tuple[Needs, Needs]]] = Cache(HINTS_MAX)
         """What the last call needed, and that together with what the one before needed: buying and selling differ."""
+        self._targets: Final[set[Recipient | None]] = set()
+        """The contracts that have hints or formulas. Most calls need neither, and find that out here."""
         self.batch_size: int | None = None
         """How many transactions the last batch could run, if its time was up before all had."""
         self._formulas: Final[Cache[bytes, _Formulas]] = Cache(FUNCTIONS_MAX)
@@ -61,6 +63,8 @@ class Hints:
     def of(self, transaction: Transaction) -> Needs:
         """What the sender's last calls of the same function have needed of other shards, and what its formulas
         say."""
+        if transaction.to not in self._targets:
+            return ()
         found = self._hints.get(_call(transaction))
         formulas = self._formulas.get(function_of(transaction))
         last = () if found is None else found[1]
@@ -74,6 +78,7 @@ class Hints:
         function = function_of(transaction)
         self.unexplained.pop(function)
         if 0 < len(used) <= HINT_NEEDS_MAX:
+            self._add_target(transaction)
             keys_of = predictor(transaction, list(used), hashed)
             self._formulas.put(function, _Formulas(keys_of, list(used.values()), Cache(HINTS_MAX)))
 
@@ -82,7 +87,13 @@ class Hints:
         call = _call(transaction)
         before, _ = self._hints.pop(call) or ((), ())
         if transaction.to is not None and 0 < len(needs) <= HINT_NEEDS_MAX:
+            self._add_target(transaction)
             self._hints.put(call, (needs, tuple(dict.fromkeys(needs + before))))
+
+    def _add_target(self, transaction: Transaction) -> None:
+        if len(self._targets) == HINTS_MAX:  # those that are still called come back after one miss
+            self._targets.clear()
+        self._targets.add(transaction.to)
 
 
 def function_of(transaction: Transaction) -> bytes:

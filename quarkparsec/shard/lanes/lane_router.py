@@ -33,7 +33,7 @@ class LaneRouter(NamedTuple):
 
     def destination_of(self, candidate: Candidate) -> ShardId:
         """The shard that executes a transaction or receives its money."""
-        return self.shard_of_key(candidate.frame_key)
+        return shard_of(candidate.frame_key, self.shard_count)
 
     def can_serve(self, candidate: Candidate) -> bool:
         """Whether all shards are present that the transaction is known to need."""
@@ -87,6 +87,8 @@ class LaneRouter(NamedTuple):
 
     def needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
         """What the transaction needs outside the shard that executes it, as far as this shard knows."""
+        if not candidate.needs:
+            return self.first_needs_of(candidate)
         destination = self.destination_of(candidate)
         known = [
             each for each in candidate.needs if self.shard_of_key(each.shard_key) != destination

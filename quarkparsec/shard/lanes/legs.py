@@ -1,8 +1,8 @@
 """What a block does to a shard's state, apart from the transactions of lanes 1 and 3.
 
     lane 0  sweep                        rewrite some entries that a split has left behind
-    lane 2  run_call                     execute a ticket's transaction here
-            apply_write_set              adopt what a transaction that ran elsewhere has changed here
+    lane 2  run_in_call … end_call       execute a ticket's transactions here, on accounts that are borrowed once
+            apply_write_set              adopt what a call in another shard has changed here
             intervene                    adopt what the owner of a development chain has changed here
     lane 4  apply_credits, credit_fees   receive money and row credits from other shards, and the epoch's tips
 
@@ -19,7 +19,10 @@ the coinbase's shard: its home, or the one that its home names if it is a contra
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from quarkparsec.chain.legs import Call, Credit, Intervention, WriteSet
+from quarkparsec.chain.rules import SHARED_CALLS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.dispatch import execute_ticketed
 from quarkparsec.runners.outcome import Done, Outcome
@@ -38,28 +41,38 @@ def sweep(draft: BlockDraft, state: ShardState) -> None:
         draft.swept = state.next_piece()
 
 
-def run_call(
+def run_in_call(
     draft: BlockDraft,
-    call: Call,
+    borrowed: Iterable[EntryCopy],
     transaction: Transaction,
     frame_key: ShardKey,
     trial: Trial = FIRST_TRIAL,
 ) -> Outcome:
-    """Execute a transaction. The journal's `rollback(0)` can undo it."""
+    """Execute a transaction, with these copies and those that its call has already. `rollback(0)` can undo it."""
     return execute_ticketed(
-        draft.journal, transaction, frame_key, draft.context, draft.gas_left, call.borrowed, trial
+        draft.journal, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial
     )
 
 
-def include_call(draft: BlockDraft, call: Call, transaction: Transaction, done: Done) -> None:
-    """Keep an executed transaction in the block."""
-    draft.journal.keep_codes()
+def include_in_call(draft: BlockDraft, transaction: Transaction, done: Done) -> None:
+    """Keep an executed transaction in the block. The next one belongs to the same call, unless that is ended."""
+    draft.journal.keep_borrowed()
     draft.include(transaction, draft.journal.frame_key, done)
+
+
+def can_share_call(draft: BlockDraft, transaction: Transaction) -> bool:
+    """Whether a transaction may be in a call with others. One with explicit keys sees other accounts than they do."""
+    return transaction.from_key is None and draft.context.revision >= SHARED_CALLS
+
+
+def end_call(draft: BlockDraft, call: Call) -> None:
+    """Record the leg of the transactions that were included last. The journal still says what they have returned."""
+    draft.journal.keep_codes(call.borrowed)
     draft.ticket_legs.append(call)
 
 
 def apply_write_set(draft: BlockDraft, leg: WriteSet) -> None:
-    """Adopt what a transaction that was executed elsewhere has changed about entries of this shard."""
+    """Adopt what a call in another shard has changed about entries of this shard."""
     for copy in leg.returned:
         draft.journal.take_back(copy)
     draft.ticket_legs.append(leg)

@@ -1,15 +1,19 @@
 """A loan: everything that one batch has locked in other shards, with copies of it.
 
-The batch's transactions run one after the other, and each takes from the loan whatever it touches. What it took is
-its leg in the block, so that a replay needs nothing else. What it changed goes back into the loan for the next one,
-and with the commit to the shards that lent it.
+The batch's transactions run one after the other, mostly in a single call (`chain.legs`). The call takes from the loan
+whatever they touch, and that is its leg in the block, so a replay needs nothing else. When it ends, what it has
+changed goes back into the loan for the next call, and with the commit to the shards that lent it.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from itertools import islice
 from typing import Final
+
+from msgspec.structs import replace
 
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
@@ -37,7 +41,7 @@ _READ, _WRITE = LockType.READ, LockType.WRITE
 
 @dataclass(slots=True)
 class Lent:
-    """One account of the loan, as the last transaction has left it."""
+    """One account of the loan, as the last call has left it."""
 
     lender: ShardId
     shard_key: ShardKey
@@ -56,7 +60,7 @@ class Loan:
         self, locks: Mapping[ShardId, Needs], copies: Mapping[ShardId, Iterable[EntryCopy]]
     ) -> None:
         self.writes: Final[dict[ShardId, list[MemberWrites]]] = {shard: [] for shard in locks}
-        """What the transactions have changed, by lender."""
+        """What the calls have changed, by lender."""
         needs = [need for some in locks.values() for need in some]
         self._writable: Final = {need.key: _WRITE for need in needs if need.lock_type is _WRITE}
         asked = {need.key: need.shard_key for need in needs}
@@ -65,16 +69,18 @@ class Loan:
             for lender, some in copies.items()
             for copy in some
         }
+        self._read_only: Final = asked.keys() - self._writable.keys()
         self._places: Mapping[Recipient, ShardKey] = {}
-        self._taken: Final[dict[Recipient, list[Slot]]] = {}
-        """What the running transaction has taken."""
-        self._taken_codes: Final[set[Recipient]] = set()
+        self._taken: Final[dict[bytes, Lent]] = {}
+        """By their keys, the accounts, words and codes that the call has taken, in this order."""
+        self._kept = 0
+        """How many of those its included transactions have taken. The running one has taken the rest."""
 
     def begin(self, places: Mapping[Recipient, ShardKey]) -> None:
         """Serve another transaction. `places`: where its earlier runs have found accounts."""
         self._places = places
-        self._taken.clear()
-        self._taken_codes.clear()
+        if not self._kept:
+            self._taken.clear()
 
     # --- what the journal asks for
 
@@ -89,7 +95,7 @@ class Loan:
             wanted = self._places.get(recipient) if shard_key is None else shard_key
             if lent.shard_key != (home_key(recipient) if wanted is None else wanted):
                 return None
-        self._taken[recipient] = []
+        self._taken[recipient] = lent
         return lent.copy
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
@@ -97,56 +103,50 @@ class Loan:
         return lent is not None and slot in lent.words
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """A word of an account that the transaction has taken."""
-        word = self._lent[recipient].words.get(slot)
+        """A word of an account that the call has taken."""
+        lent = self._lent[recipient]
+        word = lent.words.get(slot)
         if word is not None:
-            self._taken[recipient].append(slot)
+            self._taken[recipient + slot] = lent
         return word
 
     def code(self, recipient: Recipient) -> bytes:
-        """The code of an account that the transaction has taken; b"" if the loan lacks it."""
-        if recipient not in self._taken:
+        """The code of an account that the call has taken; b"" if the loan lacks it."""
+        lent = self._taken.get(recipient)
+        if lent is None:
             return b""
-        self._taken_codes.add(recipient)
-        return self._lent[recipient].code
+        self._taken[code_key_of(recipient)] = lent
+        return lent.code
 
     # --- after a run
 
-    def borrowed(self) -> tuple[EntryCopy, ...]:
-        """What the transaction has taken, as it was before."""
-        found = []
-        for recipient, slots in sorted(self._taken.items()):
-            lent = self._lent[recipient]
-            copy, words = lent.copy, lent.words
-            if slots or recipient in self._taken_codes:
-                taken = tuple([(slot, scalar_bytes(words[slot])) for slot in sorted(set(slots))])
-                code = lent.code if recipient in self._taken_codes else copy.code
-                copy = EntryCopy(recipient, copy.account, copy.is_reference, taken, code)
-            found.append(copy)
-        return tuple(found)
+    def keep(self) -> None:
+        """The last transaction is in the block, so what it has taken belongs to the call's leg."""
+        self._kept = len(self._taken)
 
-    def used(self, touches: Mapping[bytes, LockType] | None = None) -> Needs:
-        """The locks with which the transaction could take the same again, apart from those for code.
+    def has_lent(self, keys: Iterable[bytes]) -> bool:
+        """Whether the call has taken any of these keys."""
+        return not self._taken.keys().isdisjoint(keys)
 
-        Without `touches`, each is as strong as in this loan.
+    def used(
+        self, accessed: Iterable[bytes], locks: Mapping[bytes, LockType] | None = None
+    ) -> Needs:
+        """The locks with which the last transaction could take the same again, if it has accessed these keys.
+
+        Each is as strong as `locks` says, or else as in this loan.
         """
-        keys = [
-            (key, self._lent[recipient].shard_key)
-            for recipient, slots in self._taken.items()
-            for key in (recipient, *[recipient + slot for slot in slots])
-        ]
-        locks = self._writable if touches is None else touches
-        return tuple([Need(key, place, locks.get(key, _READ)) for key, place in keys])
+        taken, locks = self._taken, self._writable if locks is None else locks
+        own = [*islice(reversed(taken), len(taken) - self._kept)][::-1]
+        shared = sorted(taken.keys() & accessed)
+        keys = dict.fromkeys([*own, *[key[:RECIPIENT_BYTES] for key in shared], *shared])
+        return tuple([Need(key, taken[key].shard_key, locks.get(key, _READ)) for key in keys])
 
-    def used_codes(self) -> Needs:
-        """The locks with which the transaction could take the same codes again."""
-        lent = self._lent
-        return tuple(
-            [Need(code_key_of(it), lent[it].shard_key) for it in sorted(self._taken_codes)]
-        )
+    def may_write(self, keys: Iterable[bytes]) -> bool:
+        """Whether none of these keys is locked only for reading."""
+        return self._read_only.isdisjoint(keys)
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
-        """What the transaction has changed without a lock for writing."""
+        """What the call has changed without a lock for writing."""
         lacking = []
         for copy in returned:
             lent = self._lent[copy.recipient]
@@ -158,8 +158,28 @@ class Loan:
             ]
         return tuple(lacking)
 
+    # --- after a call
+
+    def borrowed(self) -> tuple[EntryCopy, ...]:
+        """What the call's included transactions have taken, as it was before."""
+        found: dict[bytes, EntryCopy] = {}
+        words: dict[bytes, list[tuple[Slot, bytes]]] = defaultdict(list)
+        for key in sorted(islice(self._taken, self._kept)):
+            lent, recipient = self._taken[key], key[:RECIPIENT_BYTES]
+            if key == recipient:
+                found[key] = lent.copy
+            elif is_code(key):
+                found[recipient] = replace(lent.copy, code=lent.code)
+            else:
+                slot = Slot(key[RECIPIENT_BYTES:])
+                words[recipient].append((slot, scalar_bytes(lent.words[slot])))
+        for recipient, some in words.items():
+            found[recipient] = replace(found[recipient], slots=tuple(some))
+        return tuple(found.values())
+
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
-        """Adopt what a transaction has changed, and keep it for the commit."""
+        """End the call: adopt what it has changed, and keep that for the commit."""
+        self._kept = 0
         by_lender: dict[ShardId, list[EntryCopy]] = {}
         for copy in returned:
             lent = self._lent[copy.recipient]
@@ -177,7 +197,9 @@ def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:
         lender,
         account.shard_key if account and is_contract else asked,
         is_contract,
-        EntryCopy(copy.recipient, copy.account, copy.is_reference, (), copy.code * is_delegated),
+        EntryCopy(
+            copy.recipient, copy.account, copy.is_reference, (), copy.code if is_delegated else b""
+        ),
         {slot: int.from_bytes(word, "big") for slot, word in copy.slots},
         copy.code,
     )
@@ -213,8 +235,9 @@ class Wanted:
     def add(self, needs: Mapping[bytes, LockType], places: Mapping[Recipient, ShardKey]) -> bool:
         """Add what a transaction needs, unless the batch has one of its accounts in another place."""
         known = self._places
-        if any(known.get(recipient, key) != key for recipient, key in places.items()):
-            return False
+        for recipient, key in places.items():
+            if known.get(recipient, key) != key:
+                return False
         known.update(places)
         for key, lock_type in needs.items():
             self._lock(key, lock_type)

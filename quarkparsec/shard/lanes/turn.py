@@ -176,6 +176,7 @@ def _run_one(task: Task, ticket: int, decider: Decider, loan: FetchingLoan) -> N
     known = set(task.needs)
     task.needs.clear()  # guesses that this run doesn't confirm would pile up
     decider.decide(task, ticket, loan)
+    decider.end_call(loan)
     if task.has_missed and loan.has_too_much_code:
         task.refuse(Obstacle.INVALID, TOO_MUCH_CODE)
     elif task.refusal is not None:

@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.runners.dispatch import execute_ticketed
-from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
+from quarkparsec.runners.outcome import Failed, NeedKeys, Outcome
 from quarkparsec.state.account import DELEGATION_PREFIX, UNSEALED_ROOT, Account
 from quarkparsec.types import (
     Hash32,
@@ -101,16 +101,16 @@ def needs_of(outcome: Outcome) -> tuple[Need, ...]:
     return outcome.needs
 
 
-def returned(ended: Done) -> dict[Recipient, Account | None]:
-    """The accounts that it changed in other shards."""
+def returned(stage: Scene) -> dict[Recipient, Account | None]:
+    """The accounts that the last transaction changed in other shards."""
     return {
         copy.recipient: Account.decode(copy.account) if copy.account else None
-        for copy in ended.returned
+        for copy in stage.journal.returned()
     }
 
 
-def balance_back(ended: Done, who: Recipient = GUEST) -> int:
-    account = returned(ended)[who]
+def balance_back(stage: Scene, who: Recipient = GUEST) -> int:
+    account = returned(stage)[who]
     return account.balance if account else 0
 
 
@@ -128,7 +128,7 @@ def test_a_borrowed_sender_has_its_balance_and_pays() -> None:
     stage = scene("ORIGIN BALANCE 0 SSTORE CALLVALUE 1 SSTORE STOP")
     ended = done(run(stage, CONTRACT, value=5))
     assert [stage.slot(CONTRACT, number) for number in (0, 1)] == [ETHER - GAS * PRICE - 5, 5]
-    account = returned(ended)[GUEST]
+    account = returned(stage)[GUEST]
     assert account is not None
     assert (account.nonce, account.balance) == (8, ETHER - 5 - ended.gas_used * PRICE)
     assert GUEST not in stage.journal.changes()
@@ -138,7 +138,7 @@ def test_a_failed_transaction_only_costs_its_sender_the_fee() -> None:
     stage = scene("0 0 REVERT")
     ended = done(run(stage, CONTRACT, value=5))
     assert ended.status == 0
-    assert balance_back(ended) == ETHER - ended.gas_used * PRICE
+    assert balance_back(stage) == ETHER - ended.gas_used * PRICE
     assert stage.entry(CONTRACT).balance == 1_000
 
 
@@ -175,26 +175,29 @@ def test_an_account_of_another_shard_is_borrowed_before_it_is_looked_at(look: st
 
 def test_a_payment_to_an_account_of_another_shard_is_returned() -> None:
     stage = scene(f"{pay(VISITOR, 9)} {pay(OTHER, 5)} {pay(VISITOR, 2)} STOP")
-    ended = done(run(stage, CONTRACT, copy_of(VISITOR, 100)))
-    assert balance_back(ended, VISITOR) == 111
+    done(run(stage, CONTRACT, copy_of(VISITOR, 100)))
+    assert balance_back(stage, VISITOR) == 111
     assert stage.entry(OTHER).balance == 5
 
 
 def test_a_selfdestruct_can_pay_an_account_of_another_shard() -> None:
     stage = scene(f"{word(VISITOR)} SELFDESTRUCT")
-    assert balance_back(done(run(stage, CONTRACT, copy_of(VISITOR, 100))), VISITOR) == 1_100
+    done(run(stage, CONTRACT, copy_of(VISITOR, 100)))
+    assert balance_back(stage, VISITOR) == 1_100
     assert stage.entry(CONTRACT).balance == 0
 
 
 @pytest.mark.parametrize("program", [f"{pay(VISITOR, 9)} 0 0 REVERT", "STOP"])
 def test_accounts_that_have_not_changed_are_not_returned(program: str) -> None:
-    ended = done(run(scene(program), CONTRACT, copy_of(VISITOR, 100)))
-    assert set(returned(ended)) == {GUEST}
+    stage = scene(program)
+    done(run(stage, CONTRACT, copy_of(VISITOR, 100)))
+    assert set(returned(stage)) == {GUEST}
 
 
 def test_a_user_of_another_shard_can_be_created_by_a_payment() -> None:
     stage = scene(f"{pay(VISITOR, 9)} STOP")
-    account = returned(done(run(stage, CONTRACT, nobody(VISITOR))))[VISITOR]
+    done(run(stage, CONTRACT, nobody(VISITOR)))
+    account = returned(stage)[VISITOR]
     assert account is not None
     assert (account.balance, account.shard_key) == (9, home_key(VISITOR))
 
@@ -203,9 +206,9 @@ def test_a_contract_of_another_shard_runs_here_and_its_storage_is_returned() -> 
     stage = scene(f"{pay(FAR, 3)} {returning(1)}")
     ended = done(run(stage, CONTRACT, copy_of(FAR, 1, 1, COUNTER, {0: 6})))
     assert ended.output[-1] == 1
-    (back,) = [copy for copy in ended.returned if copy.recipient == FAR]
+    (back,) = [copy for copy in stage.journal.returned() if copy.recipient == FAR]
     assert back.slots == ((slot(0), b"\7"),)
-    assert (back.code, balance_back(ended, FAR)) == (b"", 4)
+    assert (back.code, balance_back(stage, FAR)) == (b"", 4)
 
 
 def test_code_and_slots_of_a_contract_are_borrowed_when_they_are_used() -> None:
@@ -228,16 +231,16 @@ def test_slots_are_borrowed_even_if_the_contract_had_none_because_somebody_may_w
 def test_code_that_a_reference_names_runs_without_a_loan() -> None:
     stage = scene(f"0 0 0 0 {word(FAR)} GAS DELEGATECALL STOP")
     stage.contract(FAR, COUNTER, shard_key=home_key(FAR))
-    ended = done(run(stage, CONTRACT))
+    done(run(stage, CONTRACT))
     assert stage.slot(CONTRACT, 0) == 1
-    assert set(returned(ended)) == {GUEST}
+    assert set(returned(stage)) == {GUEST}
 
 
 def test_a_delegation_of_another_shards_user_is_followed() -> None:
     stage = scene(f"{pay(VISITOR, 0)} STOP")
     stage.contract(OTHER, COUNTER)
-    ended = done(run(stage, CONTRACT, copy_of(VISITOR, 5, 1, DELEGATION_PREFIX + OTHER, {0: 0})))
-    assert [copy.slots for copy in ended.returned if copy.recipient == VISITOR] == [
+    done(run(stage, CONTRACT, copy_of(VISITOR, 5, 1, DELEGATION_PREFIX + OTHER, {0: 0})))
+    assert [copy.slots for copy in stage.journal.returned() if copy.recipient == VISITOR] == [
         ((slot(0), b"\1"),)
     ]
 
@@ -293,7 +296,7 @@ def test_a_new_contract_has_the_money_from_its_home_and_leaves_a_reference_there
     data = assemble("SELFBALANCE 0 SSTORE 1 0 RETURN")
     ended = done(creation(stage, copy_of(AWAY, 77), data=data))
     assert ended.contract == AWAY
-    reference = returned(ended)[AWAY]
+    reference = returned(stage)[AWAY]
     assert reference is not None
     assert (reference.nonce, reference.balance, reference.shard_key) == (1, 0, KEY)
     assert reference.code_hash == keccak(b"\0")
@@ -306,7 +309,7 @@ def test_a_new_contract_has_the_money_from_its_home_and_leaves_a_reference_there
 def test_a_failed_creation_leaves_the_money_at_its_home() -> None:
     stage = scene()
     ended = done(creation(stage, copy_of(AWAY, 77), data=assemble("INVALID")))
-    assert (ended.status, set(returned(ended))) == (0, {GUEST})
+    assert (ended.status, set(returned(stage))) == (0, {GUEST})
     assert AWAY not in stage.journal.changes()
 
 
@@ -321,10 +324,11 @@ def test_a_failed_creation_leaves_the_money_at_its_home() -> None:
     ids=["nonce", "code", "storage", "reference"],
 )
 def test_an_address_that_is_taken_at_its_home_is_a_collision(there: EntryCopy) -> None:
-    ended = done(creation(scene(), there))
+    stage = scene()
+    ended = done(creation(stage, there))
     assert ended.error == "contract address collision"
     assert ended.gas_used == GAS
-    assert set(returned(ended)) == {GUEST}
+    assert set(returned(stage)) == {GUEST}
 
 
 @pytest.mark.parametrize(("beneficiary", "burned"), [("ADDRESS", 77), ("CALLER", 0)])
@@ -333,9 +337,9 @@ def test_a_contract_that_destroys_itself_takes_the_money_and_leaves_nothing(
 ) -> None:
     stage = scene()
     ended = done(creation(stage, copy_of(AWAY, 77), data=assemble(f"{beneficiary} SELFDESTRUCT")))
-    assert returned(ended)[AWAY] is None
+    assert returned(stage)[AWAY] is None
     assert stage.journal.burned == burned
-    assert balance_back(ended) == ETHER - ended.gas_used * PRICE + 77 - burned
+    assert balance_back(stage) == ETHER - ended.gas_used * PRICE + 77 - burned
     assert AWAY not in stage.journal.changes()
 
 
@@ -343,8 +347,8 @@ def test_a_failed_frames_creations_are_rolled_back() -> None:
     inner = create_address(OTHER, nonce_away(OTHER))
     stage = scene(f"{pay(OTHER, 0)} STOP")
     stage.state.put(OTHER, code=assemble("0 0 0 CREATE 0 0 REVERT"), nonce=nonce_away(OTHER))
-    ended = done(run(stage, CONTRACT, copy_of(inner, 5)))
-    assert set(returned(ended)) == {GUEST}
+    done(run(stage, CONTRACT, copy_of(inner, 5)))
+    assert set(returned(stage)) == {GUEST}
     assert inner not in stage.journal.changes()
 
 
@@ -359,7 +363,7 @@ def test_a_ticket_can_be_rolled_back_completely(sender_is_borrowed: bool) -> Non
     borrowed = [copy_of(VISITOR, 1), copy_of(FAR, 1, 1, COUNTER, {0: 6}), nobody(new)]
     sender = GUEST if sender_is_borrowed else SENDER
     ended = done(run(stage, CONTRACT, *borrowed, sender=sender))
-    assert len(ended.returned) >= 2
+    assert len(stage.journal.returned()) >= 2
     stage.journal.rollback(0)
     assert stage.journal.changes() == {}
     assert done(run(stage, CONTRACT, *borrowed, sender=sender)) == ended

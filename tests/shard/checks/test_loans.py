@@ -91,7 +91,7 @@ def _with_copy(
         if isinstance(leg, kind) and any(copy.recipient == FAR for copy in copies):
             changed = [change(copy) if copy.recipient == FAR else copy for copy in copies]
             left = tuple([copy for copy in changed if copy is not None])
-            legs[index] = type(leg)(leg.position, leg.ticket, left)
+            legs[index] = leg._replace(**{leg._fields[2]: left})
             block = blocks()[shard_id]
             changed_legs = block.legs._replace(tickets=tuple(legs))
             return {**blocks(), shard_id: replace(block, legs=changed_legs)}, leg.ticket

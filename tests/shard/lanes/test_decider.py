@@ -26,7 +26,7 @@ from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS, BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.legs import run_call
+from quarkparsec.shard.lanes.legs import run_in_call
 from quarkparsec.shard.lanes.tickets import TicketLane
 from quarkparsec.state.account import Account
 from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
@@ -249,9 +249,9 @@ def test_a_transaction_does_not_run_again_before_the_conflict_is_over(
 
     def counted(*arguments: Any) -> Outcome:
         runs.append(arguments[2])
-        return run_call(*arguments)
+        return run_in_call(*arguments)
 
-    monkeypatch.setattr(deciders, "run_call", counted)
+    monkeypatch.setattr(deciders, "run_in_call", counted)
     shard.hold(holder, LOCAL, prepared=True)
     shard.execute(PAYING)
     assert [shard.step() for _ in range(9)] == [[]] * 9
@@ -314,11 +314,11 @@ def test_transactions_that_keep_missing_have_only_a_share_of_the_time() -> None:
 
     def slowly(*arguments: Any) -> Outcome:
         now_ms[0] += UNPAID_TIME_MS
-        return run_call(*arguments)
+        return run_in_call(*arguments)
 
     with (
         shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)),
-        patch.object(deciders, "run_call", slowly),
+        patch.object(deciders, "run_in_call", slowly),
     ):
         answers = [shard.execute(GENEROUS, gas_limit=100_000, misses=2) for _ in range(2)]
         assert shard.execute(COUNTING, gas_limit=100_000) == EXECUTED

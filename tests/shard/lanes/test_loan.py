@@ -1,6 +1,6 @@
 """Transactions take from their batch's loan what they touch, and see what the earlier ones have left there.
 
-On real states, `Neighbours` replays each block, and a replay has each transaction's copies from the start.
+On real states, `Neighbours` replays each block, and a replay has each call's copies from the start.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def user(who: Recipient, key: int, *slots: tuple[Slot, bytes]) -> EntryCopy:
 # --- the loan
 
 
-def test_a_leg_has_only_what_its_transaction_took_as_the_one_before_left_it() -> None:
+def test_a_leg_has_only_what_its_call_took_as_the_one_before_left_it() -> None:
     lent = user(FAR, 2, (ONE, b"\1"), (TWO, b"\2"))
     loan = Loan({SHARDS[2]: read(FAR, FAR + ONE) + write(FAR + TWO)}, {SHARDS[2]: (lent,)})
     assert loan.unlocked([user(FAR, 2, (ONE, b"\7"), (TWO, b"\7"))]) == write(FAR + ONE)
@@ -65,8 +65,23 @@ def test_a_leg_has_only_what_its_transaction_took_as_the_one_before_left_it() ->
     assert loan.borrowed() == ()
     assert loan.account(FAR, None) is not None
     assert loan.word(FAR, TWO) == 7
+    assert loan.used(()) == read(FAR) + write(FAR + TWO)
+    loan.keep()
+    loan.begin({})
+    assert loan.word(FAR, ONE) == 1  # for a run that is undone
     assert [copy.slots for copy in loan.borrowed()] == [((TWO, b"\7"),)]
-    assert loan.used() == read(FAR) + write(FAR + TWO)
+
+
+def test_a_transaction_has_used_what_it_accessed_of_the_earlier_ones_copies() -> None:
+    lent = user(FAR, 2, (ONE, b"\1"), (TWO, b"\2"))
+    loan = Loan({SHARDS[2]: read(FAR, FAR + ONE) + write(FAR + TWO)}, {SHARDS[2]: (lent,)})
+    loan.account(FAR, None)
+    loan.word(FAR, ONE)
+    loan.word(FAR, TWO)
+    loan.keep()
+    loan.begin({})
+    assert loan.used([NEAR]) == ()
+    assert loan.used([FAR + TWO]) == read(FAR) + write(FAR + TWO)
 
 
 def test_an_account_that_one_transaction_names_with_a_key_is_hidden_from_the_others() -> None:

@@ -40,7 +40,8 @@ def serial_order(settled: Settled) -> Iterator[Included]:
         included = list(zip(block.entries, built.receipts, strict=True))
         calls_end = block.in_shard_count + legs.call_count
         first += included[: block.in_shard_count]
-        calls = zip(legs.calls, included[block.in_shard_count : calls_end], strict=True)
+        of_entries = [call for call in legs.calls for _ in range(call.size)]
+        calls = zip(of_entries, included[block.in_shard_count : calls_end], strict=True)
         ticketed += [(leg.position, leg.ticket, each) for leg, each in calls]
         last += included[calls_end:]
     ticketed.sort(key=lambda each: each[:2])

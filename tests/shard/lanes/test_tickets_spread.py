@@ -139,12 +139,12 @@ def test_exactly_the_calls_after_a_pause_in_the_serial_order_fail() -> None:
     assert amid
 
 
-def serial_place(settled: Settled, transaction: Transaction) -> tuple[int, int, int]:
+def serial_place(settled: Settled, transaction: Transaction) -> tuple[int, ...]:
     """The lane, and the place within it."""
     shard_id = settled.done(transaction).shard_id
     block = settled.block(shard_id)
     index = [entry.raw for entry in block.entries].index(transaction.raw)
     if index < block.in_shard_count:
         return 1, shard_id, index
-    leg = block.legs.calls[index - block.in_shard_count]
-    return 2, leg.position, leg.ticket
+    leg = block.serial_order.turn(index).call
+    return 2, leg.position, leg.ticket, index

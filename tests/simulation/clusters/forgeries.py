@@ -61,7 +61,7 @@ def with_leg(epoch, kind, change):
                 if (other := change(copy)) is not None:
                     legs, copies = list(block.legs.tickets), list(leg[2])
                     copies[place] = other
-                    legs[index] = kind(leg.position, leg.ticket, tuple(copies))
+                    legs[index] = leg._replace(**{leg._fields[2]: tuple(copies)})
                     epoch.change(shard_id, tickets=tuple(legs))
                     return True
     return False
@@ -370,6 +370,25 @@ def an_account_under_another_key_stands_in(epoch):
         ]
         epoch.change(shard_id, tickets=tuple(legs))
     return block and epoch.root()
+
+
+@forgery("isn't the one at home")
+def an_account_under_another_key_pays_for_a_later_transaction_of_a_call(epoch):
+    shard_id = min(epoch.blocks)
+    block = epoch.blocks[shard_id]
+    for start, call in zip(block.serial_order.starts, block.legs.calls, strict=False):
+        sender, *later = (each.sender for each in block.entries[start : start + call.size])
+        for copy in call.borrowed:
+            if copy.recipient in set(later) - {sender} and Account.decode(copy.account).nonce:
+                account = Account.decode(copy.account)
+                key = next(it for it in range(4) if it not in (shard_id, account.shard_key % 4))
+                away = with_values(copy, account=account._replace(shard_key=key).encode())
+                borrowed = tuple(away if each is copy else each for each in call.borrowed)
+                forged = call._replace(borrowed=borrowed)
+                legs = [forged if each is call else each for each in block.legs.tickets]
+                epoch.change(shard_id, tickets=tuple(legs))
+                return epoch.root()
+    return None
 
 
 # --- order and roots
