@@ -7,13 +7,10 @@ import ctypes
 import mmap
 from typing import Final
 
-from quarkparsec.runners.evm.native.layout import ARENA_BYTES, FRAMES, RETURNED
+from quarkparsec.runners.evm.native.layout import ARENA_BYTES, FRAMES, KEPT_BYTES, RETURNED
 
 GUARD_BYTES: Final = 2**20
 """More than a frame without its memory, so that no fixed offset reaches across."""
-
-KEPT_BYTES: Final = 2**20
-"""Of the frames and of the return data, this much stays in memory between transactions."""
 
 _NO_ACCESS: Final = 0
 _libc: Final = ctypes.CDLL(None, use_errno=True)

@@ -17,8 +17,8 @@ from quarkparsec import limits
 from quarkparsec.errors import invariant
 from quarkparsec.runners.evm.instructions.table import CANCUN, CLZ, OSAKA, PRAGUE
 from quarkparsec.runners.evm.native import routines
+from quarkparsec.runners.evm.native.accesses import CachingMachine
 from quarkparsec.runners.evm.native.host import MachineCode
-from quarkparsec.runners.evm.native.machine import Machine
 from quarkparsec.runners.evm.native.opcodes import IN_PLACE, MEANINGS
 from quarkparsec.versions import RELEASE
 
@@ -39,7 +39,7 @@ def compile_machine() -> bytes:
         invariant(differing == [CLZ], "one machine fits all forks", opcodes=differing)
     module = ir.Module()
     routines.analyse(module)
-    Machine(module).write(OSAKA, MEANINGS, IN_PLACE)
+    CachingMachine(module).write(OSAKA, MEANINGS, IN_PLACE)
     machine, parsed = _target_machine(), binding.parse_assembly(str(module))
     parsed.triple, parsed.data_layout = machine.triple, str(machine.target_data)
     parsed.verify()

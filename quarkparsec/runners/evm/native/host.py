@@ -1,9 +1,9 @@
 """Runs frames in machine code, and does for the machine whatever needs the state.
 
-Whatever costs little gas has a short way here: storage, logs, accounts and calls. Any other instruction is the plain
-interpreter's own, on a frame whose memory is in the arena. Calls between EVM contracts stay in the machine: the host
-only finds the code, pays, and undoes a callee that has failed. Creations and other machines run through Python, and
-may come back here with a new frame on top of the others.
+The machine comes here when its cache lacks a slot or a code (`state_cache`), and for what it never does alone:
+balances, payments, precompiled contracts, and undoing a callee that has failed. Any other instruction is the plain
+interpreter's own, on a frame whose memory is in the arena. Creations and other machines run through Python, and may
+come back here with a new frame on top of the others.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from ctypes import string_at
 from struct import Struct
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.chain.log import TOPICS_MAX, Log
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CALL_DEPTH_MAX
 from quarkparsec.runners.block_context import BlockContext
@@ -24,10 +23,11 @@ from quarkparsec.runners.evm.instructions import calls, storage
 from quarkparsec.runners.evm.instructions.codes import code_hash, code_of, code_size
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses, Analysis, address_of
-from quarkparsec.runners.evm.native.arena import KEPT_BYTES, Arena
-from quarkparsec.runners.evm.native.layout import REGISTER, WORD
+from quarkparsec.runners.evm.native.arena import Arena
+from quarkparsec.runners.evm.native.layout import KEPT_BYTES, REGISTER, WORD
+from quarkparsec.runners.evm.native.state_cache import StateCache
 from quarkparsec.runners.evm.rules import Precompile
-from quarkparsec.runners.evm.world import Checkpoint, World
+from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.machines import CALL_GAS_MIN
 from quarkparsec.runners.py_evm import (
     Halt,
@@ -39,7 +39,7 @@ from quarkparsec.runners.py_evm import (
     WriteProtection,
 )
 from quarkparsec.runners.py_evm import opcode_values as op
-from quarkparsec.state.account import RESERVED_BYTE
+from quarkparsec.state.account import RESERVED_BYTE, delegate_of
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Recipient
 
@@ -59,6 +59,7 @@ one."""
 _FRAME, _RESUME, _RETURNED_BYTES, _HAS_CLZ = (
     each // REGISTER for each in (at.FRAME, at.RESUME, at.RETURNED_BYTES, at.HAS_CLZ)
 )
+_IS_BUFFERING: Final = at.IS_BUFFERING // REGISTER
 _OTHER_CODE, _OTHER_CODE_BYTES = at.OTHER_CODE // REGISTER, at.OTHER_CODE_BYTES // REGISTER
 _CODE_BYTES, _PARENT, _DEPTH, _PC, _HEIGHT = (
     each // REGISTER for each in (at.CODE_BYTES, at.PARENT, at.DEPTH, at.PC, at.HEIGHT)
@@ -74,12 +75,11 @@ _RESULT: Final = slice(at.RESULT, at.RESULT + WORD)
 _read_slot: Final = Struct(f"<{at.OWNER + 12}x20s32x32s32s").unpack_from
 _read_account: Final = Struct(f"<{at.ARGUMENTS + 12}x20s").unpack_from
 _read_call: Final = Struct(f"<{at.CALLEE}x2q12x20s32x12x20s32s").unpack_from
-_read_log: Final = [
-    Struct(f"<{at.LOG}x2q28x20s32x" + "32s" * count).unpack_from for count in range(TOPICS_MAX + 1)
-]
 _read_arguments: Final = [Struct(f"<{at.ARGUMENTS}x" + "32s" * n).unpack_from for n in range(8)]
-_MESSAGE: Final = Struct("<8q12x20s12x20s32s")
+_MESSAGE: Final = Struct("<5q20x20s12x20s32s")
+"""The part of a frame from PARENT to VALUE."""
 _TRANSACTION: Final = Struct("<12x20s32s")
+_TARGET: Final = slice(at.TARGET + 12, at.TARGET + WORD)
 _NO_HASHES: Final = bytes(BLOCK_HASH_WINDOW)
 _CALLS: Final = frozenset((op.CALL, op.CALLCODE, op.DELEGATECALL, op.STATICCALL))
 _OF_ACCOUNTS: Final[dict[int, Callable[[Frame, Recipient], int]]] = {
@@ -97,7 +97,7 @@ _FAULTS: Final[dict[int, type[Exception]]] = {
     at.OUT_OF_BOUNDS: OutOfBoundsRead,
     at.WRITE_PROTECTION: WriteProtection,
 }
-_SLOAD, _SSTORE, _LOG0, _LOG4, _CALL = op.SLOAD, op.SSTORE, op.LOG0, op.LOG4, op.CALL
+_SLOAD, _SSTORE, _CALL = op.SLOAD, op.SSTORE, op.CALL
 _STATICCALL, _BLOCKHASH = op.STATICCALL, op.BLOCKHASH
 _number: Final = int.from_bytes
 
@@ -127,8 +127,8 @@ class NativeInterpreter:
         except IndexError:
             host = _Host(self._machine)
         world, gas = frame.state, frame.gas
-        host.prepare(world)
-        world.run = host.run
+        host.prepare(frame)
+        world.run = host.run_on_top
         try:
             host.run(frame)
         finally:
@@ -149,14 +149,15 @@ class _Host:
         self._block: BlockContext | None = None
         """The block that the mailbox describes."""
         self._analyses: Final = Analyses(machine.analyse)
-        self._checkpoints: Final[dict[int, Checkpoint]] = {}
-        """By depth, for the frames that the machine has begun."""
+        self._cache: Final = StateCache(self._arena)
         self._other_code = b""
         """What the machine copies from. It must live until then."""
 
-    def prepare(self, world: World) -> None:
-        """Tell the machine about a transaction and its block."""
-        memory, block = self._memory, world.block
+    def prepare(self, frame: Frame) -> None:
+        """Tell the machine about a transaction and its block. `frame` is the first that it runs."""
+        memory, world, block = self._memory, frame.state, frame.state.block
+        self._cache.begin(world)
+        memory[_TARGET] = frame.msg.storage_address
         _TRANSACTION.pack_into(memory, at.ORIGIN, world.origin, world.gas_price.to_bytes(WORD))
         memory[at.HAS_HASH : at.HASHES] = _NO_HASHES
         if block is not self._block:
@@ -186,6 +187,11 @@ class _Host:
 
     # --- frames that Python has made
 
+    def run_on_top(self, frame: Frame) -> None:
+        """Execute a frame that an instruction of the plain interpreter or another machine has made."""
+        self._cache.drop()
+        self.run(frame)
+
     def run(self, frame: Frame) -> None:
         """Execute a frame on top of those that are running. Raises VMError."""
         registers, message, size = self._registers, frame.msg, len(frame.msg.data)
@@ -197,19 +203,28 @@ class _Host:
         base = start + -size % WORD + size
         if frame.gas > GAS_MAX or base > _BASE_MAX:
             interpreter.run(frame)
+            self._cache.drop()
             return
         self._memory[start : start + size] = message.data[:]
         _MESSAGE.pack_into(
             self._memory,
-            base,
-            *(0, 0, 0, start, size, message.depth, message.is_static, 0),
-            *(message.storage_address, message.sender, message.value.to_bytes(WORD)),
+            base + at.PARENT,
+            0,
+            start,
+            size,
+            message.depth,
+            message.is_static,
+            message.storage_address,
+            message.sender,
+            message.value.to_bytes(WORD),
         )
         analyses = self._analyses
         analysis = (analyses.fresh if frame.is_creation else analyses.of_contract)(frame.code)
         self._begin(base, analysis, frame.gas)
         try:
             self._finish(frame, base)
+            if not below:
+                self._cache.end(frame.state)
         except KeysNeeded:
             self._add_gas_of_callers(frame)
             raise
@@ -268,30 +283,30 @@ class _Host:
     def _serve(self, frame: Frame) -> None:
         """Let the machine run until the frame that Python has made halts. Raises the fault of any frame."""
         step, address = self._step, self._arena.address
-        memory, registers = self._memory, self._registers
+        memory, registers, cache, world = self._memory, self._registers, self._cache, frame.state
         while True:
             status = step(address)
+            if registers[_IS_BUFFERING]:
+                cache.flush(world)
             gas = registers[_FRAME] // REGISTER
             frame.gas = registers[gas]
             if frame.gas < _ACCESS_GAS_MIN and status in _ACCESSES and registers[gas + _PARENT]:
                 self._starve(frame, status)
             elif status == _SLOAD:
                 owner, slot, _ = _read_slot(memory)
-                memory[_RESULT] = storage.load(frame, owner, slot).to_bytes(WORD)
+                memory[_RESULT] = word = storage.load(frame, owner, slot).to_bytes(WORD)
                 registers[_RESUME] = at.PUSH_RESULT
+                cache.put_word(world.journal, owner, slot, word)
             elif status == _SSTORE:
                 owner, slot, word = _read_slot(memory)
                 storage.store(frame, owner, slot, _number(word))
+                cache.put_word(world.journal, owner, slot, word)
             elif status in _CALLS:
                 self._call(frame, status)
             elif status == at.HALTED:
                 return
             elif status > at.HALTED:
                 self._interrupt(frame, status, gas)
-            elif _LOG0 <= status <= _LOG4:
-                start, size, owner, *topics = _read_log[status - _LOG0](memory)
-                data = bytes(memory[start : start + size])
-                frame.state.logs.append(Log(owner, tuple(topics), data))
             elif status in _OF_ACCOUNTS:
                 answer = _OF_ACCOUNTS[status](frame, _read_account(memory)[0])
                 memory[_RESULT], registers[_RESUME] = answer.to_bytes(WORD), at.PUSH_RESULT
@@ -365,6 +380,8 @@ class _Host:
             execute(hosted)
         finally:
             frame.gas = hosted.gas
+            if opcode != _BLOCKHASH:
+                self._cache.drop()
         if not hosted.stack:
             return
         memory[_RESULT] = result = hosted.stack[0].to_bytes(WORD)
@@ -377,8 +394,8 @@ class _Host:
             self._set_return_data(hosted.return_data)
 
     def _message(self, base: int) -> Message:
-        *_, start, size, depth, is_static, _, own, sender, value = _MESSAGE.unpack_from(
-            self._memory, base
+        _, start, size, depth, is_static, own, sender, value = _MESSAGE.unpack_from(
+            self._memory, base + at.PARENT
         )
         data = call_data(self._memory, start, size)
         return Message(sender, own, _number(value), data, depth, bool(is_static))
@@ -390,6 +407,9 @@ class _Host:
         base, wanted, own, to, value_word = _read_call(self._memory)
         world, registers, value = frame.state, self._registers, _number(value_word)
         code, precompile = calls.load_code(frame, to)
+        is_delegated = precompile is None and delegate_of(world.journal.code(to)) is not None
+        if is_delegated:  # the delegate has become warm
+            self._cache.drop()
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
         gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
         depth, pays = registers[base // REGISTER + _DEPTH], opcode in (_CALL, _STATICCALL)
@@ -408,17 +428,19 @@ class _Host:
         elif is_foreign or precompile is not None or base > _BASE_MAX:
             callee = Frame(world, self._message(base), code, gas)
             fault = world.run_call(callee, precompile, pays=pays)
+            self._cache.drop()
             self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)
         else:
-            self._checkpoints[depth] = world.checkpoint()
-            if pays and (
-                value or not code
-            ):  # a payment of nothing only matters to an empty account
+            self._cache.checkpoints[depth] = world.checkpoint()
+            if pays and (value or not code):
                 frame.gas += gas  # in case that something is missing
                 interpreter.pay(world, own, to, value)
                 frame.gas -= gas
             if code:
-                self._begin(base, self._analyses.of_contract(code), gas)
+                analysis = self._analyses.of_contract(code)
+                if not is_delegated:
+                    self._cache.put_code(world, to, analysis)
+                self._begin(base, analysis, gas)
             else:
                 self._end_call(frame, gas, b"", has_failed=False)
 
@@ -447,7 +469,11 @@ class _Host:
         registers = self._registers
         index = registers[_FRAME] // REGISTER
         if has_failed:
-            frame.state.rollback(self._checkpoints[registers[index + _DEPTH]])
+            undo = frame.state.journal.undo
+            changes = len(undo)
+            frame.state.rollback(self._cache.checkpoints[registers[index + _DEPTH]])
+            if len(undo) != changes:
+                self._cache.drop()
         caller = registers[_FRAME] = registers[index + _PARENT]
         registers[caller // REGISTER] += gas
         registers[_RESUME] = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED

@@ -1,6 +1,6 @@
 """Where things are in an arena, and what host and machine tell each other.
 
-    arena   │ mailbox │ return data │ frame │ frame │ …
+    arena   │ mailbox │ cache │ write buffer │ return data │ frame │ frame │ …
     frame   │ registers │ message │ stack │ memory
 
 Only the running frame's memory can grow, so a callee begins where the memory of its caller ends, and reads its input
@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from quarkparsec.chain.log import TOPICS_MAX
 from quarkparsec.limits import BLOCK_HASH_WINDOW, STACK_WORDS_MAX
 
 WORD: Final = 32
@@ -36,8 +37,9 @@ def _words(start: int, count: int) -> range:
 FRAME, RESUME, RETURNED_BYTES, HAS_CLZ = _registers(0, 4)
 """The running frame, how it goes on, the size of its return data, and the one instruction in which forks differ."""
 
-LOG, LOG_BYTES, CALLEE, WANTED_GAS = _registers(32, 4)
-"""For the host: the data of a log, and the frame and the gas of a call."""
+ROW, IS_BUFFERING, CALLEE, WANTED_GAS = _registers(32, 4)
+"""For the host: the row in which to cache its answer, whether it must flush the write buffer, and the frame and the
+gas of a call."""
 
 OWNER, RESULT, ARGUMENTS = _words(64, 3)
 """For an instruction of the host: the frame's address, the word to push, and up to seven words that were popped."""
@@ -48,16 +50,68 @@ OTHER_CODE, OTHER_CODE_BYTES = _registers(RESULT, 2)
 ORIGIN, GAS_PRICE, COINBASE, TIMESTAMP, NUMBER, PREVRANDAO = _words(ARGUMENTS + 7 * WORD, 6)
 GAS_LIMIT, CHAIN_ID, BASE_FEE, BLOB_BASE_FEE = _words(PREVRANDAO + WORD, 4)
 
-HAS_HASH: Final = BLOB_BASE_FEE + WORD
+TARGET: Final = BLOB_BASE_FEE + WORD
+"""The account of the outermost frame. It is warm from the start, like ORIGIN and COINBASE."""
+
+GENERATION, TRANSACTION = _registers(TARGET + WORD, 2)
+"""Counters. Rows of another generation are empty."""
+
+ENDS: Final = TRANSACTION + REGISTER
+WARMED_END, STORED_END, LOGGED_END, REFUND, LOG_DATA_END = _registers(ENDS, 5)
+"""How far the write buffer is filled, and by how much the refund has changed since it was flushed."""
+
+HAS_HASH: Final = ENDS + 6 * REGISTER
 HASHES: Final = HAS_HASH + BLOCK_HASH_WINDOW
 """The block hashes that the host has told, by the block's number modulo 256, and a flag for each."""
 
-RETURNED: Final = HASHES + BLOCK_HASH_WINDOW * WORD
+# --- the cache: each slot or account has one row in which it can be, by a hash of its key
+
+ROW_ADDRESS, ROW_SLOT, ROW_WORD, ROW_ORIGINAL = _words(0, 4)
+"""ROW_ORIGINAL is the word from before the transaction, while the row is warm."""
+
+ROW_CODE, ROW_MARKS, ROW_CODE_BYTES = _registers(ROW_WORD, 3)
+"""What an account has in place of a word: the values for the registers of a frame."""
+
+ROW_GENERATION, ROW_WARM_IN, ROW_LASTS = _registers(ROW_ORIGINAL + WORD, 3)
+"""The last transaction that has accessed it, and whether later ones may use it, too."""
+
+ROW_BYTES: Final = 5 * WORD
+
+SLOT_ROW_BITS: Final = 13
+ACCOUNT_ROW_BITS: Final = 9
+
+SLOT_ROWS: Final = HASHES + BLOCK_HASH_WINDOW * WORD
+ACCOUNT_ROWS: Final = SLOT_ROWS + (ROW_BYTES << SLOT_ROW_BITS)
+
+# --- the write buffer: what the machine has done since the host has last told the journal
+
+WARMED: Final = ACCOUNT_ROWS + (ROW_BYTES << ACCOUNT_ROW_BITS)
+"""A register for each row that has become warm. All rows fit, because the host flushes before it fills one."""
+
+RECORDS_MAX: Final = 256
+"""The machine pauses when it has buffered this many stores or logs."""
+
+STORED: Final = WARMED + REGISTER * (2**SLOT_ROW_BITS + 2**ACCOUNT_ROW_BITS)
+STORE_BYTES: Final = REGISTER + WORD
+"""The row, and its new word."""
+
+LOGGED: Final = STORED + RECORDS_MAX * STORE_BYTES
+LOG_TOPIC_COUNT, LOG_START, LOG_SIZE, LOG_ADDRESS = _registers(0, 4)
+LOG_TOPICS: Final = LOG_ADDRESS + WORD
+LOG_BYTES: Final = LOG_TOPICS + TOPICS_MAX * WORD
+
+LOG_DATA: Final = LOGGED + RECORDS_MAX * LOG_BYTES
+"""Copies of the logs' data. If that of a log doesn't fit, it stays in the frame's memory, and the machine pauses."""
+
+RETURNED: Final = LOG_DATA + 2**16
 
 MEMORY_BYTES_MAX: Final = 2**25
 """The memory of one frame, and so its output. It would cost over 2,000 M gas."""
 
 FRAMES: Final = RETURNED + MEMORY_BYTES_MAX
+
+KEPT_BYTES: Final = 2**20
+"""Of the frames and of the return data, this much stays in memory between transactions."""
 
 ARENA_BYTES: Final = 384 * 2**20
 """Only what is touched takes memory. The most that 100 M gas can use is 1,025 frames with 33 KB of stack
@@ -80,7 +134,11 @@ CODE, MARKS = _registers(BALANCE + WORD, 2)
 """Addresses in the process: of the code, behind which there is a zero, and of a bit for each of its bytes that says
 whether it is the data of a PUSH, to which no jump may lead."""
 
-STACK: Final = BALANCE + 2 * WORD
+LACKS_CHECKPOINT: Final = MARKS + REGISTER
+ENDS_BEFORE: Final = BALANCE + 2 * WORD
+"""The first four ENDS when the machine began the frame by itself. The next flush makes a checkpoint there."""
+
+STACK: Final = ENDS_BEFORE + WORD
 
 FRAME_BYTES: Final = STACK + STACK_WORDS_MAX * WORD
 """A frame without its memory. There is always room for one more, so a call needn't check."""

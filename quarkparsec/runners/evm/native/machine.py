@@ -16,8 +16,6 @@ from quarkparsec.runners.evm.instructions.copies import COPY_WORD_GAS
 from quarkparsec.runners.evm.instructions.frequent import (
     EXPONENT_BYTE_GAS,
     HASH_WORD_GAS,
-    LOG_BYTE_GAS,
-    LOG_TOPIC_GAS,
 )
 from quarkparsec.runners.evm.instructions.table import CLZ
 from quarkparsec.runners.evm.native import layout as at
@@ -41,7 +39,7 @@ class Span(NamedTuple):
     size: Value
 
 
-def _near(word: Value) -> Value:
+def near(word: Value) -> Value:
     return word.at_most(_FAR).to(64)
 
 
@@ -98,9 +96,7 @@ class Machine(Function):
                     self.push(word)
         with self.at(self._exit):
             (self._arena + at.FRAME).store(self._frame() - self._arena)
-            self._set(at.GAS, self.gas())
-            self._set(at.PC, self.position())
-            self._set(at.HEIGHT, self._top() - self._frame() - at.STACK)
+            self._save_frame()
             self.give(self._status())
 
     def _resume(self) -> None:
@@ -124,13 +120,19 @@ class Machine(Function):
             size = size.at_most(self.register(at.OUTPUT_BYTES))
             self.move(self._arena + self.register(at.OUTPUT), output, size)
             self.push(self._succeeded())
+            self.pause_if_due()
 
     def _begin_frame(self) -> None:
         self._set(at.MEMORY, self._frame() - self._arena + at.FRAME_BYTES)
-        for register in (at.PC, at.HEIGHT, at.MEMORY_BYTES, at.HAS_BALANCE):
+        for register in (at.PC, at.HEIGHT, at.MEMORY_BYTES, at.HAS_BALANCE, at.LACKS_CHECKPOINT):
             self._set(register, 0)
         self._set_floor(self.register(at.GAS))
         (self._arena + at.RETURNED_BYTES).store(0)
+
+    def _save_frame(self) -> None:
+        self._set(at.GAS, self.gas())
+        self._set(at.PC, self.position())
+        self._set(at.HEIGHT, self._top() - self._frame() - at.STACK)
 
     def _load_frame(self) -> None:
         self.gas.set(self.register(at.GAS))
@@ -256,7 +258,7 @@ class Machine(Function):
         return self.call(self._power, base, exponent)
 
     def keccak(self, start: Value, size: Value) -> None:
-        self._pay(_words_in(_near(size)) * HASH_WORD_GAS)
+        self._pay(_words_in(near(size)) * HASH_WORD_GAS)
         self.push(self.call(self._keccak, *self.memory(start, size)))
         self.pause_if_due()
 
@@ -264,8 +266,8 @@ class Machine(Function):
 
     def memory(self, start: Value, size: Value | int) -> Span:
         """A range of the frame's memory, which grows to include it, at a price."""
-        size = _near(start.like(size))
-        start, had = size.equals(0).choose(0, _near(start)), self.register(at.MEMORY_BYTES)
+        size = near(start.like(size))
+        start, had = size.equals(0).choose(0, near(start)), self.register(at.MEMORY_BYTES)
         memory = self._arena + self.register(at.MEMORY)
         with self.when(start + size > had, is_rare=True):
             before, words = had >> 5, _words_in(start + size)
@@ -280,27 +282,27 @@ class Machine(Function):
 
     def word_of(self, source: Span, start: Value) -> Value:
         """32 bytes of a source. Past its end, there are zeros."""
-        place = Variable(source.start + _near(start))
-        with self.when(_near(start) + WORD > source.size, is_rare=True):
+        place = Variable(source.start + near(start))
+        with self.when(near(start) + WORD > source.size, is_rare=True):
             place.set(self.scratch(WORD))
             self._fill(Span(place(), self.constant(WORD)), source, start)
         return place().load(256).swapped()
 
     def copy(self, source: Span, to: Value, start: Value, size: Value) -> None:
         """Copy to the memory. Past the end of the source, there are zeros."""
-        self._pay(_words_in(_near(size)) * COPY_WORD_GAS)
+        self._pay(_words_in(near(size)) * COPY_WORD_GAS)
         self._fill(self.memory(to, size), source, start)
 
     def copy_returned(self, to: Value, start: Value, size: Value) -> None:
-        self._leave_if(_near(start) + _near(size) > self.returned().size, at.OUT_OF_BOUNDS)
+        self._leave_if(near(start) + near(size) > self.returned().size, at.OUT_OF_BOUNDS)
         self.copy(self.returned(), to, start, size)
 
     def copy_memory(self, to: Value, start: Value, size: Value) -> None:
-        self._pay(_words_in(_near(size)) * COPY_WORD_GAS)
+        self._pay(_words_in(near(size)) * COPY_WORD_GAS)
         self.move(self.memory(to, size).start, *self.memory(start, size))
 
     def _fill(self, target: Span, source: Span, start: Value) -> None:
-        start = _near(start).at_most(source.size)
+        start = near(start).at_most(source.size)
         there = (source.size - start).at_most(target.size)
         self.move(target.start, source.start + start, there)
         self.clear(target.start + there, target.size - there)
@@ -314,17 +316,12 @@ class Machine(Function):
             (self._arena + (at.ARGUMENTS + WORD * n)).store(word.swapped())
         self._leave(opcode)
 
-    def ask_to_write(self, opcode: int, *words: Value) -> None:
+    def _check_not_static(self) -> None:
         self._leave_if(self.register(at.IS_STATIC).differs(0), at.WRITE_PROTECTION)
-        self._ask(opcode, *words)
 
-    def log(self, start: Value, size: Value, *topics: Value) -> None:
-        self._leave_if(self.register(at.IS_STATIC).differs(0), at.WRITE_PROTECTION)
-        self._pay(_near(size) * LOG_BYTE_GAS + LOG_TOPIC_GAS * len(topics))
-        data = self.memory(start, size)
-        (self._arena + at.LOG).store(data.start - self._arena)
-        (self._arena + at.LOG_BYTES).store(data.size)
-        self._ask(op.LOG0 + len(topics), *topics)
+    def ask_to_write(self, opcode: int, *words: Value) -> None:
+        self._check_not_static()
+        self._ask(opcode, *words)
 
     def block_hash(self, number: Value) -> Value:
         """Too cheap to ask the host each time, so the host leaves its answers in the mailbox."""
@@ -340,43 +337,7 @@ class Machine(Function):
             self._ask(op.SELFBALANCE)
         return self.word(at.BALANCE)
 
-    # --- calls
-
-    def begin_call(
-        self, opcode: int, gas: Value, to: Value, value: Value | None, *ranges: Value
-    ) -> None:
-        """Pay for the memory, write the callee's message, and ask the host for its code and its gas."""
-        is_static = self.register(at.IS_STATIC)
-        value = self.constant(0, 256) if value is None else value
-        if opcode == op.CALL:
-            self._leave_if(is_static.differs(0) & value.differs(0), at.WRITE_PROTECTION)
-        data, output = self.memory(*ranges[:2]), self.memory(*ranges[2:])
-        self._set(at.OUTPUT, output.start - self._arena)
-        self._set(at.OUTPUT_BYTES, output.size)
-        self._set(at.HAS_BALANCE, 0)
-        own, to = self.word(at.ADDRESS), to & 2**160 - 1
-        address, caller, told = {
-            op.CALL: (to, own, value),
-            op.STATICCALL: (to, own, value),
-            op.CALLCODE: (own, own, value),
-            op.DELEGATECALL: (own, self.word(at.CALLER), self.word(at.VALUE)),
-        }[opcode]
-        callee = self.register(at.MEMORY) + self.register(at.MEMORY_BYTES)
-        (self._arena + at.CALLEE).store(callee)
-        message: dict[int, Value | int] = {
-            at.PARENT: self._frame() - self._arena,
-            at.DATA: data.start - self._arena,
-            at.DATA_BYTES: data.size,
-            at.DEPTH: self.register(at.DEPTH) + 1,
-            at.IS_STATIC: 1 if opcode == op.STATICCALL else is_static,
-            at.ADDRESS: address.swapped(),
-            at.CALLER: caller.swapped(),
-            at.VALUE: told.swapped(),
-        }
-        for place, field in message.items():
-            (self._arena + callee + place).store(field)
-        (self._arena + at.WANTED_GAS).store(gas.at_most(2**63 - 1).to(64))
-        self._ask(opcode, to, value)
+    # --- the end of a frame
 
     def halt(self, output: Value, size: Value) -> None:
         """End the frame. Nothing has to be undone, so its caller goes on without the host."""

@@ -1,0 +1,218 @@
+"""The cache and the write buffer of the native interpreter change no result, over many transactions of one block."""
+
+import random
+
+import pytest
+
+from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm.native import host, layout
+from quarkparsec.runners.evm.native.state_cache import StateCache
+from quarkparsec.state.journal import Journal
+from tests.plants import Symptom, expect
+from tests.runners.assembler import assemble, deploying
+from tests.runners.evm.engines import native, plain
+from tests.runners.scene import COINBASE, KEY, OTHER_KEY, SENDER, Scene, recipient
+from tests.settings import amount
+
+CONTRACTS = [recipient(1), recipient(2), recipient(3), COINBASE]
+DELEGATING, NOBODY = recipient(5), recipient(7)
+TARGETS = [*CONTRACTS, *CONTRACTS, DELEGATING, NOBODY, SENDER, (4).to_bytes(20)]
+BATCH = 100
+"""Seeds of one test."""
+BATCHES = max(1, amount("EVM_PROGRAMS", 20_000, quick=2_000) // 20 // BATCH)
+DIFFERENT = Symptom("the interpreters differ", AssertionError)
+
+
+def statement(dice):
+    """An access to few slots and accounts, so that they meet again. Its result and the gas go into a hash."""
+    slot, target = dice.randrange(3), f"0x{dice.choice(TARGETS).hex()}"
+    word = dice.choice(("0", "1", "CALLDATASIZE", f"{dice.randrange(3)} SLOAD 1 XOR"))
+    gas = dice.choice((99, 2_200, 5_000, 30_000, 80_000))
+    results = [
+        *[f"{slot} SLOAD", f"{word} {slot} SSTORE 0"] * 3,
+        f"{word} 1 64 0 LOG2 0",
+        f"{word} {slot} TSTORE {slot} TLOAD",
+        f"{target} {dice.choice(('EXTCODESIZE', 'EXTCODESIZE', 'EXTCODEHASH', 'BALANCE'))}",
+        *[f"32 32 {slot} 0 {dice.choice((0, 0, 0, 1))} {target} {gas} CALL"] * 3,
+        f"32 32 {slot} 0 {target} {gas} {dice.choice(('DELEGATECALL', 'STATICCALL'))}",
+    ]
+    if dice.random() < 0.03:  # init code that calls a contract
+        code = assemble(f"0 0 0 0 0 {target} GAS CALL").ljust(32, b"\0")
+        results = [f"0x{code.hex()} 96 MSTORE 32 96 0 CREATE"]
+    return f"{dice.choice(results)} GAS XOR 64 MSTORE 96 0 SHA3 0 MSTORE"
+
+
+def program(dice):
+    endings = [*["32 0 RETURN"] * 9, "32 0 REVERT", "32 0 REVERT", "POP"]
+    ending = dice.choice([*endings, f"0x{dice.choice(TARGETS).hex()} SELFDESTRUCT"])
+    return assemble(" ".join([*[statement(dice) for _ in range(dice.randint(1, 6))], ending]))
+
+
+def results(seed):
+    dice = random.Random(seed)
+    scene = Scene(any_key=dice.random() < 0.9)
+    for contract in CONTRACTS:
+        key = dice.choice((KEY, KEY, OTHER_KEY))
+        scene.contract(contract, program(dice), balance=dice.choice((0, 3)), shard_key=key)
+    scene.contract(DELEGATING, b"\xef\x01\x00" + dice.choice(CONTRACTS))
+    journal, block, found = scene.journal, scene.block, []
+    for _ in range(12):
+        listed = ((dice.choice(CONTRACTS), (bytes(32),)),) if dice.random() < 0.1 else ()
+        transaction = scene.transaction(
+            dice.choice(CONTRACTS), data=bytes(dice.randrange(3)), access_list=listed
+        )
+        outcome = execute(journal, transaction, dice.choice((KEY, OTHER_KEY)), block)
+        found.append((outcome, set(journal.accessed), dict(journal.originals)))
+        interfere(dice, journal)
+    return found, journal.changes()
+
+
+def interfere(dice, journal):
+    """What else happens to a journal between two transactions."""
+    chance, contract = dice.random(), dice.choice(CONTRACTS)
+    if chance < 0.1:
+        journal.rollback(0)
+    elif chance < 0.2:
+        journal.set_storage(contract, bytes(32), 9)
+    elif chance < 0.25:
+        journal.set_code(contract, program(dice))
+
+
+def compare(seed):
+    with plain():
+        expected = results(seed)
+    with native():
+        assert results(seed) == expected, f"the interpreters differ for seed {seed}"
+
+
+@pytest.mark.parametrize("batch", range(BATCHES))
+def test_random_blocks_have_the_same_results_in_both_interpreters(batch):
+    for seed in range(batch * BATCH, (batch + 1) * BATCH):
+        compare(seed)
+
+
+def keeps_rows_after_a_failed_frame(monkeypatch):
+    real = host._Host._return_to_caller
+
+    def return_to_caller(self, *arguments, **rest):
+        generation = self._registers[layout.GENERATION // layout.REGISTER]
+        real(self, *arguments, **rest)
+        self._registers[layout.GENERATION // layout.REGISTER] = generation
+
+    monkeypatch.setattr(host._Host, "_return_to_caller", return_to_caller)
+
+
+def ignores_the_version(monkeypatch):
+    monkeypatch.setattr(
+        Journal, "version", property(lambda it: it, lambda *_: None), raising=False
+    )
+
+
+def ignores_access_lists(monkeypatch):
+    real = StateCache.begin
+
+    def begin(self, world):
+        world.has_access_list = False
+        real(self, world)
+
+    monkeypatch.setattr(StateCache, "begin", begin)
+
+
+def tells_the_journal_no_warmth(monkeypatch):
+    monkeypatch.setattr(Journal, "make_all_warm", lambda *_: None)
+
+
+@pytest.mark.parametrize(
+    "plant",
+    [
+        keeps_rows_after_a_failed_frame,
+        ignores_the_version,
+        ignores_access_lists,
+        tells_the_journal_no_warmth,
+    ],
+)
+def test_a_mistake_in_the_cache_is_found(plant, monkeypatch):
+    plant(monkeypatch)
+    expect(DIFFERENT, compare, range(5 * BATCH))
+
+
+def twice(*programs, gas=10**7):
+    """The outcomes of two calls of the first contract. The second finds its slots and callees in the cache."""
+    scene = Scene()
+    for contract, each in zip(CONTRACTS, programs, strict=False):
+        scene.contract(contract, assemble(each))
+    block = scene.block
+    outcomes = [
+        execute(scene.journal, scene.transaction(CONTRACTS[0], gas_limit=gas), KEY, block)
+        for _ in range(2)
+    ]
+    return outcomes, scene.journal.changes()
+
+
+CALL_SECOND = f"0 0 0 0 0 0x{CONTRACTS[1].hex()} GAS CALL POP"
+MANY = 2 * layout.RECORDS_MAX + 1
+
+
+@pytest.mark.parametrize("ending", ["STOP", "0 0 REVERT"])
+@pytest.mark.parametrize(
+    "work",
+    [
+        " ".join(f"{n} 0 SSTORE" for n in range(MANY)),
+        " ".join(f"{n} 0 MSTORE {n} 32 0 LOG1" for n in range(MANY)),
+        " ".join(f"{n} 39000 MSTORE 40000 0 LOG0" for n in range(4)),
+    ],
+    ids=["stores", "logs", "data of logs"],
+)
+def test_more_than_the_write_buffer_holds_is_kept_or_undone_with_its_frame(work, ending):
+    programs = f"1 0 SSTORE 1 0 LOG0 {CALL_SECOND} 0 SLOAD 0 0 LOG1", f"{work} {ending}"
+    with plain():
+        expected = twice(*programs)
+    with native():
+        assert twice(*programs) == expected
+    assert [each.status for each in expected[0]] == [1, 1]
+
+
+def test_more_slots_than_the_cache_has_rows_keep_their_words_and_their_warmth():
+    count = 2**layout.SLOT_ROW_BITS + 1_000
+    add = "0 SLOAD 1 ADD 0 SSTORE"
+    read_all_twice = (
+        f"0 JUMPDEST DUP1 {count} SWAP1 MOD SLOAD POP 1 ADD "
+        f"DUP1 {2 * count} GT {len(assemble(add + ' 0'))} JUMPI"
+    )
+    code = f"{add} {read_all_twice} {add}"
+    with plain():
+        expected = twice(code, gas=29 * 10**6)
+    with native():
+        assert twice(code, gas=29 * 10**6) == expected
+    assert [each.gas_used > 2_200 * count for each in expected[0] if each.status] == [True] * 2
+
+
+def test_a_repeated_call_returns_to_python_only_at_its_end(monkeypatch):
+    callee = "0 SLOAD 1 ADD 0 SSTORE 1 0 0 LOG1"
+    with native():
+        returns, serve = [], host._Host._serve
+
+        def counting(self, frame):
+            step = self._step
+            returns.append(0)
+
+            def counted(address):
+                returns[-1] += 1
+                return step(address)
+
+            with monkeypatch.context() as patch:
+                patch.setattr(self, "_step", counted)
+                serve(self, frame)
+
+        monkeypatch.setattr(host._Host, "_serve", counting)
+        outcomes, _ = twice(f"0x{CONTRACTS[1].hex()} EXTCODESIZE {CALL_SECOND}", callee)
+    assert (returns, [len(each.logs) for each in outcomes]) == ([4, 1], [1, 1])
+
+
+def test_a_contract_that_has_destroyed_itself_is_not_called_from_the_cache():
+    doomed = deploying(assemble("CALLER SELFDESTRUCT")).ljust(32, b"\0")
+    create = f"0x{doomed.hex()} 0 MSTORE 32 0 0 CREATE"
+    code = f"0 SLOAD EXTCODESIZE 0 0 LOG1 {create} DUP1 0 SSTORE 0 0 0 0 0 DUP6 GAS CALL"
+    with native():
+        outcomes, _ = twice(code)
+    assert [each.logs[0].topics for each in outcomes] == [(bytes(32),)] * 2
