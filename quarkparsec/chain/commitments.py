@@ -111,10 +111,10 @@ def list_parts(
         indexes += range(positions.start + shift.transactions, positions.stop + shift.transactions)
         gas_shifts += [shift.gas] * len(positions)
     totals = [
-        each.cumulative_gas_used + more for each, more in zip(receipts, gas_shifts, strict=True)
+        each.cumulative_gas_used + more for each, more in zip(receipts, gas_shifts, strict=False)
     ]
-    raws = dict(zip(indexes, BlockEntries.of(entries).raws, strict=True))
-    encoded = dict(zip(indexes, BlockReceipts.of(receipts).encode(totals), strict=True))
+    raws = dict(zip(indexes, BlockEntries.of(entries).raws, strict=False))
+    encoded = dict(zip(indexes, BlockReceipts.of(receipts).encode(totals), strict=False))
     count = order.total.transactions
     parts = hash_parts(count, raws), hash_parts(count, encoded)
     return msgspec.msgpack.encode(parts) if raws else b""
