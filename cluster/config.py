@@ -19,6 +19,8 @@
         "metrics": true,                    whether it answers GET /metrics
         "own_process": false,               true: a single master serves only this gateway's admin port, and
                                             `python -m cluster gateway` the other one; may be left out
+        "processes": 4,                     so many processes serve its port, and none of them is the master's;
+                                            may be left out
         "trusted_proxies": ["10.0.0.0/24"], addresses or networks whose X-Forwarded-For is believed; may be left out
         "allow_unprotected_txs": false,     whether it accepts transactions without a chain id; may be left out
         "budget": null                      what a client may spend each second (docs/json-rpc.md); 0 is
@@ -36,8 +38,8 @@
 
 A process keeps its data in a folder of its own beside this file: `master-0/`, `slave-0/`.
 
-A single master needs no etcd, and the first gateway is part of its process. Several masters keep their log in etcd
-(quarkparsec/root/root_log.py), and each gateway is a process of its own. Only masters read this part:
+A single master needs no etcd, and the first gateway is part of its process, unless that has several. Several masters
+keep their log in etcd (quarkparsec/root/root_log.py), and no gateway is part of them. Only masters read this part:
 
     "etcd": {
       "endpoints": [{"host": "10.0.0.1", "port": 2379}, …],
@@ -77,6 +79,9 @@ from quarkparsec.versions import FIRST_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
 
 CONFIG_FILE: Final = "cluster.json"
+
+GATEWAY_PROCESSES_MAX: Final = 32
+"""Behind one port. Each is sent every root block, and has a connection to every slave."""
 
 _PORTS: Final = range(1, 65_536)
 _ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
@@ -123,6 +128,17 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     own_process: bool | msgspec.UnsetType = msgspec.UNSET
     trusted_proxies: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     allow_unprotected_txs: bool | msgspec.UnsetType = msgspec.UNSET
+    processes: int | msgspec.UnsetType = msgspec.UNSET
+
+    @property
+    def process_names(self) -> list[str]:
+        """The processes that serve its port. The first one has its name, and its admin port."""
+        return [self.name, *(f"{self.name}-{index}" for index in range(1, self.processes or 1))]
+
+    @property
+    def shares_port(self) -> bool:
+        """Whether several processes serve its port."""
+        return (self.processes or 1) > 1
 
     @property
     def url(self) -> str:
@@ -206,13 +222,20 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return _find("slave", self.slaves, name)
 
     def gateway(self, name: str) -> GatewayConfig:
-        """The gateway of that name. Raises InvalidInput."""
-        return _find("gateway", self.gateways, name)
+        """The gateway that has a process of that name. Raises InvalidInput."""
+        sharing = (one for one in self.gateways if name in one.process_names)
+        return next(sharing, None) or _find("gateway", self.gateways, name)
+
+    @property
+    def gateway_names(self) -> list[str]:
+        """The names of the processes of all gateways."""
+        return [name for one in self.gateways for name in one.process_names]
 
     @property
     def gateway_in_master(self) -> GatewayConfig | None:
         """The gateway that is part of the master's process, if there is a single master."""
-        return self.gateways[0] if self.gateways and len(self.masters) == 1 else None
+        is_inside = self.gateways and len(self.masters) == 1 and not self.gateways[0].shares_port
+        return self.gateways[0] if is_inside else None
 
     @property
     def own_gateways(self) -> list[GatewayConfig]:
@@ -265,8 +288,13 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
 
     Once a chain on several hosts `has_begun`, one host's file needn't list the slaves that have joined on others.
     """
-    processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
-    names = [process.name for process in processes]
+    for gateway in config.gateways:
+        count = gateway.processes
+        if count is not msgspec.UNSET and not 1 <= count <= GATEWAY_PROCESSES_MAX:
+            raise InvalidInput(
+                f"{gateway.name} has {count} processes, but a gateway has between 1 and {GATEWAY_PROCESSES_MAX}"
+            )
+    names = [process.name for process in (*config.masters, *config.slaves)] + config.gateway_names
     if not config.masters or not config.slaves or len(set(names)) != len(names):
         raise InvalidInput(
             "there must be at least one master and one slave, and each process needs its own name"

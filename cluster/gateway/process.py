@@ -2,18 +2,22 @@
 
 It has no state that it can't ask for again, so a cluster may have many gateways. If there is a single master, the
 first gateway is part of its process. Otherwise all are processes of their own, and outlive any master.
+
+A gateway may have several processes behind its one port (cluster/gateway/port/shared_port.py). None of them is the
+master's. The first one also has the admin port and the faucet.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import os
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -23,21 +27,29 @@ from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.gateway.in_process import LocalCluster
 from cluster.gateway.page.faucet import faucet_method, load_faucet_key
+from cluster.gateway.page.faucet_relay import FAUCET_PATH, for_relays, relayed
 from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
 from cluster.gateway.page.playground import split_token
 from cluster.gateway.port.admin import SPLIT_PATH, TokenGuard
 from cluster.gateway.port.http_server import Handler, HttpServer
 from cluster.gateway.port.publisher import Publisher
+from cluster.gateway.port.scoreboard import Scoreboard
+from cluster.gateway.port.shared_port import PortShare, inherited_share
 from cluster.gateway.router import Router
 from cluster.gateway.scrapes import Scrapes
 from cluster.genesis_file import DEVNET_CHAIN_ID
 from cluster.identity import Identity
-from cluster.limits import ADMIN_CONNECTIONS_MAX, HTTP_CONNECTIONS_MAX
+from cluster.limits import (
+    ADMIN_CONNECTIONS_MAX,
+    HTTP_CONNECTIONS_MAX,
+    MASTER_RESTART_MS,
+    REPORT_MS,
+)
 from cluster.logs import REPORT_BUG
 from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.open_files import allow_open_files
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
@@ -52,6 +64,8 @@ from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
 
 log = logging.getLogger("gateway")
+
+_POLL_S: Final = 0.02
 
 
 @asynccontextmanager
@@ -82,22 +96,29 @@ async def serve(
     has_admin: bool = True,
     local: LocalCluster | None = None,
     on_listening: Callable[[int], None] = lambda _: None,
+    share: PortShare | None = None,
 ) -> None:
     """Serve JSON-RPC and the admin methods until `stop`. Raises Unavailable if a port isn't available.
 
     `local`: the master and the slaves, if they are in this process. `on_listening` gets the public port.
+    `share`: this process's part in the public port, if several serve it.
     """
-    router = Router(identity, identity.credentials(Role.GATEWAY, config.name), local)
-    meter = GatewayMeter(config.name, is_in_master=config == identity.config.gateway_in_master)
+    name = config.process_names[share.scoreboard.column if share else 0]
+    router = Router(identity, identity.credentials(Role.GATEWAY, name), local)
+    meter = GatewayMeter(name, is_in_master=config == identity.config.gateway_in_master)
     router.root.measure = meter.measure
+    router.root.scoreboard = share.scoreboard if share else None
     async with open_node(
         identity, router, takes_unprotected=_takes_unprotected(identity, config)
     ) as node:
         publisher = Publisher(node)
-        scrapes = Scrapes(router, meter, node.network)
-        public = _public_server(identity, config, node, publisher, meter, scrapes)
-        admin = _admin_server(identity, config, node) if has_admin else None
+        scrapes = Scrapes(router, meter, node.network, config.name)
+        faucet = _faucet(identity, config, node, is_first=name == config.name)
+        public = _public_server(identity, config, node, publisher, meter, scrapes, faucet, share)
+        admin = _admin_server(identity, config, node, faucet) if has_admin else None
         try:
+            if share:
+                await _until_connected(router, stop)
             if has_public:
                 on_listening(await public.start(config.host, config.port))
             # This is last: if it accepts this directory's token, the other port belongs to this cluster, too.
@@ -105,7 +126,7 @@ async def serve(
                 await admin.start(config.admin.host, config.admin.port)
             if has_public:
                 log.info("JSON-RPC on http://%s:%d", config.host, config.port)
-            await stop.wait()
+            await (_report_followers(node, share.scoreboard, stop) if share else stop.wait())
         finally:
             await asyncio.gather(*(each.stop() for each in (public, admin) if each))
             publisher.close()
@@ -124,6 +145,10 @@ async def run_gateway(
     """
     config = identity.config.gateway(name)
     is_further = host is not None or port is not None
+    if config.shares_port and not is_further:
+        share = inherited_share(config, name, identity.secret)
+        await serve(identity, config, stop, has_admin=name == config.name, share=share)
+        return
     if not is_further and config not in identity.config.own_gateways:
         raise InvalidInput(
             f"{name} is part of the master's process, because there is a single master; "
@@ -132,8 +157,40 @@ async def run_gateway(
     has_admin = not is_further and config != identity.config.gateway_in_master
     if not has_admin:  # another process has this name
         host, port = host or config.host, port or config.port
-        config = replace(config, name=f"gateway-{port}", host=host, port=port)
+        config = replace(config, name=f"gateway-{port}", host=host, port=port, processes=UNSET)
     await serve(identity, config, stop, has_admin=has_admin)
+
+
+async def _until_connected(router: Router, stop: asyncio.Event) -> None:
+    """Leave the clients to the port's other processes until this one reaches all slaves, but not for long."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(MASTER_RESTART_MS / 1000):
+            while not stop.is_set():
+                with contextlib.suppress(Unavailable):  # the master hasn't named them yet
+                    if all(map(router.slaves.is_connected, router.slaves.names)):
+                        return
+                await asyncio.sleep(_POLL_S)
+
+
+async def _report_followers(
+    node: ClusterNode, scoreboard: Scoreboard, stop: asyncio.Event
+) -> None:
+    """Tell the port's other processes how many clusters follow through this one, until `stop`."""
+    while not stop.is_set():
+        scoreboard.followers[scoreboard.column] = node.network.own_followers
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(stop.wait(), REPORT_MS / 1000)
+
+
+def _faucet(
+    identity: Identity, config: GatewayConfig, node: ClusterNode, *, is_first: bool
+) -> Method | None:
+    """The faucet's method, if the gateway has one. Raises InvalidInput."""
+    key = load_faucet_key(identity, config)
+    if key is None:
+        return None
+    faucet = faucet_method(node, key)
+    return faucet if is_first else relayed(faucet, identity, config)
 
 
 def _takes_unprotected(identity: Identity, config: GatewayConfig) -> bool:
@@ -150,6 +207,8 @@ def _public_server(
     publisher: Publisher,
     meter: GatewayMeter,
     scrapes: Scrapes,
+    faucet: Method | None,
+    share: PortShare | None,
 ) -> HttpServer:
     """The server for wallets and tools, and for the owner of a development chain. Raises InvalidInput."""
     methods = METHODS if config.apis is None else methods_of(config.apis)
@@ -159,8 +218,7 @@ def _public_server(
     if config.has_page:
         shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
         methods = {**methods, **page_methods(node, shelf)}
-    if (key := load_faucet_key(identity, config)) is not None:
-        faucet = faucet_method(node, key)
+    if faucet is not None:
         methods = {**methods, faucet.name: faucet}
 
     def at_key(key: ShardKey) -> Handler:
@@ -176,6 +234,7 @@ def _public_server(
         publisher=publisher,
         find_file=PageFiles(identity, config) if config.has_page else lambda _: None,
         scrape=scrapes.handle if config.metrics else None,
+        share=share,
     )
 
 
@@ -199,7 +258,9 @@ def check_private(host: str) -> None:
         )
 
 
-def _admin_server(identity: Identity, config: GatewayConfig, node: ClusterNode) -> HttpServer:
+def _admin_server(
+    identity: Identity, config: GatewayConfig, node: ClusterNode, faucet: Method | None
+) -> HttpServer:
     """The server for operators. Each request needs a token."""
     token = split_token(identity, config)
     guard = TokenGuard(identity.folder / identity.config.token, token)
@@ -212,6 +273,8 @@ def _admin_server(identity: Identity, config: GatewayConfig, node: ClusterNode) 
         at_path[SPLIT_PATH] = _answer(
             node, {"admin_reshard": ADMIN_METHODS["admin_reshard"]}, node
         )
+    if faucet is not None and config.shares_port:
+        at_path[FAUCET_PATH] = _answer(node, {faucet.name: for_relays(faucet)}, node)
     return HttpServer(
         answer, policy, guard, connections_max=ADMIN_CONNECTIONS_MAX, at_path=at_path
     )

@@ -6,6 +6,9 @@ If there are several masters, the last block that a gateway has heard of may be 
 without noticing. So the gateway asks its master twice a second whether it still leads. The answer says for how long
 no other master can lead, and the gateway counts from before it asked. Without that, it doesn't call any block the
 latest.
+
+If several processes serve one port, a client may get a receipt from one, and ask another that hasn't heard of the
+block yet. So each notes its head on their scoreboard, and a request first waits for the highest one there.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from cluster.bus.connection import Connection, Credentials
 from cluster.bus.masters import LeadingMaster
 from cluster.config import MasterConfig
 from cluster.driver import awake_or_asleep_ms, now_ms
+from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
@@ -99,6 +103,12 @@ class RootFollower:
         self._is_led: Final = asyncio.Event()
         """Set when a master says that it leads."""
         self._head: RootBlock | None = None
+        self.scoreboard: Scoreboard | None = None
+        """Set if other processes serve the same port."""
+        self._has_new_head = asyncio.Event()
+        """Set and replaced for each new head."""
+        self._missed = 0
+        """A block that another process has, and for which this one has waited in vain."""
         self.first_kept = Epoch(0)
         """Earlier blocks are pruned."""
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
@@ -121,6 +131,8 @@ class RootFollower:
             raise Unavailable(
                 "no master leads the chain at present, so its latest block isn't known"
             )
+        if self._missed and self._lacks(self._missed):
+            raise Unavailable(f"the master hasn't told this gateway of block {self._missed} yet")
 
     async def until_led(self) -> None:
         """Wait until the latest block is known. If it hasn't been for a while, don't wait any longer."""
@@ -130,6 +142,8 @@ class RootFollower:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(max(0, left_ms) / 1000):
                     await self._is_led.wait()
+        if self.scoreboard is not None and self._lacks(shown := self.scoreboard.head):
+            await self._catch_up(shown)
 
     def head(self) -> RootBlock:
         """The last committed root block. Raises Unavailable before the first connection."""
@@ -246,6 +260,21 @@ class RootFollower:
         """Whether no other master can lead than the one that this gateway follows."""
         return len(self._masters) == 1 or awake_or_asleep_ms() < self._led_until_ms
 
+    def _lacks(self, number: int) -> bool:
+        return number > (0 if self._head is None else self._head.number)
+
+    async def _catch_up(self, number: int) -> None:
+        """Wait for a block that another process has heard of, unless an earlier one is already overdue."""
+        if self._lacks(self._missed):
+            self._missed = max(self._missed, number)
+            return
+        try:
+            async with asyncio.timeout(MASTER_RESTART_MS / 1000):
+                while self._lacks(number):
+                    await self._has_new_head.wait()
+        except TimeoutError:
+            self._missed = max(self._missed, number)
+
     async def _follow(self, master: Connection) -> None:
         """Ask for all notices. The lease comes after the head, so that the head is the latest one."""
         with contextlib.suppress(Unavailable):
@@ -276,6 +305,10 @@ class RootFollower:
             if self._head is not None:
                 self.heard_ms.put(block.number, now_ms())
             self._head = block
+            if self.scoreboard is not None:
+                self.scoreboard.hear_of(block.number)
+                self._has_new_head.set()
+                self._has_new_head = asyncio.Event()
             self._on_block(block)
 
     def _go_back(self, block: RootBlock) -> None:

@@ -52,7 +52,7 @@ class HealthMonitor:
         self._others: Final = (
             *(ProcessId("master", each.name) for each in config.masters),
             *(ProcessId("etcd", name) for name in etcd),
-            *(ProcessId("gateway", each.name) for each in config.gateways),
+            *(ProcessId("gateway", name) for name in config.gateway_names),
         )
         self._reporters: Final[dict[ProcessId, Connection]] = {}
         """The connection over which each process has reported last."""

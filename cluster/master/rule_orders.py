@@ -34,8 +34,8 @@ class RuleOrders:
         self, config: ClusterConfig, credentials: Credentials, machine: RootMachine, driver: Driver
     ) -> None:
         """`credentials` are those of the master's port."""
-        processes = (*config.masters, *config.gateways)
-        self._others: Final = {each.name for each in processes} - {credentials.me.name}
+        names = {*(each.name for each in config.masters), *config.gateway_names}
+        self._others: Final = names - {credentials.me.name}
         self._credentials: Final = credentials
         self._machine: Final = machine
         self._driver: Final = driver

@@ -24,7 +24,7 @@ arrives, too.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, MutableSequence
 from typing import Final, Self
 
 from quarkparsec.errors import TooManyResults, Unavailable
@@ -41,16 +41,29 @@ from quarkparsec.jsonrpc.limits import (
 
 
 class RateLimiter:
-    """The budget of one client. It starts full."""
+    """The budget of one client. It starts full.
 
-    def __init__(self, now_ms: int, per_second: int = RPC_BUDGET_PER_SECOND) -> None:
-        """`per_second`: what the client may spend each second. 0: everything is free."""
+    The bucket lacks the sum of a *ledger*, less all that has been earned since time 0. The ledger's first number is
+    what was earned while the bucket was full. The others are what has been spent, one for each limiter that shares
+    the ledger. So limiters in several processes need no lock, and none overwrites what another one has counted.
+    """
+
+    def __init__(
+        self,
+        per_second: int = RPC_BUDGET_PER_SECOND,
+        ledger: MutableSequence[float] | None = None,
+        column: int = 0,
+    ) -> None:
+        """`per_second`: what the client may spend each second. 0: everything is free.
+
+        A shared `ledger` begins as zeros, and each of its limiters has another `column`, from 0 on.
+        """
         self._per_second: Final = per_second
         self._max: Final = per_second * RPC_BUDGET_SECONDS
         self._per_byte: Final = min(1, per_second / RPC_BUDGET_PER_SECOND) / RPC_BYTES_PER_UNIT
         """A small budget pays less for bytes. Otherwise it could never afford a large request or answer."""
-        self._units = float(self._max)
-        self._since_ms = now_ms
+        self._ledger: Final = [0.0, 0.0] if ledger is None else ledger
+        self._own: Final = 1 + column
 
     def spend(self, cost: int, now_ms: int) -> bool:
         """Pay `cost`, if necessary in advance. Returns False if the debt would be too high."""
@@ -62,20 +75,26 @@ class RateLimiter:
 
     def debt_ms(self, now_ms: int) -> float:
         """How long it takes until the debt is paid."""
-        self._take(0, -self._max, now_ms)
-        return -self._units * 1000 / self._per_second if self._units < 0 else 0
+        if not self._per_second:
+            return 0
+        return max(0, -self._units(now_ms)) * 1000 / self._per_second
 
     def _take(self, units: float, left_min: float, now_ms: int) -> bool:
         """Pay `units` if at least `left_min` are left afterwards."""
         if not self._per_second:
             return True
-        earned = (now_ms - self._since_ms) * self._per_second / 1000
-        self._units = min(self._units + earned, self._max)
-        self._since_ms = now_ms
-        if self._units - units < left_min:
+        if self._units(now_ms) - units < left_min:
             return False
-        self._units -= units
+        self._ledger[self._own] += units
         return True
+
+    def _units(self, now_ms: int) -> float:
+        """What the bucket holds."""
+        overflow, *spent = self._ledger
+        unspent = now_ms * self._per_second / 1000 - sum(spent)
+        if unspent > overflow:
+            self._ledger[0] = overflow = unspent
+        return self._max - (overflow - unspent)
 
 
 CROWD_BYTES: Final = MEMORY_BUDGET_BYTES // 8

@@ -63,7 +63,13 @@ class BatchServer:
 
     @property
     def follower_count(self) -> int:
-        """How many have asked lately."""
+        """How many have asked lately, at any process of this port."""
+        scoreboard = self._router.root.scoreboard
+        return self.own_followers + (scoreboard.followers_elsewhere() if scoreboard else 0)
+
+    @property
+    def own_followers(self) -> int:
+        """How many have asked this process lately."""
         since_ms = now_ms() - FOLLOWER_SEEN_MS
         return sum(seen_ms >= since_ms for seen_ms in self._seen_ms.values())
 

@@ -2,6 +2,9 @@
 
 http_server      one port, and the limits that its clients share
 http_connection  one connection, and its plain requests
+shared_port      one port for several processes
+acceptor         which of them takes a connection
+scoreboard       what they know of each other
 admin            the token for the operators' port
 websocket        requests over a WebSocket
 publisher        notifications for subscribers

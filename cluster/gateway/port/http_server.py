@@ -26,9 +26,11 @@ from aiohttp import HttpVersion11, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from cluster.driver import now_ms
+from cluster.gateway.port.acceptor import Acceptor
 from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.publisher import Publisher
+from cluster.gateway.port.shared_port import PortShare
 from cluster.gateway.port.websocket import Conversation, Inbox, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
@@ -108,10 +110,12 @@ class HttpServer:
         find_file: FindFile = lambda _: None,
         at_path: Mapping[str, Handler] | None = None,
         scrape: Handler | None = None,
+        share: PortShare | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
+        With a `share`, other processes serve the same port: budgets and `connections_max` count for all together.
         """
         self.read_buffer: Final = memoryview(bytearray(SOCKET_READ_BYTES))
         self._answer: Final = answer
@@ -124,16 +128,17 @@ class HttpServer:
         self._units_per_second: Final = budget
         self._publisher: Final = publisher
         self._scrape: Final = scrape
+        self._share: Final = share
         self._budget: Final = MemoryBudget()
         self._networks: Final[Cache[str, _Network]] = Cache(CLIENTS_MAX)
         self._heads: Final[Cache[bytes, PlainHead]] = Cache(PLAIN_HEADS_MAX)
         self._limiter: Final[ConnectionLimiter[HttpConnection]] = ConnectionLimiter(
-            connections_max
+            connections_max // (share.scoreboard.processes if share else 1)
         )
         self._somebody_left: Final = asyncio.Event()
         self._handed_over = 0
         """Connections that aiohttp has taken over."""
-        self._listener: asyncio.Server | None = None
+        self._listener: asyncio.Server | Acceptor | None = None
         self._general: Final = web.Server(
             self._handle,
             handler_cancellation=True,
@@ -150,10 +155,13 @@ class HttpServer:
         """Listen, and return the port. Raises Unavailable if the port isn't available."""
         log.addFilter(_is_our_fault)
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
-        loop = asyncio.get_running_loop()
+        loop, protocol = asyncio.get_running_loop(), partial(HttpConnection, self)
+        if self._share is not None:
+            self._listener = Acceptor(self._share, protocol, partial(len, self._limiter))
+            return port
         try:
             self._listener = await loop.create_server(
-                partial(HttpConnection, self), host, port, backlog=HTTP_BACKLOG_MAX
+                protocol, host, port, backlog=HTTP_BACKLOG_MAX
             )
         except OSError as error:
             raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
@@ -165,6 +173,8 @@ class HttpServer:
             self._listener.close()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(HTTP_DRAIN_MS / 1000):
+                if isinstance(self._listener, Acceptor):
+                    await self._listener.wait_closed()
                 await asyncio.sleep(0)  # those that were just accepted reach the limiter
                 for connection in list(self._limiter):
                     connection.end()
@@ -188,6 +198,8 @@ class HttpServer:
     def forget(self, connection: HttpConnection) -> None:
         self._limiter.leave(connection)
         self._somebody_left.set()
+        if isinstance(self._listener, Acceptor):
+            self._listener.recount()
 
     def recognise(self, head: bytes) -> PlainHead | None:
         known = self._heads.get(head)
@@ -381,9 +393,15 @@ class HttpServer:
     def _network(self, name: str) -> _Network:
         network = self._networks.get(name)
         if network is None:
-            network = _Network(name, self._units_per_second)
+            network = _Network(name, self._rate_limiter(name))
             self._networks.put(name, network)
         return network
+
+    def _rate_limiter(self, network: str) -> RateLimiter:
+        if self._share is None:
+            return RateLimiter(self._units_per_second)
+        board = self._share.scoreboard
+        return RateLimiter(self._units_per_second, board.ledger(network), board.column)
 
 
 class _TrimmingBytes(ResponseBytes):
@@ -399,10 +417,10 @@ class _TrimmingBytes(ResponseBytes):
 class _Network:
     """The limits that all clients of one network share (quarkparsec.wire.connection_limiter defines a network)."""
 
-    def __init__(self, name: str, budget: int) -> None:
+    def __init__(self, name: str, rate_limiter: RateLimiter) -> None:
         self.name: Final = name
         self.batch_turns: Final = asyncio.Semaphore(RPC_BATCH_PARALLEL_MAX)
-        self._rate_limiter: Final = RateLimiter(now_ms(), budget)
+        self._rate_limiter: Final = rate_limiter
 
     def pay(self, cost: int) -> bool:
         return self._rate_limiter.spend(cost, now_ms())

@@ -10,6 +10,7 @@ import pytest
 from cluster.bus.connection import Connection, listen
 from cluster.config import MasterConfig
 from cluster.gateway import root_follower
+from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
 from cluster.gateway.root_follower import RootFollower
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.wire.envelope import Message
@@ -101,3 +102,47 @@ def test_a_single_master_is_never_asked() -> None:
     )
     assert is_led(follower)
     asyncio.run(asyncio.wait_for(follower.until_led(), 1))
+
+
+def behind_one_port() -> list[RootFollower]:
+    """Two gateway processes. The first has heard of block 8, and the second only of block 7."""
+    memory, followers = bytearray(scoreboard_bytes(2)), []
+    for column, head in enumerate((8, 7)):
+        masters = [MasterConfig("master-0", "127.0.0.1", 1)]
+        follower = RootFollower(masters, credentials(GATEWAY), *[lambda _: None] * 3)
+        follower.scoreboard = Scoreboard(memory, 2, column, bytes(32))
+        follower.hear(RootCommitted(root_block(head, summary(0)).encode()))
+        followers.append(follower)
+    return followers
+
+
+def test_a_request_waits_for_the_block_that_another_process_of_the_port_has_heard_of() -> None:
+    async def run() -> None:
+        ahead, behind = behind_one_port()
+        await ahead.until_led()
+        request = asyncio.create_task(behind.until_led())
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert not request.done()
+        behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
+        await request
+        assert is_led(behind)
+
+    asyncio.run(run())
+
+
+def test_a_process_that_misses_such_a_block_calls_none_the_latest_and_waits_only_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def run() -> None:
+        _, behind = behind_one_port()
+        monkeypatch.setattr(root_follower, "MASTER_RESTART_MS", 1)
+        await behind.until_led()
+        monkeypatch.setattr(root_follower, "MASTER_RESTART_MS", 10**9)
+        await behind.until_led()
+        with pytest.raises(Unavailable, match="of block 8"):
+            behind.check_led()
+        behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
+        assert is_led(behind)
+
+    asyncio.run(run())

@@ -1,0 +1,75 @@
+"""Scoreboard: the shared memory through which the processes behind one port behave like a single gateway.
+
+It has no locks, so a process that hangs or is killed holds up nobody. Each process writes only its own column, whole
+numbers of eight bytes at a time, and reads all columns.
+
+| row | what it is for |
+|---|---|
+| heads | no process answers from an older block than another one has shown (cluster/gateway/root_follower.py) |
+| connections, looks | whose turn it is to accept a connection (cluster/gateway/port/acceptor.py) |
+| followers | the followers of the whole port |
+| a ledger for each client | one rate limit for all processes (quarkparsec/jsonrpc/quotas.py) |
+"""
+
+from __future__ import annotations
+
+import hashlib
+import mmap
+from collections.abc import MutableSequence
+from typing import Final, cast
+
+LEDGERS: Final = 2**16
+"""A client's ledger is chosen by a keyed hash, so two clients share a budget with a chance of one in this many."""
+
+_ROWS: Final = 4
+_NUMBER_BYTES: Final = 8
+
+
+def scoreboard_bytes(processes: int) -> int:
+    """The size of the memory for so many processes. Only the pages of ledgers in use take room."""
+    return _NUMBER_BYTES * (_ROWS * processes + LEDGERS * (1 + processes))
+
+
+class Scoreboard:
+    """One process's view of the memory, which begins as zeros."""
+
+    def __init__(
+        self, memory: mmap.mmap | bytearray, processes: int, column: int, secret: bytes
+    ) -> None:
+        """`column` is that of this process. `secret` keeps clients from choosing whose ledger they share."""
+        self.processes: Final = processes
+        self.column: Final = column
+        self._secret: Final = secret
+        end_of_rows = _NUMBER_BYTES * _ROWS * processes
+        numbers = memoryview(memory)[:end_of_rows].cast("q")
+        heads, connections, looks, followers = (
+            numbers[row * processes : (row + 1) * processes] for row in range(_ROWS)
+        )
+        self._heads: Final = heads
+        self.connections: Final = connections
+        """How many connections each process has."""
+        self.looks_ms: Final = looks
+        """When each process has last looked for new connections; 0 while it takes none."""
+        self.followers: Final = followers
+        """How many clusters follow this one through each process."""
+        self._ledgers: Final = memoryview(memory)[end_of_rows:].cast("d")
+
+    @property
+    def head(self) -> int:
+        """The number of the latest block that any process has heard of, even one that has died since."""
+        return max(self._heads)
+
+    def hear_of(self, block_number: int) -> None:
+        """Note a block, before this process shows it to a client."""
+        self._heads[self.column] = max(self._heads[self.column], block_number)
+
+    def followers_elsewhere(self) -> int:
+        """The followers of the other processes."""
+        return sum(self.followers) - self.followers[self.column]
+
+    def ledger(self, network: str) -> MutableSequence[float]:
+        """What the rate limiters of all processes know of a client."""
+        digest = hashlib.blake2s(network.encode(), key=self._secret, digest_size=8).digest()
+        width = 1 + self.processes
+        start = int.from_bytes(digest) % LEDGERS * width
+        return cast("MutableSequence[float]", self._ledgers[start : start + width])

@@ -1,0 +1,85 @@
+"""One port for several gateway processes: the launcher listens, and each process inherits the socket.
+
+The launcher also makes the memory of their scoreboard, and keeps both while processes come and go. So a connection
+waits in the socket's one queue until some process accepts it, and none is refused during a restart. SO_REUSEPORT
+would give each process a queue that is lost with it, spread connections by chance, and let any other program of the
+same user listen there, too.
+"""
+
+from __future__ import annotations
+
+import mmap
+import os
+import socket
+import tempfile
+from contextlib import ExitStack
+from typing import IO, Final, NamedTuple
+
+from cluster.config import GatewayConfig
+from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
+from cluster.limits import HTTP_BACKLOG_MAX
+from quarkparsec.errors import InvalidInput, Unavailable
+
+_VARIABLE: Final = "QUARKPARSEC_SHARED_PORT"
+"""Has the file descriptors of the socket and of the memory."""
+
+
+class SharedPort:
+    """The launcher's side."""
+
+    def __init__(self, gateway: GatewayConfig) -> None:
+        """Listen at the gateway's address. Raises Unavailable if that isn't available, or OSError."""
+        with ExitStack() as opened:
+            listener = opened.enter_context(_listen(gateway.host, gateway.port))
+            memory = opened.enter_context(_new_memory())
+            memory.truncate(scoreboard_bytes(len(gateway.process_names)))
+            self._opened: Final = opened.pop_all()
+        self.descriptors: Final = (listener.fileno(), memory.fileno())
+        """What a gateway process must inherit."""
+        self.environment: Final = {_VARIABLE: ",".join(map(str, self.descriptors))}
+        """Tells it so."""
+
+    def close(self) -> None:
+        """The port closes once no gateway process has it either."""
+        self._opened.close()
+
+
+class PortShare(NamedTuple):
+    """A gateway process's side."""
+
+    listener: socket.socket
+    scoreboard: Scoreboard
+
+
+def inherited_share(gateway: GatewayConfig, name: str, secret: bytes) -> PortShare:
+    """What the launcher has given the process of this name. Raises InvalidInput if no launcher has started it."""
+    names, inherited = gateway.process_names, os.environ.pop(_VARIABLE, None)
+    if inherited is None:
+        raise InvalidInput(
+            f"{gateway.name} has {len(names)} processes, which get their port from scripts/run_cluster.py or "
+            f'scripts/run_host.py; use one of those, or remove its "processes" from the configuration'
+        )
+    of_listener, of_memory = map(int, inherited.split(","))
+    memory = mmap.mmap(of_memory, 0)
+    if len(memory) != scoreboard_bytes(len(names)):
+        raise InvalidInput(
+            f'the "processes" of {gateway.name} have changed since the launcher was started; restart it'
+        )
+    scoreboard = Scoreboard(memory, len(names), names.index(name), secret)
+    return PortShare(socket.socket(fileno=of_listener), scoreboard)
+
+
+def _listen(host: str, port: int) -> socket.socket:
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        return socket.create_server((host, port), family=family, backlog=HTTP_BACKLOG_MAX)
+    except OSError as error:
+        words = os.strerror(error.errno) if (error.errno or 0) > 0 else error.strerror
+        raise Unavailable(f"can't listen on {host}:{port}: {words}") from error
+
+
+def _new_memory() -> IO[bytes]:
+    """A file without a name. Some builds of Python can't make one that is only in memory."""
+    if hasattr(os, "memfd_create"):
+        return os.fdopen(os.memfd_create("scoreboard"), "rb+")
+    return tempfile.TemporaryFile()
