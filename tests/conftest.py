@@ -1,5 +1,6 @@
 """Settings for all tests."""
 
+import os
 import signal
 
 import hypothesis
@@ -12,6 +13,7 @@ from tests.settings import IS_QUICK, setting
 
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+os.environ["QUARKPARSEC_CORES"] = "2"  # new clusters have the same processes on every machine
 start_engine()
 allow_open_files()  # attackers hold thousands of connections
 

@@ -32,6 +32,8 @@ def banner(
     shard_count = int(cluster["shardCount"], 16)
     for gateway in config.gateways:
         yield f"JSON-RPC   {gateway.url}"
+        if gateway.shares_port:
+            yield f"gateways   {gateway.processes} processes behind that port"
     if config.gateways[0].has_page:
         identity = load_identity(directory.config)
         yield f"live page  {page_link(identity, config.gateways[0])}"

@@ -57,7 +57,8 @@ def names_here(config: ClusterConfig) -> set[str]:
     """The processes whose address belongs to this machine. Raises InvalidInput for a name that is unknown."""
     processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
     ours = {host for host in {process.host for process in processes} if _is_ours(host)}
-    return {process.name for process in processes if process.host in ours}
+    sharing = {name for one in config.gateways if one.host in ours for name in one.process_names}
+    return sharing | {process.name for process in processes if process.host in ours}
 
 
 def _etcd(hosts: Sequence[str]) -> EtcdConfig:

@@ -22,11 +22,13 @@ import msgspec
 from click.core import ParameterSource
 from rich.console import Console
 
+from cluster.advice import as_typed
 from cluster.command import Command
-from cluster.config import ClusterConfig
+from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig
 from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.engine import wanted_engine
+from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.admin_port import admin_client
@@ -45,6 +47,8 @@ from cluster.local.ports import PortReservations, reserve_ports
 from cluster.local.readiness import Readiness
 from cluster.local.rpc_client import RpcClient
 from cluster.local.shape import ADMIN_PORT
+from cluster.local.sizing.choice import SLAVES_MAX, describe
+from cluster.local.sizing.cores import usable_cores
 from cluster.local.start_progress import StartProgress
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
@@ -80,9 +84,23 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 )
 @click.option(
     "--slaves",
-    type=click.IntRange(1, 64),
+    type=click.IntRange(1, SLAVES_MAX),
     help="Number of slave processes of a new cluster.",
-    show_default="2, or 1 for a single shard",
+    show_default="by the cores and the shards",
+)
+@click.option(
+    "--gateways",
+    type=click.IntRange(1, GATEWAY_PROCESSES_MAX),
+    help="Number of gateway processes behind the JSON-RPC port.",
+    show_default="as before, or by the cores",
+)
+@click.option(
+    "--cores",
+    type=click.IntRange(1),
+    envvar="QUARKPARSEC_CORES",
+    show_envvar=True,
+    help="Choose the slaves and gateways of a new cluster for this many cores.",
+    show_default="those that its affinity and cgroups allow",
 )
 @click.option(
     "--replicas",
@@ -170,6 +188,7 @@ def main(
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
     joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
     count = options.pop("clusters")
+    options["cores"] = max(1, (options["cores"] or usable_cores()) // count)
     if in_memory:
         options["dev"], data_dir = True, _temporary_folder()
     wanted = Options(**options, rules=rules, joining=joining)
@@ -239,8 +258,12 @@ def _prepare(
         and not directory.unfinished_sync.exists()
     ):
         console.print("--sync snap is for a new follower; this one goes on from its last block")
+    is_new = not directory.config.exists()
     with progress_bars() as track:
         config = directory.prepare(wanted, ports, track)
+    if is_new and not wanted.dev:
+        for line in describe(config, wanted.cores, load_genesis(directory.genesis).shard_count):
+            console.print(as_typed(line), soft_wrap=True, highlight=False, markup=False)
     read_keys(directory.path / KEY_FILE)  # the master would refuse wrong ones again and again
     config = _without_running_slaves(console, directory, config)
     reserve_ports(config, ports)
@@ -265,13 +288,15 @@ def _without_running_slaves(
 def processes(config: ClusterConfig, *, dev: bool = False, in_memory: bool = False) -> list[Child]:
     """The processes of a cluster on this machine. The master of a development chain does the slaves' work."""
     flags = {"master": ["--in-memory"]} if in_memory else {}
+    gateways = {name: one for one in config.own_gateways for name in one.process_names}
+    shared = {name: one for name, one in gateways.items() if one.shares_port}
     return [
-        Child(name, (kind, "--name", name, *flags.get(kind, ())))
+        Child(name, (kind, "--name", name, *flags.get(kind, ())), shared.get(name))
         for kind, names in (
             ("etcd", member_names(config)),
             ("master", [master.name for master in config.masters]),
             ("slave", [slave.name for slave in config.slaves if not dev]),
-            ("gateway", [gateway.name for gateway in config.own_gateways]),
+            ("gateway", list(gateways)),
         )
         for name in names
     ]

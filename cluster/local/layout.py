@@ -18,8 +18,8 @@
     slave-0/ …      the shards of each slave, and the topology as the slave last heard it
 
 A later start continues the same chain with the same processes, and refuses options that ask for others. Only the
-ports and rules for clients, the time between blocks, how many are kept, whom it follows, and whether there are
-several masters can change.
+ports, processes and rules for clients, the time between blocks, how many are kept, whom it follows, and whether there
+are several masters can change.
 """
 
 from __future__ import annotations
@@ -60,9 +60,11 @@ from cluster.local.shape import (
     RpcPorts,
     chosen_rpc_ports,
     new_config,
+    with_gateway_processes,
     with_replicas,
     with_rpc_ports,
 )
+from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from cluster.network.keys import KEY_FILE, add_key, give_key
@@ -84,7 +86,7 @@ class Options(NamedTuple):
     """None: the chain in the data directory, or else the development chain."""
     shards: int | None
     slaves: int | None
-    """None: as many as before, or else two (one for a single shard), or one for each replica."""
+    """None: as many as before, or else as many as suit the cores."""
     rpc_port: int
     """0: any free one. The same goes for the admin port."""
     admin_port: int
@@ -97,6 +99,10 @@ class Options(NamedTuple):
     keep_blocks: str | None = None
     """None: as before, or else all."""
     joining: Joining = Joining()
+    gateways: int | None = None
+    """The processes behind the JSON-RPC port. None: as many as before, or else as many as suit the cores."""
+    cores: int = SMALL_MACHINE_CORES
+    """What a new cluster may use."""
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -211,10 +217,11 @@ class DataDirectory:
             rpc_ports = chosen_rpc_ports(
                 options.rpc_ports, options.rules.host or LOOPBACK, None, ports
             )
-            config = new_config(genesis, options.replicas or 1, options.slaves, rpc_ports, ports)
+            config = _for_cores(genesis, options, rpc_ports, ports)
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
             self.create(text, genesis, path, follows=bool(options.joining.urls))
         config = with_retention(with_rules(config, options.rules), options.keep_blocks)
+        config = with_gateway_processes(config, options.gateways)
         config = self._with_sources(config, options.joining)
         self.make_folders()
         mark_as_new([self.path / name for name in member_names(config)])
@@ -360,6 +367,17 @@ class DataDirectory:
         return with_rpc_ports(held, rpc_ports, ports)
 
 
+def _for_cores(
+    genesis: Genesis, options: Options, rpc_ports: RpcPorts, ports: PortReservations
+) -> ClusterConfig:
+    """The configuration of a new cluster. A development chain is one process, whatever the cores are."""
+    replicas = options.replicas or 1
+    cores = SMALL_MACHINE_CORES if options.dev else options.cores
+    slaves, gateways = choose(cores, genesis.shard_count, replicas, options.slaves)
+    config = new_config(genesis, replicas, slaves, rpc_ports, ports)
+    return with_gateway_processes(config, gateways)
+
+
 def _check_has_source(joining: Joining) -> None:
     if joining != Joining() and not joining.urls:
         raise InvalidInput("--trust and --sync belong to --follow, which a new follower needs")
@@ -375,6 +393,8 @@ def check_options(options: Options) -> None:
         )
     if options.dev and (options.replicas or 1) > 1:
         raise InvalidInput("a development chain has one replica; start it without --replicas")
+    if options.dev and (options.gateways or 1) > 1:
+        raise InvalidInput("a development chain runs in one process; start it without --gateways")
     if parse_retention(options.keep_blocks or "all") is not None and options.dev:
         raise InvalidInput(
             "a development chain may go back to any block, so it keeps all; start it without --keep-blocks"

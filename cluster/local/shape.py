@@ -1,7 +1,7 @@
 """The shape of a cluster on one machine: which processes it has, and their ports.
 
 With one replica, that is a master with a gateway inside, and slaves. With three or five, there are as many masters,
-gateways and members of etcd, and at least as many slaves.
+gateways and members of etcd, and at least as many slaves. The first gateway may have several processes.
 
 The ports for clients are chosen at each start. The first gateway has those that the user asked for, and the others
 have the next free ones. Port 0 stands for any free one. All other ports stay the same.
@@ -33,7 +33,7 @@ BUS_PORT_OFFSET: Final = 10_000
 LOOPBACK: Final = "127.0.0.1"
 
 SLAVES: Final = 2
-"""The number of slaves of a new cluster with one replica and enough shards, unless --slaves says otherwise."""
+"""The number of slaves of a new cluster with one replica and enough shards, on a small machine."""
 
 ADMIN_PORT: Final = 8546
 
@@ -143,6 +143,16 @@ def with_rpc_ports(
             name = f"gateway-{index}"
             gateways.append(GatewayConfig(name, LOOPBACK, port, at, origins=(LOCALHOST,)))
     return msgspec.structs.replace(config, gateways=[*gateways, *added])
+
+
+def with_gateway_processes(config: ClusterConfig, count: int | None) -> ClusterConfig:
+    """The same cluster with so many processes behind its first port for clients. None leaves them as they are."""
+    if count is None:
+        return config
+    first, *others = config.gateways
+    # Without the field, earlier releases can still read the file.
+    first = msgspec.structs.replace(first, processes=count if count > 1 else msgspec.UNSET)
+    return msgspec.structs.replace(config, gateways=[first, *others])
 
 
 def _inner_ports(config: ClusterConfig) -> list[int]:

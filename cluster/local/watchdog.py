@@ -4,6 +4,7 @@ quarkparsec/restarts.py decides how soon. At the end the children get SIGTERM, a
 after a while. If this process dies before it can stop them, they are killed.
 
 Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
+A port that several gateway processes share is opened here, and stays open while they are restarted.
 A child that refuses another release's data isn't restarted.
 """
 
@@ -20,7 +21,9 @@ from typing import Final, NamedTuple, Self
 from rich.console import Console
 
 from cluster import ROOT, exit_status
+from cluster.config import GatewayConfig
 from cluster.exit_status import ProcessExit
+from cluster.gateway.port.shared_port import SharedPort
 from cluster.lifeline import tied_environment
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import LogFile, print_record
@@ -42,6 +45,8 @@ class Child(NamedTuple):
 
     name: str
     arguments: tuple[str, ...]
+    shares: GatewayConfig | None = None
+    """The gateway whose port it serves together with other processes."""
 
 
 class Watchdog:
@@ -56,11 +61,14 @@ class Watchdog:
         self._logs: Final = logs
         self.progress: Final = StartProgress(console)
         self._is_stopping = False
+        self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
         """The words of the first child that has refused its data."""
 
     async def __aenter__(self) -> Self:
+        for gateway in {child.shares for child in self._children if child.shares}:
+            self._ports[gateway] = SharedPort(gateway)
         files = [LogFile(self._log(child), self._logs) for child in self._children]
         self._following = asyncio.create_task(self._follow(files))
         self._tasks = [asyncio.create_task(self._keep(child)) for child in self._children]
@@ -75,6 +83,8 @@ class Watchdog:
         self._following.cancel()  # it is no news that the processes lose each other now
         children = list(zip(self._children, self._tasks, strict=True))
         self._is_stopping = True
+        while self._ports:  # or new clients would wait in the queue instead of being refused
+            self._ports.popitem()[1].close()
         for first in ("gateway", "master"):
             await _cancel([task for child, task in children if child.arguments[0] == first])
         await _cancel(self._tasks)
@@ -125,13 +135,16 @@ class Watchdog:
 
     async def run(self, child: Child) -> ProcessExit:
         """Run a process once, and wait for its end. Raises OSError if it can't be started."""
+        environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
+        port = self._ports.get(child.shares)
         with self._log(child).open("ab") as log:
             process = await asyncio.create_subprocess_exec(
                 *self._command(child),
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
-                env={**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"},
+                env=environment | (port.environment if port else {}),
+                pass_fds=port.descriptors if port else (),
                 process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
             )
         with contextlib.suppress(OSError):  # the disk is full; nothing depends on this file

@@ -45,6 +45,7 @@ def prepare_followers(
             genesis=first.genesis,
             shards=None,
             slaves=None,
+            gateways=None,
             replicas=None,
             rpc_port=rpc_port,
             admin_port=admin_port,

@@ -1,0 +1,68 @@
+"""Divides a machine's cores among the slaves and the gateway processes of a new cluster.
+
+Two thirds are for slaves, but a slave needs a shard, and the slave with the most shards sets the pace. Gateway
+processes get the other cores, up to one for each slave. The master needs little, and gets no core of its own.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig
+from cluster.local.shape import SLAVES
+
+SLAVES_MAX: Final = 64
+
+SMALL_MACHINE_CORES: Final = 2
+"""With so many cores or fewer, a cluster has the smallest layout: two slaves, and a gateway inside the master."""
+
+
+class Choice(NamedTuple):
+    """The processes of a new cluster."""
+
+    slaves: int
+    gateways: int
+    """Behind the first port for clients."""
+
+
+def choose(cores: int, shards: int, replicas: int = 1, slaves: int | None = None) -> Choice:
+    """The processes for so many cores. `slaves`: what the user has asked for, if anything."""
+    if slaves is None:
+        shards_of_each = math.ceil(shards / _room_for_slaves(cores))
+        slaves = max(replicas, math.ceil(shards / shards_of_each))
+    # Each further replica brings a gateway of its own, a master and a member of etcd.
+    left = (cores - slaves) // replicas
+    return Choice(slaves, max(1, min(left, slaves, GATEWAY_PROCESSES_MAX)))
+
+
+def shards_for(cores: int) -> int:
+    """The most shards for which so many cores have room for a slave each."""
+    return 1 << (_room_for_slaves(cores).bit_length() - 1)
+
+
+def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
+    """The lines that tell what a new cluster has got, and how to get more if it has too few shards for its cores."""
+    slaves = _counted(len(config.slaves), "slave")
+    gateways = _counted(len(config.gateway_names), "gateway")
+    yield (
+        f"A new cluster for {_counted(cores, 'core')}: {slaves} and {gateways}. "
+        f"--slaves and --gateways choose others."
+    )
+    enough = shards_for(cores)
+    if cores > SMALL_MACHINE_CORES and shards < enough:
+        how = (
+            "the producer's operator can run scripts/reshard.py"
+            if config.follow
+            else f"start a new chain with --shards {enough}, or run scripts/reshard.py and scripts/run_slave.py"
+        )
+        yield f"With {_counted(shards, 'shard')}, some of these cores stay idle. For more, {how}."
+
+
+def _room_for_slaves(cores: int) -> int:
+    return min(max(SLAVES, 2 * cores // 3), SLAVES_MAX)
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count} {noun}{'' if count == 1 else 's'}"

@@ -1,0 +1,74 @@
+"""The cores that this process may use: those of its CPU affinity, unless a cgroup's CPU quota allows fewer.
+
+Docker's `--cpus` and systemd's `CPUQuota` are such quotas. That of any ancestor of the cgroup counts, too. A cpuset
+needs no reading, because Linux makes it part of the affinity.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path, PurePath
+from typing import Final
+
+_OWN_PROCESS: Final = Path("/proc/self")
+_V2: Final = ""
+"""Cgroups of version 2 have one hierarchy, which lists no controller."""
+_V1: Final = "cpu"
+
+
+def usable_cores(process: Path = _OWN_PROCESS) -> int:
+    """How many cores this process can keep busy. `process` is its folder in /proc."""
+    allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+    return min([allowed or 1, *quotas(process)])
+
+
+def quotas(process: Path) -> list[int]:
+    """The CPU quotas of a process's cgroups and their ancestors, in cores and rounded up."""
+    try:
+        folders = list(_cgroup_folders(process))
+    except (OSError, ValueError):  # a system without cgroups, or a sandbox that imitates them
+        return []
+    return [cores for folder in folders if (cores := _quota(folder))]
+
+
+def _cgroup_folders(process: Path) -> Iterator[Path]:
+    own = {}
+    for line in (process / "cgroup").read_text().splitlines():
+        _, controllers, path = line.split(":", 2)
+        own |= dict.fromkeys(controllers.split(","), PurePath(path))
+    for controller, root, mount_point in _mounts(process):
+        path = own.get(controller)
+        if path is not None and path.is_relative_to(root) and ".." not in path.parts:
+            below = path.relative_to(root)
+            yield from (mount_point / each for each in (below, *below.parents))
+
+
+def _mounts(process: Path) -> Iterator[tuple[str, PurePath, Path]]:
+    """For each mounted hierarchy that can have quotas: its controller, the cgroup at its top, and where that is."""
+    for line in (process / "mountinfo").read_text().splitlines():
+        place, _, file_system = line.partition(" - ")
+        kind, *_, options = file_system.split()
+        if kind == "cgroup2" or (kind == "cgroup" and _V1 in options.split(",")):
+            root, mount_point = map(_unescaped, place.split()[3:5])
+            yield _V2 if kind == "cgroup2" else _V1, PurePath(root), Path(mount_point)
+
+
+def _unescaped(path: str) -> str:
+    """Linux writes blanks and backslashes in octal there."""
+    return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), path)
+
+
+def _quota(folder: Path) -> int | None:
+    """None if a cgroup has no quota: version 2 then says "max", and version 1 says -1."""
+    for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
+        try:
+            words = [word for name in names for word in (folder / name).read_text().split()]
+            quota_us, period_us = map(int, words)
+        except (OSError, ValueError):
+            continue
+        if quota_us > 0 and period_us > 0:
+            return math.ceil(quota_us / period_us)
+    return None
