@@ -175,9 +175,9 @@ async def _until_connected(router: Router, stop: asyncio.Event) -> None:
 async def _report_followers(
     node: ClusterNode, scoreboard: Scoreboard, stop: asyncio.Event
 ) -> None:
-    """Tell the port's other processes how many clusters follow through this one, until `stop`."""
+    """Tell the port's other processes which clusters follow through this one, until `stop`."""
     while not stop.is_set():
-        scoreboard.followers[scoreboard.column] = node.network.own_followers
+        scoreboard.name_followers(node.network.own_followers)
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(stop.wait(), REPORT_MS / 1000)
 

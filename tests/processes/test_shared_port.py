@@ -219,6 +219,32 @@ def test_a_connection_waits_while_all_processes_are_restarted(cluster, clients):
         assert waiting.recv(100).startswith(b"HTTP/1.1 200")
 
 
+def test_connections_outlive_the_master(cluster, clients):
+    cluster.kill("master-0")
+    wait_for(lambda: all(each.get("/health")[0] == 200 for each in clients), "it isn't healthy")
+    wait_for(lambda: present(cluster) == NAMES, "a gateway is away")
+    for client in clients:
+        assert pay(client)["status"] == "0x1"
+
+
+def test_a_follower_of_one_process_is_a_peer_at_all(cluster, clients, tmp_path):
+    flags = "--follow", cluster.url, "--slaves", "1", "--gateways", "2"
+    flags += "--genesis", str(cluster.data_dir / "genesis.json")
+    with (
+        RunningCluster(tmp_path / "data", *flags) as follower,
+        at_each_process(follower, NAMES[:2]) as (writer, reader),
+    ):
+        wait_for(lambda: writer.ask("net_peerCount") == "0x1", "the follower has no source")
+        head = int(clients[0].ask("eth_blockNumber"), 16)
+        wait_for(lambda: int(writer.ask("eth_blockNumber"), 16) >= head, "it doesn't catch up")
+        receipt = pay(writer)
+        assert reader.ask("eth_getTransactionReceipt", receipt["transactionHash"]) == receipt
+        wait_for(
+            lambda: all(each.ask("net_peerCount") == "0x1" for each in clients),
+            "a process doesn't count the follower",
+        )
+
+
 def test_nobody_else_can_listen_on_the_port(cluster):
     with pytest.raises(OSError, match="already in use"):
         socket.create_server(("127.0.0.1", cluster.port), reuse_port=True)

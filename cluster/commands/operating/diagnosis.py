@@ -117,7 +117,7 @@ def _absence(view: View, process: View, now_s: float) -> str:
     name, away = process["name"], since(process["awaySince"], now_s)
     meaning = "The others continue."
     if process["kind"] == "gateway":
-        meaning = "Its clients need another gateway."
+        meaning = "Its clients need another gateway, unless other processes serve its port."
     elif process["kind"] == "slave" and (alone := _only_here(view, name)):
         meaning = f"{_shards(alone)} can't work without it."
     remedy = "Start it again, unless the launcher does."

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
 
 from cluster.driver import now_ms
+from cluster.gateway.port.scoreboard import FOLLOWERS_MAX
 from cluster.gateway.router import Router
 from cluster.gateway.workbench import Workbench
 from cluster.limits import LARGE_PIECE_BYTES
@@ -23,9 +24,6 @@ from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkQuery, NetworkStatus
-
-FOLLOWERS_MAX: Final = 256
-"""Followers that wait for a block at one gateway, and that it counts. One network of clients can have half."""
 
 FOLLOWER_SEEN_MS: Final = 5_000
 """A follower counts for this long after its last request. It asks at least every two seconds."""
@@ -65,13 +63,13 @@ class BatchServer:
     def follower_count(self) -> int:
         """How many have asked lately, at any process of this port."""
         scoreboard = self._router.root.scoreboard
-        return self.own_followers + (scoreboard.followers_elsewhere() if scoreboard else 0)
+        return scoreboard.follower_count if scoreboard else len(self.own_followers)
 
     @property
-    def own_followers(self) -> int:
-        """How many have asked this process lately."""
+    def own_followers(self) -> list[bytes]:
+        """The names of those that have asked this process lately."""
         since_ms = now_ms() - FOLLOWER_SEEN_MS
-        return sum(seen_ms >= since_ms for seen_ms in self._seen_ms.values())
+        return [name for name, seen_ms in self._seen_ms.items() if seen_ms >= since_ms]
 
     async def ask_master(self, query: NetworkQuery) -> Message:
         return await self._router.root.request(query)

@@ -7,7 +7,7 @@ numbers of eight bytes at a time, and reads all columns.
 |---|---|
 | heads | no process answers from an older block than another one has shown (cluster/gateway/root_follower.py) |
 | connections, looks | whose turn it is to accept a connection (cluster/gateway/port/acceptor.py) |
-| followers | the followers of the whole port |
+| followers | a follower counts once, whichever processes it asks |
 | a ledger for each client | one rate limit for all processes (quarkparsec/jsonrpc/quotas.py) |
 """
 
@@ -15,13 +15,17 @@ from __future__ import annotations
 
 import hashlib
 import mmap
-from collections.abc import MutableSequence
+from collections.abc import Iterable, MutableSequence
 from typing import Final, cast
 
 LEDGERS: Final = 2**16
 """A client's ledger is chosen by a keyed hash, so two clients share a budget with a chance of one in this many."""
 
-_ROWS: Final = 4
+FOLLOWERS_MAX: Final = 256
+"""Followers that wait for a block at one process, and that it counts. One network of clients can have half."""
+
+_SINGLE_ROWS: Final = 3
+_ROWS: Final = _SINGLE_ROWS + FOLLOWERS_MAX
 _NUMBER_BYTES: Final = 8
 
 
@@ -42,16 +46,16 @@ class Scoreboard:
         self._secret: Final = secret
         end_of_rows = _NUMBER_BYTES * _ROWS * processes
         numbers = memoryview(memory)[:end_of_rows].cast("q")
-        heads, connections, looks, followers = (
-            numbers[row * processes : (row + 1) * processes] for row in range(_ROWS)
+        heads, connections, looks = (
+            numbers[row * processes : (row + 1) * processes] for row in range(_SINGLE_ROWS)
         )
         self._heads: Final = heads
         self.connections: Final = connections
         """How many connections each process has."""
         self.looks_ms: Final = looks
         """When each process has last looked for new connections; 0 while it takes none."""
-        self.followers: Final = followers
-        """How many clusters follow this one through each process."""
+        self._followers: Final = numbers[_SINGLE_ROWS * processes :]
+        """The hashes of their names; 0 is nobody."""
         self._ledgers: Final = memoryview(memory)[end_of_rows:].cast("d")
 
     @property
@@ -63,13 +67,23 @@ class Scoreboard:
         """Note a block, before this process shows it to a client."""
         self._heads[self.column] = max(self._heads[self.column], block_number)
 
-    def followers_elsewhere(self) -> int:
-        """The followers of the other processes."""
-        return sum(self.followers) - self.followers[self.column]
+    @property
+    def follower_count(self) -> int:
+        """How many different followers the processes have named."""
+        return len(set(self._followers) - {0})
+
+    def name_followers(self, names: Iterable[bytes]) -> None:
+        """Say which clusters follow through this process now: at most FOLLOWERS_MAX."""
+        hashes = map(self._hash, names)
+        for place in range(self.column, len(self._followers), self.processes):
+            self._followers[place] = next(hashes, 0)
 
     def ledger(self, network: str) -> MutableSequence[float]:
         """What the rate limiters of all processes know of a client."""
-        digest = hashlib.blake2s(network.encode(), key=self._secret, digest_size=8).digest()
         width = 1 + self.processes
-        start = int.from_bytes(digest) % LEDGERS * width
+        start = self._hash(network.encode()) % LEDGERS * width
         return cast("MutableSequence[float]", self._ledgers[start : start + width])
+
+    def _hash(self, name: bytes) -> int:
+        digest = hashlib.blake2s(name, key=self._secret, digest_size=_NUMBER_BYTES).digest()
+        return int.from_bytes(digest, signed=True)

@@ -78,7 +78,7 @@ async def ask(streams, cost=0):
 
 
 async def column_of_new(port):
-    """A new connection, and who serves it. It returns when the scoreboard is up to date."""
+    """A new connection, and the column of the server that has taken it."""
     streams = await port.connect()
     column, _ = await ask(streams)
     return streams, column

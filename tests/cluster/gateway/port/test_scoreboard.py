@@ -16,10 +16,13 @@ def test_the_head_is_the_highest_that_any_process_has_heard_of_and_never_falls()
     assert (first.head, third.head) == (9, 9)
 
 
-def test_a_process_counts_the_followers_of_the_others():
+def test_a_follower_counts_once_and_only_while_some_process_names_it():
     first, second, third = boards()
-    first.followers[0], second.followers[1] = 1, 4
-    assert (first.followers_elsewhere(), third.followers_elsewhere()) == (4, 5)
+    first.name_followers([b"a", b"b", b"c"])
+    second.name_followers([b"c", b"d"])
+    assert third.follower_count == 4
+    first.name_followers([b"b"])
+    assert third.follower_count == 3
 
 
 def test_a_client_has_the_same_ledger_in_all_processes_and_others_have_their_own():
