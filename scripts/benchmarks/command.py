@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pkgutil import resolve_name
 from typing import Any, Final
 
@@ -13,6 +14,7 @@ from cluster.command import Group
 COMMANDS: Final = {
     "against-anvil": "anvil:against_anvil",
     "cluster": "throughput:cluster",
+    "cores": "cores.command:cores",
     "cross-shard": "cross_shard:cross_shard",
     "development": "development.command:development",
     "disk": "disk:disk",
@@ -55,5 +57,7 @@ def main(context: click.Context, /, **options: Any) -> None:
 
     Without a command, this compares the engine with py-evm.
     """
+    # The benchmarks count on a gateway inside the master, unless they ask for others.
+    os.environ["QUARKPARSEC_CORES"] = "2"
     if context.invoked_subcommand is None:
         context.invoke(resolve_name(f"benchmarks.{COMMANDS['engine']}"), **options)

@@ -1,0 +1,1 @@
+"""How a cluster's throughput grows with the cores of one machine."""
