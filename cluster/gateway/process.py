@@ -165,11 +165,15 @@ async def _until_connected(router: Router, stop: asyncio.Event) -> None:
     """Leave the clients to the port's other processes until this one reaches all slaves, but not for long."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(MASTER_RESTART_MS / 1000):
-            while not stop.is_set():
-                with contextlib.suppress(Unavailable):  # the master hasn't named them yet
-                    if all(map(router.slaves.is_connected, router.slaves.names)):
-                        return
+            while not (stop.is_set() or _reaches_all_slaves(router)):  # noqa: ASYNC110 - links have no event
                 await asyncio.sleep(_POLL_S)
+
+
+def _reaches_all_slaves(router: Router) -> bool:
+    try:
+        return all(map(router.slaves.is_connected, router.slaves.names))
+    except Unavailable:  # the master hasn't named them yet
+        return False
 
 
 async def _report_followers(

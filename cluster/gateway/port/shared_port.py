@@ -13,7 +13,7 @@ import os
 import socket
 import tempfile
 from contextlib import ExitStack
-from typing import IO, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from cluster.config import GatewayConfig
 from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
@@ -31,10 +31,11 @@ class SharedPort:
         """Listen at the gateway's address. Raises Unavailable if that isn't available, or OSError."""
         with ExitStack() as opened:
             listener = opened.enter_context(_listen(gateway.host, gateway.port))
-            memory = opened.enter_context(_new_memory())
-            memory.truncate(scoreboard_bytes(len(gateway.process_names)))
+            memory = _new_memory()
+            opened.callback(os.close, memory)
+            os.ftruncate(memory, scoreboard_bytes(len(gateway.process_names)))
             self._opened: Final = opened.pop_all()
-        self.descriptors: Final = (listener.fileno(), memory.fileno())
+        self.descriptors: Final = (listener.fileno(), memory)
         """What a gateway process must inherit."""
         self.environment: Final = {_VARIABLE: ",".join(map(str, self.descriptors))}
         """Tells it so."""
@@ -74,12 +75,12 @@ def _listen(host: str, port: int) -> socket.socket:
     try:
         return socket.create_server((host, port), family=family, backlog=HTTP_BACKLOG_MAX)
     except OSError as error:
-        words = os.strerror(error.errno) if (error.errno or 0) > 0 else error.strerror
-        raise Unavailable(f"can't listen on {host}:{port}: {words}") from error
+        raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
 
 
-def _new_memory() -> IO[bytes]:
-    """A file without a name. Some builds of Python can't make one that is only in memory."""
+def _new_memory() -> int:
+    """The descriptor of a file without a name. Some builds of Python can't make one that is only in memory."""
     if hasattr(os, "memfd_create"):
-        return os.fdopen(os.memfd_create("scoreboard"), "rb+")
-    return tempfile.TemporaryFile()
+        return os.memfd_create("scoreboard")
+    with tempfile.TemporaryFile() as file:
+        return os.dup(file.fileno())

@@ -35,14 +35,14 @@ def quotas(process: Path) -> list[int]:
 
 
 def _cgroup_folders(process: Path) -> Iterator[Path]:
-    own = {}
+    own: dict[str, PurePath] = {}
     for line in (process / "cgroup").read_text().splitlines():
         _, controllers, path = line.split(":", 2)
         own |= dict.fromkeys(controllers.split(","), PurePath(path))
     for controller, root, mount_point in _mounts(process):
-        path = own.get(controller)
-        if path is not None and path.is_relative_to(root) and ".." not in path.parts:
-            below = path.relative_to(root)
+        cgroup = own.get(controller)
+        if cgroup is not None and cgroup.is_relative_to(root) and ".." not in cgroup.parts:
+            below = cgroup.relative_to(root)
             yield from (mount_point / each for each in (below, *below.parents))
 
 
