@@ -52,7 +52,7 @@ class _Library(NamedTuple):
     module: str
     work: str
     seconds: int
-    """What the slowest 2²⁴ gas take without it, as docs/performance.md says."""
+    """What the slowest 2²⁴ gas take without it, by `scripts/bench gas`."""
 
 
 _PLAIN_S: Final = 7

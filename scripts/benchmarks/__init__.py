@@ -6,8 +6,8 @@ local_cluster  starts and funds a cluster, and runs loads on it
 cpu_time       clocks
 results        makes a command of a benchmark: tables, JSON, exit status
 charts         pictures
+rounds         the median and the range of a figure
 report         runs them in turn, and writes the figures of the manual
-manual         the generated parts of its pages
 """
 
 import cluster as cluster  # chooses the native keccak, before py-evm looks for one

@@ -1,6 +1,6 @@
-"""Compares a cluster with anvil, foundry's development node in Rust.
+"""Compares a cluster with anvil, foundry's development node in Rust, and with a cluster of another commit.
 
-Both take turns with each load, because the speed of the machine may change at any time. anvil's npm package has the
+All take turns with each load, because the speed of the machine may change at any time. anvil's npm package has the
 program itself, for each system, so Node.js is only needed to install it.
 """
 
@@ -11,21 +11,23 @@ import random
 import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from itertools import chain, product
+from operator import truediv
 from pathlib import Path
-from statistics import median
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import click
 
+from benchmarks.baseline import checked_out
 from benchmarks.cpu_time import cpu_us
 from benchmarks.local_cluster import HOST, LocalCluster, Node, free_port, running, running_cluster
 from benchmarks.npm import run_npm
 from benchmarks.options import count_option, queries_option, shards_option, slaves_option
 from benchmarks.reads import Inquiry, Served, ask_many, create_holders
 from benchmarks.results import Results, benchmark, console
+from benchmarks.rounds import summary
 from benchmarks.workloads.applications import APPLICATIONS, Application
 from benchmarks.workloads.uniswap import Uniswap
 from benchmarks.workloads.uniswap_code import install_uniswap
@@ -50,23 +52,38 @@ ANVIL_RECEIPTS: Final = 100
 BACKLOG: Final = 15_000
 """Transactions that may wait for a block. With a block each second, fewer would limit anvil's rate."""
 BATCHES: Final = (1, 100)
-WRITES: Final = {"transfer": Transfers(), "ERC-20 transfer": TokenTransfers()}
-HEADINGS: Final = ("load", "in a request", "QuarkParsec/s", "CPU µs each")
-ANVIL_HEADINGS: Final = ("anvil/s", "anvil's CPU µs", "ratio of the rates")
-COST_HEADINGS: Final = ("load", "QuarkParsec/s", "CPU µs each", "longest wait, ms")
-ANVIL_COST_HEADINGS: Final = ("anvil/s", "anvil's CPU µs", "anvil's CPU ÷ ours")
+WRITES: Final = {"transfer": Transfers(), "ERC-20, a token for each shard": TokenTransfers()}
 APPLICATION_SENDERS: Final = 100
 CHOICES: Final = ("writes", "reads", *APPLICATIONS)
 
-Load = Callable[[Node], Served]
+OURS, BASELINE, ANVIL = "ours", "baseline", "theirs"
+"""The keys of the nodes, also in the JSON file."""
+
+
+class Load(NamedTuple):
+    """A row of the tables."""
+
+    name: str
+    batch: int
+    """The calls in one of its requests."""
+    run: Callable[[Node], Served]
+
+
+Rounds = Mapping[str, Sequence[Served]]
+"""What one load came to, by node."""
 
 
 @benchmark("against-anvil")
-@count_option("--rounds", 3, "times that each load runs. The medians count")
+@count_option("--rounds", 3, "times that each load runs")
 @transactions_option(30_000)
 @queries_option
 @shards_option()
 @slaves_option
+@click.option(
+    "--baseline",
+    metavar="COMMIT",
+    help="Also run a cluster of this commit, except for the plain writes.",
+)
 @click.option("--alone", is_flag=True, help="Leave anvil out.")
 @click.option(
     "--only",
@@ -84,6 +101,7 @@ def against_anvil(
     questions: int,
     shards: int,
     slaves: int,
+    baseline: str | None,
     alone: bool,
     only: tuple[str, ...],
     uses: int,
@@ -95,38 +113,39 @@ def against_anvil(
     These are payments, one token, and swaps on Uniswap v2 and v3; v2-spread has its contracts on four shards, and
     v2-pairs has eight pairs, too. --uses, --backlog and --timeout-s are for the applications. npm installs anvil and
     Uniswap's contracts if they are missing.
+
+    A figure is the median of the rounds, with their range. A ratio is taken within each round.
     """
     program = None if alone else find_anvil() or install_anvil()
     applications = _applications(only)
     title = f"{shards} shards on {slaves} slaves"
     with ExitStack() as stack:
-        nodes: dict[str, Node] = {"ours": stack.enter_context(running_cluster(shards, slaves))}
+        code = stack.enter_context(checked_out(baseline)) if baseline else None
+        nodes: dict[str, Node] = {OURS: stack.enter_context(running_cluster(shards, slaves))}
+        if code:
+            nodes[BASELINE] = stack.enter_context(running_cluster(shards, slaves, code=code))
         if program:
-            port = free_port()
-            pid, wait_until = stack.enter_context(
-                running("anvil", [program, "--port", port, *OPTIONS])
-            )
-            nodes["theirs"] = anvil = Node(f"http://{HOST}:{port}", pid, funded_wallets())
-            wait_until(partial(anvil.call, "eth_chainId"))
-            title += f", and {anvil.call('web3_clientVersion')}"
-        loads = chain(
-            _writes(transactions) if not only or "writes" in only else (),
-            _reads(nodes.values(), questions) if not only or "reads" in only else (),
-        )
-        rows = [
-            [name, batch, *medians(*_take_turns(results, nodes, rounds, name, batch, run))]
-            for name, batch, run in loads
-        ]
-        if rows:
-            results.show(title, HEADINGS + (ANVIL_HEADINGS if program else ()), rows)
-        rows = []
-        for name, workload in applications:
-            run = partial(_use, workload, uses, plan)
-            runs = _take_turns(results, nodes, rounds, name, CALLS_PER_BATCH, run)
-            rows.append([name, *costs(*runs)])
-        if rows:
-            headings = COST_HEADINGS + (ANVIL_COST_HEADINGS if program else ())
-            results.show(f"applications: {title}", headings, rows)
+            nodes[ANVIL] = stack.enter_context(_running_anvil(program))
+            title += f", and {nodes[ANVIL].call('web3_clientVersion')}"
+        writes = list(_writes(transactions)) if not only or "writes" in only else []
+        reads = _reads(nodes.values(), questions) if not only or "reads" in only else ()
+        # The plain writes take longest, and the applications compare the same work with the baseline.
+        writers = {name: node for name, node in nodes.items() if name != BASELINE}
+        measured = {load: _take_turns(results, writers, rounds, load) for load in writes}
+        for load in chain(reads, _uses(applications, uses, plan)):
+            measured[load] = _take_turns(results, nodes, rounds, load)
+    title += f", {rounds} round{'s' * (rounds > 1)}"
+    _show(results, f"CPU µs each: {title}", measured, partial(costs, baseline=baseline))
+    _show(results, f"rates: {title}", measured, rates)
+
+
+@contextmanager
+def _running_anvil(program: Path) -> Iterator[Node]:
+    port = free_port()
+    with running("anvil", [program, "--port", port, *OPTIONS]) as (pid, wait_until):
+        anvil = Node(f"http://{HOST}:{port}", pid, funded_wallets())
+        wait_until(partial(anvil.call, "eth_chainId"))
+        yield anvil
 
 
 def _applications(only: Sequence[str]) -> list[Application]:
@@ -144,35 +163,54 @@ def _applications(only: Sequence[str]) -> list[Application]:
     return chosen
 
 
-def _take_turns(
-    results: Results, nodes: Mapping[str, Node], rounds: int, name: str, batch: int, run: Load
-) -> list[Sequence[Served]]:
-    """Run a load on each node in turn. Returns the runs of each."""
-    with console.status(f"{name}, {batch} in a request"):
-        turns = [[run(node) for node in nodes.values()] for _ in range(rounds)]
+def _take_turns(results: Results, nodes: Mapping[str, Node], rounds: int, load: Load) -> Rounds:
+    with console.status(f"{load.name}, {load.batch} in a request"):
+        turns = [[load.run(node) for node in nodes.values()] for _ in range(rounds)]
     runs = dict(zip(nodes, zip(*turns, strict=True), strict=True))
-    results.saved.setdefault("against-anvil", []).append({"load": name, "batch": batch, **runs})
-    return list(runs.values())
+    saved = {"load": load.name, "batch": load.batch, **runs}
+    results.saved.setdefault("against-anvil", []).append(saved)
+    return runs
 
 
-def costs(ours: Sequence[Served], theirs: Sequence[Served] = ()) -> list[str | float]:
-    """The rate, the CPU time, and the longest wait in any run. With anvil's runs, also the ratio of the CPU times."""
-    longest_ms = max(each.latency.max_ms for each in ours if each.latency)
-    cells = [*medians(ours), longest_ms]
-    if not theirs:
-        return cells
-    our_us, their_us = (median(each.cpu_us for each in runs) for runs in (ours, theirs))
-    return [*cells, *medians(theirs), f"{their_us / our_us:.3f}"]
-
-
-def medians(*nodes: Sequence[Served]) -> list[str | float]:
-    """The rate and the CPU time of each node. Of two nodes, also the ratio of their rates."""
-    pairs = [
-        (median(each.per_s for each in runs), median(each.cpu_us for each in runs))
-        for runs in nodes
+def _show(
+    results: Results,
+    title: str,
+    measured: Mapping[Load, Rounds],
+    cells_of: Callable[[Rounds], Mapping[str, str]],
+) -> None:
+    """A table with the columns that any of the loads has."""
+    cells = {load: cells_of(runs) for load, runs in measured.items()}
+    columns = max(cells.values(), key=len)
+    rows = [
+        (load.name, load.batch, *(own.get(each, "") for each in columns))
+        for load, own in cells.items()
     ]
-    ratios = [f"{pairs[0][0] / rate:.2f}" for rate, _ in pairs[1:]]
-    return [*(figure for pair in pairs for figure in pair), *ratios]
+    results.show(title, ("load", "in a request", *columns), rows)
+
+
+def costs(runs: Rounds, baseline: str | None) -> dict[str, str]:
+    """The CPU time of each node, and how ours compares with the others, by heading."""
+    spent = {node: [each.cpu_us for each in own] for node, own in runs.items()}
+    cells = {"QuarkParsec": summary(spent[OURS])}
+    if baseline and BASELINE in spent:
+        cells[baseline] = summary(spent[BASELINE])
+        cells[f"ours ÷ {baseline}'s"] = summary(map(truediv, spent[OURS], spent[BASELINE]), 2)
+    if ANVIL in spent:
+        cells["anvil"] = summary(spent[ANVIL])
+        cells["anvil's ÷ ours"] = summary(map(truediv, spent[ANVIL], spent[OURS]), 2)
+    return cells
+
+
+def rates(runs: Rounds) -> dict[str, str]:
+    """Our rate with the longest wait in any round, and anvil's rate, by heading."""
+    longest_ms = max(each.latency.max_ms for each in runs[OURS] if each.latency)
+    cells = {
+        "QuarkParsec/s": summary(each.per_s for each in runs[OURS]),
+        "longest wait, ms": f"{longest_ms:,.0f}",
+    }
+    if ANVIL in runs:
+        cells["anvil/s"] = summary(each.per_s for each in runs[ANVIL])
+    return cells
 
 
 def find_anvil() -> Path | None:
@@ -200,14 +238,19 @@ def _served(report: LoadReport) -> Served:
     return Served(report.committed_per_s, cpu_us(report), report.waits)
 
 
-def _use(workload: Workload, transactions: int, plan: Mapping[str, Any], node: Node) -> Served:
-    """Run an application's load. Raises Rejected unless every receipt says that it has succeeded."""
-    return _served(node.load(workload, transactions, senders=APPLICATION_SENDERS, **plan))
+def _uses(
+    applications: Iterable[Application], transactions: int, plan: Mapping[str, Any]
+) -> Iterator[Load]:
+    """Each load raises Rejected unless every receipt says that it has succeeded."""
+
+    def use(workload: Workload, node: Node) -> Served:
+        return _served(node.load(workload, transactions, senders=APPLICATION_SENDERS, **plan))
+
+    for name, workload in applications:
+        yield Load(name, CALLS_PER_BATCH, partial(use, workload))
 
 
-def _writes(transactions: int) -> Iterator[tuple[str, int, Load]]:
-    """The name of each load, the calls in one of its requests, and a function that runs it."""
-
+def _writes(transactions: int) -> Iterator[Load]:
     def write(workload: Workload, batch: int, node: Node) -> Served:
         sampled = None if isinstance(node, LocalCluster) else ANVIL_RECEIPTS
         return _served(
@@ -217,11 +260,10 @@ def _writes(transactions: int) -> Iterator[tuple[str, int, Load]]:
         )
 
     for name, batch in product(WRITES, BATCHES):
-        yield name, batch, partial(write, WRITES[name], batch)
+        yield Load(name, batch, partial(write, WRITES[name], batch))
 
 
-def _reads(nodes: Iterable[Node], queries: int) -> Iterator[tuple[str, int, Load]]:
-    """The same for reads."""
+def _reads(nodes: Iterable[Node], queries: int) -> Iterator[Load]:
     holders = {node: asyncio.run(create_holders(node)) for node in nodes}
     source = random.Random(0)  # noqa: S311 - any accounts will do
 
@@ -230,7 +272,7 @@ def _reads(nodes: Iterable[Node], queries: int) -> Iterator[tuple[str, int, Load
         return asyncio.run(ask_many(node, draw, queries, batch))
 
     for is_new, query, batch in product((False, True), Inquiry, BATCHES):
-        yield (
+        yield Load(
             f"{query}, never the same" if is_new else query,
             batch,
             partial(read, query, is_new, batch),

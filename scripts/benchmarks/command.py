@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from pkgutil import resolve_name
-from typing import Any, Final
+from typing import Final
 
 import click
 
-from benchmarks.options import json_option, quick_option
 from cluster.command import Group
 
 COMMANDS: Final = {
@@ -16,23 +15,20 @@ COMMANDS: Final = {
     "cross-shard": "cross_shard:cross_shard",
     "development": "development.command:development",
     "disk": "disk:disk",
-    "engine": "engine.command:engine",
     "gas": "gas.command:gas",
     "growth": "growth.command:growth",
     "hindered": "hindered:hindered",
     "lua": "lua:lua",
     "network": "network:network",
-    "ordering": "engine.ordering:ordering",
     "page": "page.command:page",
     "picture": "page.command:picture",
     "replication": "replication.command:replication",
-    "report": "report:report",
+    "report": "report.command:report",
     "reshard": "reshard.command:reshard",
     "rpc": "rpc:rpc",
     "scale": "scale.command:scale",
     "spread": "scale.spread:spread",
-    "standings": "standings:standings",
-    "store": "store.command:store",
+    "standings": "report.standings:standings",
 }
 FORMER_NAMES: Final = {"door": "rpc"}
 
@@ -46,14 +42,6 @@ class _Benchmarks(Group):
         return resolve_name(f"benchmarks.{place}") if place else None
 
 
-@click.group(cls=_Benchmarks, invoke_without_command=True)
-@quick_option
-@json_option
-@click.pass_context
-def main(context: click.Context, /, **options: Any) -> None:
-    """Measure how fast QuarkParsec is.
-
-    Without a command, this compares the engine with py-evm.
-    """
-    if context.invoked_subcommand is None:
-        context.invoke(resolve_name(f"benchmarks.{COMMANDS['engine']}"), **options)
+@click.group(cls=_Benchmarks)
+def main() -> None:
+    """Measure how fast QuarkParsec is."""

@@ -14,7 +14,6 @@ from benchmarks.options import shards_option, slaves_option
 from benchmarks.results import Results, benchmark, console, percentiles
 from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
 from benchmarks.workloads.payouts import Payouts
-from benchmarks.workloads.swaps import Swaps
 from cluster.commands.loadtest.options import (
     backlog_option,
     batch_option,
@@ -59,16 +58,6 @@ PARTS: Final = {
     "hot-spots": Part(
         "hot spots", "load", {each.name: each for each in (OneAccount(), OneContract(), Duel())}
     ),
-    "swaps": Part(
-        "swaps over a router, a pair and two coins",
-        "contracts",
-        {
-            "on one shard": Swaps(is_spread=False),
-            "on four shards": Swaps(is_spread=True),
-            "on one shard, one market": Swaps(is_spread=False, is_hot=True),
-            "on four shards, one market": Swaps(is_spread=True, is_hot=True),
-        },
-    ),
 }
 
 
@@ -98,8 +87,8 @@ def cross_shard(
 ) -> None:
     """Measure the cost of transactions between shards.
 
-    There are four parts: a growing share of transfers to other shards, calls that conflict, hot spots, and swaps
-    whose contracts live on several shards. Each part runs on a new cluster. p50 and p99 are the latency of single
+    There are three parts: a growing share of transfers to other shards, calls that conflict, and hot spots.
+    Each part runs on a new cluster. p50 and p99 are the latency of single
     transactions under load. The longest wait is that of any transaction until it is in a block; it shows whether some
     are starved. After Ctrl-C you see the results so far.
     """

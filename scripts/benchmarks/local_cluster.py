@@ -142,20 +142,20 @@ def running_cluster(
     url: str | None = None,
     at_rest: bool = True,
     slowdown: float = 1,
+    code: Path | None = None,
 ) -> Iterator[LocalCluster]:
     """Run a cluster with its own ports and folder. Raises Unavailable if it does not start.
 
     Its genesis file is that of `write_genesis`; without `shards`, the launcher's own. It can also run in a given
     `data_dir`. `url` then chooses one of the gateways that have been added there. Its clocks run `slowdown` times
-    as slowly as this machine's.
+    as slowly as this machine's. `code` is a folder with the node of another commit.
     """
     port = free_port()
     with scratch_folder() as folder:
         data_dir = data_dir or folder / "data"
         command = [
             *_with_slow_clocks(slowdown),
-            sys.executable,
-            LAUNCHER,
+            *_launcher(code),
             "--data-dir",
             data_dir,
             "--start-timeout-s",
@@ -171,6 +171,14 @@ def running_cluster(
             if at_rest:
                 local.wait_until_at_rest()
             yield local
+
+
+def _launcher(code: Path | None) -> list[object]:
+    if code is None:
+        return [sys.executable, LAUNCHER]
+    # The other commit's script would install its own versions of the packages into this environment.
+    start = "from cluster.local.launcher import main; main()"
+    return ["env", f"PYTHONPATH={code}", sys.executable, "-P", "-c", start]
 
 
 def slowdown_for(slaves: int) -> float:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from statistics import median
+from operator import truediv
 from typing import Any, Final
 
 from benchmarks.cpu_time import cpu_us
 from benchmarks.local_cluster import running_cluster
 from benchmarks.options import count_option, shards_option
 from benchmarks.results import Results, benchmark, console
+from benchmarks.rounds import summary
 from benchmarks.workloads.one_token import OneToken, Payee, issue_lua, issue_reading
 from cluster.commands.loadtest.options import (
     backlog_option,
@@ -38,7 +39,7 @@ LOADS_BY_SLAVES: Final = {1: GROWING, 2: LOADS, 4: GROWING}
 
 
 @benchmark("lua")
-@count_option("--rounds", 3, "times that each load runs. The median counts")
+@count_option("--rounds", 3, "times that each load runs")
 @transactions_option(4_000)
 @senders_option
 @batch_option(100)
@@ -63,16 +64,23 @@ def lua(results: Results, rounds: int, shards: int, **plan: Any) -> None:
                 runs[slaves][name].append(report)
                 console.print(f"{name}: {report.committed_per_s:,.0f} committed/s", style="dim")
     results.saved["slaves"] = runs
+    solidity_us = [cpu_us(each) for each in runs[2]["Solidity, within a shard"]]
     rows = [
-        (name, median(each.committed_per_s for each in own), median(map(cpu_us, own)))
+        (
+            name,
+            summary(each.committed_per_s for each in own),
+            summary(map(cpu_us, own)),
+            summary(map(truediv, map(cpu_us, own), solidity_us), 2),
+        )
         for name, own in runs[2].items()
     ]
-    results.show("payments with a token", ("token", "committed/s", "CPU µs each"), rows)
+    headings = "token", "committed/s", "CPU µs each", "CPU ÷ Solidity's within a shard"
+    results.show(f"payments with a token, {rounds} rounds", headings, rows)
     results.show(
         "payments per CPU-second of the busiest slave",
         ("token", *(f"{slaves} slave{'s' * (slaves > 1)}" for slaves in runs)),
         [
-            (name, *(median(map(_of_busiest, series[name])) for series in runs.values()))
+            (name, *(summary(map(_of_busiest, series[name])) for series in runs.values()))
             for name in GROWING
         ],
     )

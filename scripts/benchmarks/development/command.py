@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from http.client import HTTPConnection
-from statistics import median
 from typing import Any, Final
 
 import click
@@ -20,6 +19,7 @@ from benchmarks.development.hardhat import hardhat_command
 from benchmarks.local_cluster import HOST, LAUNCHER, Node, free_port, running, scratch_folder
 from benchmarks.options import count_option, shards_option
 from benchmarks.results import Results, benchmark, console
+from benchmarks.rounds import summary
 from cluster.commands.loadtest.token import CREATION_CODE, mint_call, transfer_call
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
@@ -87,7 +87,7 @@ STEPS: Final[dict[str, Callable[[Suite], object]]] = {
 
 
 @benchmark("development")
-@count_option("--rounds", 5, "times that each node takes its turn. The medians count")
+@count_option("--rounds", 5, "times that each node takes its turn")
 @count_option("--steps", 200, "steps in a turn")
 @shards_option()
 @click.option("--alone", is_flag=True, help="Leave hardhat and anvil out.")
@@ -113,9 +113,11 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
                 turns = [
                     [_cpu_ms(node, step, steps) for node in nodes.values()] for _ in range(rounds)
                 ]
-            costs[name] = dict(zip(nodes, map(median, zip(*turns, strict=True)), strict=True))
-    rows = [[name, *(f"{ms:.1f}" for ms in each.values())] for name, each in costs.items()]
-    results.show(f"a development chain with {shards} shards", ("CPU, ms", *nodes), rows)
+            costs[name] = dict(zip(nodes, zip(*turns, strict=True), strict=True))
+    rows = [[name, *(summary(ms, 1) for ms in each.values())] for name, each in costs.items()]
+    results.show(
+        f"a development chain with {shards} shards, {rounds} rounds", ("CPU, ms", *nodes), rows
+    )
 
 
 @contextmanager

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 from contextlib import closing
-from operator import attrgetter
+from statistics import median
 from typing import Final
 
 import click
@@ -15,14 +15,13 @@ from benchmarks.gas.measuring import Bench, Result
 from benchmarks.gas.programs import programs
 from benchmarks.local_cluster import scratch_folder
 from benchmarks.results import Results, benchmark, console
+from benchmarks.rounds import summary
 from cluster.__main__ import GARBAGE_THRESHOLDS
 from cluster.engine import start_engine
 
 TRANSACTION_GAS: Final = 2**24
 SLOW_S: Final = 0.5
 """For TRANSACTION_GAS. A loop that takes longer is marked."""
-
-_seconds: Final = attrgetter("seconds")
 
 
 @benchmark("gas")
@@ -41,9 +40,12 @@ _seconds: Final = attrgetter("seconds")
     "--rounds",
     type=click.IntRange(1, 20),
     default=1,
-    help="Run all loops so often, and show the fastest run of each.",
+    help="Run all loops so often, and show the median and the range of each.",
 )
-def gas(results: Results, limit: int, only: str, interpreted: bool, rounds: int) -> None:
+@click.option("--slowest", type=click.IntRange(1), help="Show only this many loops.")
+def gas(
+    results: Results, limit: int, only: str, interpreted: bool, rounds: int, slowest: int | None
+) -> None:
     """Find what is slow for its gas: opcodes, precompiles, and whatever contracts in Lua can do.
 
     Each one runs in a loop until the gas is used up.
@@ -53,23 +55,25 @@ def gas(results: Results, limit: int, only: str, interpreted: bool, rounds: int)
     with scratch_folder() as folder, closing(Bench(folder)) as bench:
         gc.freeze()
         gc.set_threshold(*GARBAGE_THRESHOLDS)  # as in a node
-        fastest: dict[str, Result] = {}
+        by_loop: dict[str, list[Result]] = {loop.name: [] for loop in chosen}
         runs = [(turn, loop) for turn in range(rounds) for loop in chosen]
         for turn, loop in track(runs, "loops", console=console, transient=True):
-            result = bench.measure(loop, limit, turn)
-            fastest[loop.name] = min(fastest.get(loop.name, result), result, key=_seconds)
-    timed = sorted(fastest.values(), key=_seconds, reverse=True)
+            by_loop[loop.name].append(bench.measure(loop, limit, turn))
+    medians = [
+        own[0]._replace(seconds=median(each.seconds for each in own)) for own in by_loop.values()
+    ]
+    timed = sorted(medians, key=lambda each: each.seconds, reverse=True)
     results.saved.update(gas=limit, loops=timed)
     slow_s = SLOW_S * limit / TRANSACTION_GAS
     rows = [
         (
             name,
-            f"{seconds:.2f}",
+            summary((each.seconds for each in by_loop[name]), 2),
             f"{seconds / limit * 1e9:,.1f}",
             "slow" * (seconds > slow_s),
             error or "",
         )
-        for name, seconds, error in timed
+        for name, seconds, error in timed[:slowest]
     ]
     results.show(
         f"processor time for {limit:,} gas in the {engine} interpreter, slowest first",

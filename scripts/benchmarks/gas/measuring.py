@@ -6,7 +6,6 @@ import time
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from benchmarks.engine.ours import GENESIS_HASH, block_context
 from benchmarks.gas.loops import (
     CALLEES,
     PROGRAMS,
@@ -16,6 +15,7 @@ from benchmarks.gas.loops import (
     cold_contracts,
     stored_contracts,
 )
+from benchmarks.growth.pipeline import GENESIS_HASH, block_context
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, Permissions
 from quarkparsec.runners.evm.faults import words_of

@@ -14,11 +14,17 @@ from statistics import fmean
 from typing import Final
 
 from benchmarks.cpu_time import US_PER_S, LapTimer, wait_for_compactions
-from benchmarks.engine.ours import ShardPipeline, create_accounts, first_entry
-from benchmarks.engine.phases import PhaseTimes
-from benchmarks.engine.scenario import SEED, TRANSFER_GAS, payment, stranger
+from benchmarks.growth.pipeline import (
+    BASE_FEE,
+    CHAIN_ID,
+    PhaseTimes,
+    ShardPipeline,
+    create_accounts,
+    first_entry,
+)
 from cluster.__main__ import GARBAGE_THRESHOLDS
-from cluster.commands.loadtest.signing import Wallet, wallets
+from cluster.commands.loadtest.signing import DynamicFeeTransaction, Wallet, wallets
+from cluster.commands.loadtest.workload import TRANSFER_GAS
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, invariant
@@ -30,6 +36,8 @@ from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import Epoch, Recipient
 
 COLUMNS: Final = (*PhaseTimes._fields, "compact", "total")
+SEED: Final = b"benchmark"
+TIP: Final = 10**9
 
 
 def measure_accounts(
@@ -75,6 +83,15 @@ def populate(store: Store, senders: Sequence[Recipient], strangers: int) -> None
     store.write({HEAD_KEY: StateHead(Epoch(0), root).encode()}, sync=False)
 
 
+def stranger(number: int) -> Recipient:
+    """An account whose key nobody has."""
+    return Recipient(keccak(SEED + number.to_bytes(8, "big"))[:20])
+
+
+def _payment(nonce: int, to: Recipient) -> DynamicFeeTransaction:
+    return DynamicFeeTransaction(CHAIN_ID, nonce, TIP, BASE_FEE + TIP, TRANSFER_GAS, to, 1, b"")
+
+
 def _timed_blocks(
     store: Store, senders: Sequence[Wallet], strangers: int
 ) -> Iterator[dict[str, float]]:
@@ -87,7 +104,7 @@ def _timed_blocks(
         return senders[number].recipient if number < 0 else stranger(number)
 
     for nonce in count():
-        block = [wallet.sign(payment(nonce, anybody())).raw for wallet in senders]
+        block = [wallet.sign(_payment(nonce, anybody())).raw for wallet in senders]
         others = LapTimer(lambda: time.process_time() - time.thread_time())
         result = shard.run(block)
         invariant(result.gas_used == len(block) * TRANSFER_GAS, "every transfer succeeds")

@@ -2,7 +2,7 @@
 
 costs      what the model needs to know
 epochs     what nearly empty epochs cost a real cluster
-measuring  all costs, from two real clusters
+measuring  all costs, from three real clusters, and a fourth to check the model
 model      the simulation, and its assumptions
 plot       the result as a picture
 command    the command line and the tables

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from statistics import median
+from typing import Any, Final
 
 import click
 import msgspec
@@ -12,25 +13,49 @@ import msgspec
 from benchmarks.cpu_time import US_PER_S
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark, console
-from benchmarks.scale.costs import EpochCosts, MeasuredCosts
-from benchmarks.scale.measuring import measure_costs
+from benchmarks.rounds import summary
+from benchmarks.scale.costs import EpochCosts, MeasuredCosts, TransferCosts
+from benchmarks.scale.measuring import CHECKED_SLAVES, ScaleSizes, measure_check, measure_costs
 from benchmarks.scale.model import (
+    HOSTS,
     PARSEC_HOSTS,
     PARSEC_PER_S,
     AssumedWorld,
     Prediction,
     TokenUse,
     assumptions,
+    per_busiest_s,
     predict,
 )
 from benchmarks.scale.plot import plot, rounded
+from benchmarks.scale.spread import Flood
 from cluster.commands.loadtest.options import Decorator, transactions_option
 from cluster.options import UserPath
 from quarkparsec.errors import InvalidInput
 
+EPOCH_ROWS: Final[Mapping[str, Callable[[EpochCosts], float]]] = {
+    "the master": lambda costs: costs.master.base,
+    "the master, per shard": lambda costs: costs.master.per_shard,
+    "the master, per shard with lane 2 or 3": lambda costs: costs.lane_master,
+    "each gateway": lambda costs: costs.gateway.base,
+    "each gateway, per shard": lambda costs: costs.gateway.per_shard,
+    "each shard": lambda costs: costs.shard,
+    "each shard, for lane 2 or 3": lambda costs: costs.lane_shard,
+    "each shard, per shard that it sends to": lambda costs: costs.exchange,
+}
+TRANSFER_ROWS: Final[Mapping[str, Callable[[MeasuredCosts], TransferCosts]]] = {
+    "within a shard": lambda costs: costs.in_shard,
+    "token's shard executes": lambda costs: costs.across,
+    "token's shard lends": lambda costs: costs.lent,
+    "Lua, to another shard": lambda costs: costs.lua,
+    "unspread, to new accounts": lambda costs: costs.unspread,
+    "spread, to new accounts": lambda costs: costs.spread,
+}
+CHECKED: Final = {"unspread": TokenUse.SOLIDITY, "spread": TokenUse.SPREAD}
+
 
 class _SavedRun(msgspec.Struct):
-    costs: MeasuredCosts
+    costs: list[MeasuredCosts]
 
 
 def _assumed(name: str, default: float, what: str) -> Decorator:
@@ -40,6 +65,7 @@ def _assumed(name: str, default: float, what: str) -> Decorator:
 
 
 @benchmark("scale")
+@count_option("--rounds", 3, "times that each cost is measured")
 @transactions_option(4_000)
 @count_option("--shards", 16, "shards of the larger cluster that is measured", least=4)
 @count_option("--epochs", 20, "epochs, roughly, in each measurement of fixed costs")
@@ -53,25 +79,23 @@ def _assumed(name: str, default: float, what: str) -> Decorator:
     "--plot", type=UserPath(), default="bench-results/scale.svg", help="The picture: SVG or PNG."
 )
 def scale(results: Results, **given: Any) -> None:
-    """Measure costs here, and simulate up to 128 hosts. This is a model."""
-    if given["costs"]:
-        costs = _read_costs(given["costs"])
-    else:
-        costs = measure_costs(given["shards"], given["epochs"], given["transactions"])
-    _show_epoch(results, costs.epoch)
-    _show_transfers(results, costs)
-    console.print("A cost of 0 was lost in the noise. More --epochs and --transactions help.")
+    """Measure costs here, and simulate up to 128 hosts. This is a model.
+
+    It runs once with the costs of each round, which gives its range. Exits with status 1 if the model and a real
+    cluster disagree on whether a spread token is faster than an unspread one.
+    """
+    sizes = ScaleSizes(*(given[name] for name in ScaleSizes._fields))
+    costs = _read_costs(given["costs"]) if given["costs"] else measure_costs(sizes)
+    _show_costs(results, costs)
     console.print("Lending can only pay if it costs the token's slave less than executing does.\n")
     world = AssumedWorld(*(given[name] for name in AssumedWorld._fields))
     console.print("The rest is a model. No such cluster has run. It assumes:", style="bold")
     console.print("".join(f"- {each}\n" for each in assumptions(world)), soft_wrap=True)
-    predicted = {
-        use: predict(use, costs, world)
-        for use in TokenUse
-        if costs.spread or use is not TokenUse.SPREAD
-    }
+    predicted = {use: _predict_rounds(use, costs, world) for use in TokenUse}
     for use, by_hosts in predicted.items():
         _show_model(results, use, by_hosts)
+    if not given["costs"]:
+        check_model(results, measure_check(sizes), costs, world)
     console.print(
         f"PArSEC has published {PARSEC_PER_S:,}/s, measured on {PARSEC_HOSTS} real hosts."
     )
@@ -82,66 +106,64 @@ def scale(results: Results, **given: Any) -> None:
     console.print(f"The picture is in {given['plot']}.")
 
 
-def _read_costs(path: Path) -> MeasuredCosts:
+def _read_costs(path: Path) -> list[MeasuredCosts]:
     try:
         return msgspec.json.decode(path.read_bytes(), type=_SavedRun).costs
     except (OSError, msgspec.DecodeError) as error:
         raise InvalidInput(f"cannot read costs from {path}: {error}") from error
 
 
-def _show_epoch(results: Results, costs: EpochCosts) -> None:
-    rows = {
-        "the master": costs.master.base,
-        "the master, per shard": costs.master.per_shard,
-        "the master, per shard with lane 2 or 3": costs.lane_master,
-        "each gateway": costs.gateway.base,
-        "each gateway, per shard": costs.gateway.per_shard,
-        "each shard": costs.shard,
-        "each shard, for lane 2 or 3": costs.lane_shard,
-        "each shard, per shard that it sends to": costs.exchange,
-    }
+def _show_costs(results: Results, rounds: Sequence[MeasuredCosts]) -> None:
     results.show(
-        "measured: an epoch", ("", "CPU µs"), [(name, _us(each)) for name, each in rows.items()]
+        f"measured: an epoch, {len(rounds)} rounds",
+        ("", "CPU µs"),
+        [(name, _us([cost(each.epoch) for each in rounds])) for name, cost in EPOCH_ROWS.items()],
     )
-
-
-def _show_transfers(results: Results, costs: MeasuredCosts) -> None:
-    loads = {
-        "within a shard": costs.in_shard,
-        "token's shard executes": costs.across,
-        "token's shard lends": costs.lent,
-        "Lua, to another shard": costs.lua,
-        **({"spread, to random accounts": costs.spread} if costs.spread else {}),
-    }
-    rows = [
-        (
-            name,
-            each.gas,
-            *map(_us, (each.gateway, each.home + each.token)),
-            _us(each.token) if name.startswith("token") else "",
-        )
-        for name, each in loads.items()
-    ]
     results.show(
-        "measured: CPU µs per ERC-20 transfer",
+        "measured: CPU µs of an ERC-20 transfer by process, without its epochs",
         ("", "gas", "gateway", "all slaves", "token's slave"),
-        rows,
+        [(name, *_cells(list(map(cost, rounds)))) for name, cost in TRANSFER_ROWS.items()],
     )
 
 
-def _show_model(results: Results, use: TokenUse, by_hosts: Mapping[int, Prediction]) -> None:
-    rows = [
-        (
-            str(hosts),
-            rounded(each.per_s),
-            f"{each.shards}, {each.gateways}",
-            each.epoch_s * 1_000,
-            f"{each.busy['master']:.0%}",
-            f"{each.busy['slaves']:.0%}",
-            each.limit,
+def _cells(rounds: Sequence[TransferCosts]) -> tuple[float, str, str, str]:
+    token_s = [each.token for each in rounds]
+    return (
+        median(each.gas for each in rounds),
+        _us([each.gateway for each in rounds]),
+        _us([each.home + each.token for each in rounds]),
+        _us(token_s) if any(token_s) else "",
+    )
+
+
+def _predict_rounds(
+    use: TokenUse, costs: Sequence[MeasuredCosts], world: AssumedWorld
+) -> dict[int, list[Prediction]]:
+    """For each number of hosts, the predictions of all rounds, from the slowest to the fastest."""
+    rounds = [predict(use, each, world) for each in costs]
+    return {
+        hosts: sorted((each[hosts] for each in rounds), key=lambda each: each.per_s)
+        for hosts in HOSTS
+    }
+
+
+def _show_model(
+    results: Results, use: TokenUse, by_hosts: Mapping[int, Sequence[Prediction]]
+) -> None:
+    rows = []
+    for hosts, rounds in by_hosts.items():
+        middle = rounds[len(rounds) // 2]
+        rows.append(
+            (
+                str(hosts),
+                summary(rounded(each.per_s) for each in rounds),
+                f"{middle.shards}, {middle.gateways}",
+                middle.epoch_s * 1_000,
+                f"{middle.busy['master']:.0%}",
+                f"{middle.busy['slaves']:.0%}",
+                middle.limit,
+            )
         )
-        for hosts, each in by_hosts.items()
-    ]
     headings = (
         "hosts",
         "transfers/s",
@@ -154,5 +176,33 @@ def _show_model(results: Results, use: TokenUse, by_hosts: Mapping[int, Predicti
     results.show(f"model: {use}", headings, rows)
 
 
-def _us(seconds: float) -> str:
-    return f"{seconds * US_PER_S:,.0f}"
+def check_model(
+    results: Results,
+    floods: Mapping[str, Sequence[Flood]],
+    costs: Sequence[MeasuredCosts],
+    world: AssumedWorld,
+) -> None:
+    """Show the model beside a real cluster, and note a miss if another token is the faster one there."""
+    measured = {name: [each.possible_per_s for each in floods[name]] for name in CHECKED}
+    modelled = {
+        name: [per_busiest_s(use, CHECKED_SLAVES, each, world) for each in costs]
+        for name, use in CHECKED.items()
+    }
+    results.show(
+        f"model and measurement: transfers per CPU-second of the busiest of {CHECKED_SLAVES} slaves",
+        ("token", "measured", "by the model"),
+        [(name, summary(measured[name]), summary(modelled[name])) for name in CHECKED],
+    )
+    if _fastest(measured) != _fastest(modelled):
+        results.misses.append(
+            f"the {_fastest(measured)} token was faster, but by the model the {_fastest(modelled)} one is"
+        )
+
+
+def _fastest(rates: Mapping[str, Sequence[float]]) -> str:
+    return max(rates, key=lambda name: median(rates[name]))
+
+
+def _us(seconds: Sequence[float]) -> str:
+    """Small costs have a decimal, so that none is rounded to 0."""
+    return summary((each * US_PER_S for each in seconds), int(min(seconds) * US_PER_S < 10))

@@ -40,12 +40,14 @@ class TransferCosts(msgspec.Struct, frozen=True):
 
 
 class MeasuredCosts(msgspec.Struct, frozen=True):
-    """All of them."""
+    """All of them, from one round."""
 
     epoch: EpochCosts
     in_shard: TransferCosts
     across: TransferCosts
     lent: TransferCosts
     lua: TransferCosts
-    spread: TransferCosts | None = None
-    """Files of earlier releases lack it."""
+    unspread: TransferCosts
+    """Of one token that senders of all shards pay new accounts with."""
+    spread: TransferCosts
+    """The same load with a spread token."""

@@ -59,6 +59,15 @@ class EpochSample(NamedTuple):
     shard: float
     epochs: int
 
+    def distance_to(self, other: EpochSample) -> EpochSample:
+        """For two samples of the same load, this is the noise."""
+        return EpochSample(
+            abs(self.master - other.master),
+            abs(self.gateway - other.gateway),
+            abs(self.shard - other.shard),
+            self.epochs,
+        )
+
 
 @contextmanager
 def watched_cluster(shards: int) -> Iterator[LocalCluster]:

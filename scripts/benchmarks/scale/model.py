@@ -16,6 +16,8 @@ from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
 
 HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
 CORES: Final = 8
+SHARD_COUNTS: Final = tuple(2**power for power in range(2, SHARDS_MAX.bit_length()))
+"""From those of a new cluster on. With a single shard, all senders would be beside every token."""
 EPOCHS: Final = 200
 GAS_TARGET: Final = BLOCK_GAS_MAX // 2
 """Above this, the base fee rises without end."""
@@ -79,7 +81,7 @@ def assumptions(world: AssumedWorld) -> list[str]:
     """Everything that the results depend on, apart from the measured costs."""
     return [
         f"Each host has {CORES} cores like this machine's. The master, each gateway and each slave use one core.",
-        f"Each slave has one shard. The best numbers of shards (up to {SHARDS_MAX}) and gateways are chosen.",
+        f"Each slave has one shard. The best numbers of gateways and shards (from {SHARD_COUNTS[0]}) are chosen.",
         "There is one replica, the state is small, nothing fails, and bandwidth is free.",
         "Costs grow in proportion to transactions, shards and messages, far beyond the measured sizes.",
         "A shard with its own slave costs the master no more than one that shares a slave, as measured.",
@@ -89,7 +91,8 @@ def assumptions(world: AssumedWorld) -> list[str]:
         "Epochs don't overlap, and each opens at once. Every barrier waits for the slowest shard.",
         "The master handles one message at a time. Telling a gateway of a block costs it a message.",
         "With the Lua token, payees are anywhere: each shard sends credits to all others in lane 3.",
-        "With one Solidity token, each shard sends calls to the token's shard in lane 2, without conflicts.",
+        "With one Solidity token, spread or not, every transfer pays a new account.",
+        "With the unspread token, each shard sends calls to the token's shard in lane 2, without conflicts.",
         "With the spread token, each batch locks, prepares and commits in every shard that has one of its slots, "
         "without conflicts. That is counted on top of the measured messages.",
         f"A message travels {world.latency_ms:g} ms. A sync takes {world.sync_ms:g} ms.",
@@ -100,11 +103,7 @@ def assumptions(world: AssumedWorld) -> list[str]:
 
 def predict(use: TokenUse, costs: MeasuredCosts, world: AssumedWorld) -> dict[int, Prediction]:
     """The best cluster for each number of hosts."""
-    shapes = [
-        shape
-        for power in range(SHARDS_MAX.bit_length())
-        for shape in _shapes(use, 2**power, costs, world)
-    ]
+    shapes = [shape for shards in SHARD_COUNTS for shape in _shapes(use, shards, costs, world)]
     best = {}
     for hosts in HOSTS:
         fitting = [each for each in shapes if 1 + each.shards + each.gateways <= hosts * CORES]
@@ -114,6 +113,12 @@ def predict(use: TokenUse, costs: MeasuredCosts, world: AssumedWorld) -> dict[in
         )
         best[hosts] = top._replace(limit="gateways") if lacks_gateways else top
     return best
+
+
+def per_busiest_s(use: TokenUse, shards: int, costs: MeasuredCosts, world: AssumedWorld) -> float:
+    """The transfers for each CPU-second of the busiest slave. Unlike a rate, one machine can measure this."""
+    full = _full_epoch(use, shards, costs, world)
+    return full.transactions / sum(each.work_s[0] for each in full.barriers)
 
 
 def _shapes(
@@ -152,14 +157,14 @@ def _limit(use: TokenUse, shards: int, busy: dict[str, float]) -> str:
 def _full_epoch(
     use: TokenUse, shards: int, costs: MeasuredCosts, world: AssumedWorld
 ) -> _FullEpoch:
-    if use is TokenUse.SOLIDITY and shards > 1:
-        return _epoch_of_one_token(shards, costs, world)
-    if use is TokenUse.SPREAD and costs.spread is not None:
+    if use is TokenUse.SOLIDITY:
+        return _epoch_of_one_token(shards, costs.epoch, costs.unspread, world)
+    if use is TokenUse.SPREAD:
         return _epoch_of_spread_token(shards, costs.epoch, costs.spread, world)
     fixed, each = costs.epoch, costs.lua if use is TokenUse.LUA else costs.in_shard
     count = _fitting(GAS_TARGET / each.gas, each.home, BLOCK_TIME_MS)
     lanes = []
-    if use is TokenUse.LUA and shards > 1:
+    if use is TokenUse.LUA:
         reached = (shards - 1) * (1 - (1 - 1 / shards) ** count)
         work_s = [fixed.lane_shard + reached * fixed.exchange] * shards
         lanes.append(_Barrier(fixed.lane_master, work_s, 2 * world.latency_ms))
@@ -167,21 +172,23 @@ def _full_epoch(
     return _FullEpoch(count * shards, each.gateway, barriers)
 
 
-def _epoch_of_one_token(shards: int, costs: MeasuredCosts, world: AssumedWorld) -> _FullEpoch:
+def _epoch_of_one_token(
+    shards: int, fixed: EpochCosts, each: TransferCosts, world: AssumedWorld
+) -> _FullEpoch:
     """Every shard has as many senders, and the block of the first has to take all their calls."""
-    fixed, near, far, others = costs.epoch, costs.in_shard, costs.across, shards - 1
-    count = _fitting(GAS_TARGET / (near.gas + others * far.gas), near.home, BLOCK_TIME_MS)
-    count = _fitting(count, max(far.home, others * far.token), LATER_LANE_TIME_MS)
+    others, own_s = shards - 1, each.home + each.token
+    count = _fitting(GAS_TARGET / (shards * each.gas), own_s, BLOCK_TIME_MS)
+    count = _fitting(count, max(each.home, others * each.token), LATER_LANE_TIME_MS)
     trips = -(-count // BATCH_MAX)
     messages_s = trips * fixed.exchange / 2
-    token_s = fixed.lane_shard + others * (count * far.token + messages_s)
-    home_s = fixed.lane_shard + count * far.home + messages_s
+    token_s = fixed.lane_shard + others * (count * each.token + messages_s)
+    home_s = fixed.lane_shard + count * each.home + messages_s
     lanes = [
         _Barrier(fixed.lane_master, [token_s, *[home_s] * others], 2 * trips * world.latency_ms),
         _Barrier(fixed.lane_master, [fixed.lane_shard] * shards),
     ]
-    barriers = _barriers([count * near.home, *[0.0] * others], lanes, fixed, world)
-    return _FullEpoch(count * shards, far.gateway, barriers)
+    barriers = _barriers([count * own_s, *[0.0] * others], lanes, fixed, world)
+    return _FullEpoch(count * shards, each.gateway, barriers)
 
 
 def _epoch_of_spread_token(

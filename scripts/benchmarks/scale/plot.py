@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from statistics import median
 from typing import Final
 
 from matplotlib.ticker import LogLocator
@@ -19,12 +20,14 @@ COLOURS: Final = {
 }
 
 
-def plot(results: Mapping[TokenUse, Mapping[int, Prediction]], path: Path) -> None:
-    """Write the picture in the format that the path's suffix names."""
+def plot(results: Mapping[TokenUse, Mapping[int, Sequence[Prediction]]], path: Path) -> None:
+    """Write the picture in the format that the path's suffix names. A band shows the range of the rounds."""
     figure = new_chart()
     axes = figure.subplots()
     for use, by_hosts in results.items():
-        rates = [each.per_s for each in by_hosts.values()]
+        by_round = [[each.per_s for each in rounds] for rounds in by_hosts.values()]
+        least, rates, most = (list(map(choose, by_round)) for choose in (min, median, max))
+        axes.fill_between(list(by_hosts), least, most, color=COLOURS[use], alpha=0.2, linewidth=0)
         label = f"{use}: {rounded(rates[-1]):,.0f}"
         axes.loglog(
             list(by_hosts), rates, "o-", color=COLOURS[use], linewidth=2, markersize=4, label=label

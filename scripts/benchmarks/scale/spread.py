@@ -80,7 +80,9 @@ def spread(
             running_cluster(size, size, slowdown=slowdown) as local,
             console.status(f"{size} slaves"),
         ):
-            floods[size] = {name: _flood(local, name, size, transactions) for name in TOKENS}
+            floods[size] = {
+                name: summed_up(flood(local, name, size, transactions)) for name in TOKENS
+            }
     results.saved["spread"] = floods
     rows = [
         (str(size), name, each.slaves_us, f"{each.share:.0%}", each.possible_per_s)
@@ -92,8 +94,8 @@ def spread(
     console.print(f"The picture is in {plot}.")
 
 
-def _flood(local: LocalCluster, name: str, size: int, transactions: int) -> Flood:
-    report = flood(local, name, size, transactions)
+def summed_up(report: LoadReport) -> Flood:
+    """What a flood has cost the slaves."""
     spent = [seconds for each, seconds in report.cpu_s.items() if each.startswith("slave")]
     return Flood(cpu_us(report, "slave"), max(spent) / sum(spent))
 

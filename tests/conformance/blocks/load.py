@@ -9,8 +9,6 @@ from functools import partial
 from itertools import permutations
 
 import rlp
-from benchmarks.workloads import exchange
-from benchmarks.workloads.exchange import Exchange
 
 from cluster.commands.loadtest import token
 from quarkparsec.chain.creation import create_address
@@ -19,6 +17,8 @@ from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.runners.py_evm import opcode_values as op
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import home_key, shard_of
+from tests.conformance.blocks import exchange
+from tests.conformance.blocks.exchange import Exchange
 from tests.conformance.blocks.shown import Shown
 from tests.conformance.random_programs import Generator
 from tests.patience import wait_for

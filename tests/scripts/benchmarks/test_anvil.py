@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+import shutil
 import sys
 from pathlib import Path
 
 import pytest
-from benchmarks.anvil import costs, find_anvil, install_anvil, medians
+from benchmarks.anvil import ANVIL, BASELINE, OURS, costs, find_anvil, install_anvil, rates
+from benchmarks.baseline import checked_out
+from benchmarks.local_cluster import running_cluster
 from benchmarks.reads import Served
 
+from cluster import ROOT
 from cluster.commands.loadtest.report import Latency
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import InvalidInput, Unavailable
 from tests.scripts.benchmarks.small_run import results_of
+
+needs_git = pytest.mark.skipif(
+    not (shutil.which("git") and (ROOT / ".git").exists()), reason="needs a clone, and git"
+)
 
 
 def test_without_anvil_and_npm_it_says_what_to_install(
@@ -24,14 +32,21 @@ def test_without_anvil_and_npm_it_says_what_to_install(
         install_anvil()
 
 
-def test_one_lucky_run_does_not_change_the_ratio() -> None:
-    ours, theirs = ([Served(rate, 0, None) for rate in rates] for rates in ((1, 2, 99), (4, 4, 1)))
-    assert medians(ours, theirs) == [2, 0, 4, 0, "0.50"]
+def test_ratios_are_taken_within_a_round_so_a_slow_minute_does_not_change_them() -> None:
+    spent = {OURS: (100, 900, 200), BASELINE: (200, 1_800, 500), ANVIL: (150, 1_350, 100)}
+    runs = {node: [Served(1, us, None) for us in own] for node, own in spent.items()}
+    assert costs(runs, "v1") == {
+        "QuarkParsec": "200 (100 to 900)",
+        "v1": "500 (200 to 1,800)",
+        "ours ÷ v1's": "0.50 (0.40 to 0.50)",
+        "anvil": "150 (100 to 1,350)",
+        "anvil's ÷ ours": "1.50 (0.50 to 1.50)",
+    }
 
 
-def test_the_costs_are_medians_but_the_wait_is_the_longest() -> None:
-    ours = [Served(9, us, Latency(1, 0, 0, ms)) for us, ms in ((400, 5), (800, 70), (1, 6))]
-    assert costs(ours, [Served(3, 100, None)]) == [9, 400, 70, 3, 100, "0.250"]
+def test_the_rate_is_the_median_but_the_wait_is_the_longest() -> None:
+    ours = [Served(rate, 0, Latency(1, 0, 0, ms)) for rate, ms in ((4, 5), (8, 70), (1, 6))]
+    assert rates({OURS: ours}) == {"QuarkParsec/s": "4 (1 to 8)", "longest wait, ms": "70"}
 
 
 @pytest.mark.processes
@@ -43,4 +58,23 @@ def test_without_npm_the_cluster_takes_every_load_but_the_swaps(
     sizes = "--rounds 1 --transactions 8 --questions 100 --uses 8 --shards 2"
     saved = results_of(f"against-anvil --alone {sizes}", tmp_path)
     assert [list(row) for row in saved["against-anvil"]] == 14 * [["load", "batch", "ours"]]
-    assert [row[0] for row in saved["tables"][1]["rows"]] == ["payment", "one ERC-20 token"]
+    assert [row[0] for row in saved["tables"][1]["rows"][12:]] == ["payment", "one ERC-20 token"]
+
+
+@needs_git
+def test_an_unknown_baseline_is_refused() -> None:
+    with (
+        pytest.raises(InvalidInput, match="cannot check out no-such-commit"),
+        checked_out("no-such-commit"),
+    ):
+        pass
+
+
+@needs_git
+@pytest.mark.processes
+def test_a_baseline_runs_the_code_of_its_commit() -> None:
+    with checked_out("HEAD") as code:
+        with (code / "quarkparsec" / "versions.py").open("a") as file:
+            file.write('RELEASE = "9.8.7"\n')
+        with running_cluster(2, 1, code=code, at_rest=False) as local:
+            assert "9.8.7" in local.call("web3_clientVersion")

@@ -7,7 +7,7 @@ import inspect
 import click
 import pytest
 from benchmarks.command import COMMANDS, main
-from benchmarks.report import COMMANDS as REPORTED
+from benchmarks.report.contents import SOURCES
 from click.testing import CliRunner
 
 
@@ -16,7 +16,8 @@ def test_the_options_fit_the_function_and_the_report(name: str) -> None:
     command = main.get_command(click.Context(main), name)
     assert command is not None
     assert command.callback is not None
-    given = command.make_context(name, REPORTED.get(name, "").split()).params
+    options = SOURCES[name].options.split() if name in SOURCES else []
+    given = command.make_context(name, options).params
     if "json_path" in given:
         given["results"] = given.pop("json_path")
     inspect.signature(command.callback).bind(**given)

@@ -17,7 +17,7 @@ def test_every_load_commits_all_its_transactions(tmp_path: Path) -> None:
     options = f"--transactions 60 --senders 12 --probes 4 --plots '{tmp_path}/new/charts'"
     with one_cluster("benchmarks.cross_shard"):
         saved = results_of(f"cross-shard {options}", tmp_path)
-    assert [len(saved[name]) for name in PARTS] == [4, 4, 3, 4]
+    assert [len(saved[name]) for name in PARTS] == [4, 4, 3]
     for each in (each for name in PARTS for each in saved[name]):
         assert (each["committed"], each["failed"], each["flawless"]) == (60, 0, True)
     charts = sorted(path.name for path in tmp_path.glob("new/charts/*"))

@@ -1,4 +1,4 @@
-"""The report changes only the figures of the manual, and only if all went well. No other page has such figures."""
+"""The report changes only the figures of the benchmarks that have succeeded. No other text has such figures."""
 
 from __future__ import annotations
 
@@ -7,51 +7,62 @@ import shutil
 from pathlib import Path
 
 import pytest
-from benchmarks.anvil import COST_HEADINGS
-from benchmarks.manual import PAGE, PART, PICTURES, README, markdown, parts_of, rows_of, tables_of
-from benchmarks.report import (
-    COMMANDS,
-    MODEL_PICTURE,
-    PARTS,
-    Run,
-    headlines,
-    write_manual,
-    write_report,
+from benchmarks.anvil import WRITES
+from benchmarks.report.command import RESULTS, headlines, write_manual, write_report
+from benchmarks.report.contents import PART_NAMES, SOURCES
+from benchmarks.report.manual import (
+    PAGE,
+    PART,
+    PICTURES,
+    README,
+    markdown,
+    parts_of,
+    rows_of,
+    tables_of,
 )
+from benchmarks.report.standings import PICTURE, standings
 from benchmarks.results import Figures
-from benchmarks.standings import PICTURE, standings
 from benchmarks.workloads.applications import APPLICATIONS
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
 
 TEXT = (ROOT / PAGE).read_text()
-WRITES = [
-    ("transfer", "1", "1,111"),
-    ("transfer", "100", "2,222"),
-    ("ERC-20 transfer", "100", "3,333"),
+TRANSFER, TOKENS = WRITES
+RATES = [
+    (TRANSFER, "100", "2,222 (2,000 to 2,300)"),
+    (TRANSFER, "1", "1,111"),
+    (TOKENS, "100", "3,333"),
+    (APPLICATIONS["token"].title, "100", "999"),
 ]
-TABLES = {
+RUNS = {
     "against-anvil": [
-        Figures("alone", ("load", "in a request", "QuarkParsec/s"), WRITES),
-        Figures(
-            "applications",
-            COST_HEADINGS,
-            [(each.title, "7", "8", "9") for each in APPLICATIONS.values()],
-        ),
+        [
+            Figures("rates", ("load", "in a request", "QuarkParsec/s"), RATES),
+            Figures("CPU", ("load", "in a request", "QuarkParsec"), [(TRANSFER, "100", "7")]),
+        ]
     ],
     "cluster": [
-        Figures(
-            "waits",
-            ("load", "committed/s", "receipt after p50 / p99, ms"),
-            [("none", "9", "44 / 55")],
-        )
+        [
+            Figures(
+                "waits",
+                ("load", "committed/s", "receipt after p50 / p99, ms"),
+                [("none", "9", ms)],
+            )
+        ]
+        for ms in ("44 / 55", "40 / 55", "90 / 55")
     ],
     "scale": [
-        Figures("measured: an epoch", ("", "CPU µs"), [("the master", "666")]),
-        Figures("model: a token", ("hosts", "transfers/s"), [("1", "7,700"), ("128", "880,000")]),
+        [
+            Figures("measured: an epoch", ("", "CPU µs"), [("the master", "666")]),
+            Figures(
+                "model: a token", ("hosts", "transfers/s"), [("128", "880,000 (1 to 900,000)")]
+            ),
+            Figures("model and measurement", ("token", "measured"), [("spread", "5")]),
+        ]
     ],
 }
+MEASUREMENT = re.compile(r"\d ?(?:[nµm]?s|[kMG]i?B)\b")
 RATE = re.compile(
     r"(?<![\w-])\d[\d,.]*\+? (?:[\w-]+ )?(?:transfers|transactions|payments|swaps|reads|tx)"
     r"(?: a second| per second|/s)"
@@ -69,48 +80,54 @@ def root(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def contents(folder: Path) -> dict[Path, bytes]:
-    return {path: path.read_bytes() for path in folder.rglob("*.*")}
-
-
 def words(picture: Path) -> list[str]:
     return re.findall(r">([^<]+)</text>", picture.read_text())
 
 
-def test_the_figures_are_replaced_and_the_prose_stays(root: Path) -> None:
-    (root / MODEL_PICTURE).parent.mkdir()
-    (root / MODEL_PICTURE).write_text("new")
-    write_manual(
-        root, {name: Run(f"{name} --now", TABLES.get(name, [])) for name in COMMANDS}, root
-    )
+def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Path) -> None:
+    (root / RESULTS).mkdir()
+    (root / RESULTS / "scale.svg").write_text("new")
+    for name, runs in RUNS.items():
+        write_manual(root, f"{name} --now", SOURCES[name], runs, root)
     page, readme = (root / PAGE).read_text(), (root / README).read_text()
     assert PART.sub("", page) == PART.sub("", TEXT)
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
-    assert "scripts/bench cluster --now" in parts_of(page)["latency"]
-    assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
-    assert len(tables_of(parts_of(page)["throughput"])["applications"]) == 6
-    assert list(tables_of(parts_of(page)["model"])) == ["model: a token"]
-    assert re.findall(r"\| (\d.*) \|", parts_of(readme)[""]) == ["2,222", "3,333", "44 ms"]
+    changed = {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]}
+    assert changed == {"throughput", "latency", "costs", "model"}
+    assert re.search(r"(?s)scripts/bench cluster --now.*in 3 runs", parts_of(page)["latency"])
+    assert rows_of(page, "latency") == [
+        {"load": "none", "receipt after p50 / p99, ms": "44 (40 to 90) / 55"}
+    ]
+    assert list(tables_of(parts_of(page)["model"])) == ["model: a token", "model and measurement"]
+    shown = re.findall(r"\| (\d.*) \|", parts_of(readme)[""])
+    assert shown == ["2,222 (2,000 to 2,300)", "3,333", "999", "44 ms"]
     assert {"2,222", "3,333", "118,000", "880,000"} <= set(words(root / PICTURE))
     assert (root / PICTURES / "hosts.svg").read_text() == "new"
 
 
 @pytest.mark.processes
-def test_a_failed_benchmark_is_named_and_nothing_is_written(root: Path) -> None:
-    before = contents(root)
-    commands = {
-        "store": "store --accounts 9 --block-size 2 --blocks 1 --rounds 1",
-        "cluster": "cluster --shards 3",
+def test_a_failed_benchmark_is_named_and_keeps_its_figures_and_the_next_one_runs(
+    root: Path,
+) -> None:
+    sources = {
+        "cluster": SOURCES["cluster"]._replace(options="--shards 3"),
+        "gas": SOURCES["gas"]._replace(
+            options="--interpreted --gas 100000 --only SSTORE --slowest 1"
+        ),
     }
-    with pytest.raises(Rejected, match="`scripts/bench cluster --shards 3` failed with status 2"):
-        write_report(root, commands)
-    assert contents(root) == before
+    with pytest.raises(Rejected, match=r"`scripts/bench cluster --shards 3` keeps .* status 2$"):
+        write_report(root, sources)
+    page = (root / PAGE).read_text()
+    assert {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]} == {
+        "gas"
+    }
+    assert [list(row) for row in rows_of(page, "gas")] == [["loop", "s", "ns/gas"]]
 
 
 def test_a_missing_mark_is_noticed_before_anything_runs(root: Path) -> None:
     (root / PAGE).write_text(TEXT.replace("<!-- figures: lua -->", ""))
     with pytest.raises(InvalidInput, match="<!-- figures: lua -->"):
-        write_report(root, {"cluster": "cluster --shards 3"})
+        write_report(root, {"cluster": SOURCES["cluster"]._replace(options="--shards 3")})
 
 
 def test_rows_and_columns_can_be_left_out() -> None:
@@ -119,7 +136,14 @@ def test_rows_and_columns_can_be_left_out() -> None:
 
 
 def test_every_part_of_the_page_has_figures() -> None:
-    assert [name for name in PARTS if not rows_of(TEXT, name)] == []
+    assert [name for name in PART_NAMES if not rows_of(TEXT, name)] == []
+
+
+def test_the_page_has_no_times_sizes_or_tables_of_its_own_but_what_others_have_published() -> None:
+    assert MEASUREMENT.findall("137 µs, 0.9 s and 60 MB") == ["7 µs", "9 s", "0 MB"]
+    prose = PART.sub("", TEXT)
+    assert MEASUREMENT.findall(prose) == []
+    assert (list(tables_of(prose)), prose.count("\n|---")) == (["published by others"], 1)
 
 
 def test_the_readme_and_the_picture_show_the_figures_of_the_page(tmp_path: Path) -> None:

@@ -5,9 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from benchmarks.engine.ours import create_accounts
-from benchmarks.engine.scenario import stranger
-from benchmarks.growth.accounts import populate
+from benchmarks.growth.accounts import populate, stranger
+from benchmarks.growth.pipeline import create_accounts
 
 from quarkparsec.store import MemoryStore
 from tests.scripts.benchmarks.small_run import results_of

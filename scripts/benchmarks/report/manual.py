@@ -7,7 +7,7 @@ follows its title, which is in italics.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Set
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +18,13 @@ README: Final = Path("README.md")
 PAGE: Final = Path("docs/performance.md")
 PICTURES: Final = Path("docs/pictures")
 
+HEADLINES: Final = {
+    "transfer": "transfers a second",
+    "ERC-20, a token for each shard": "ERC-20 transfers a second, with a token for each shard",
+    "one ERC-20 token": "ERC-20 transfers a second, all of one token",
+}
+"""The loads that the README shows, and its words for them."""
+
 PART: Final = re.compile(r"(<!-- figures(?:: ([\w-]+))? -->\n)(.*?)(<!-- /figures -->)", re.DOTALL)
 _TABLE: Final = re.compile(r"^\*(.+)\*\n\n((?:\|.*\n)+)", re.MULTILINE)
 
@@ -27,12 +34,16 @@ def parts_of(page: str) -> dict[str, str]:
     return {name: text for _, name, text, _ in PART.findall(page)}
 
 
-def with_parts(page: str, parts: Mapping[str, str]) -> str:
-    """The page with new parts. Raises InvalidInput unless it has a place for each, and no other."""
-    if odd := parts_of(page).keys() ^ parts.keys():
+def require_parts(page: str, names: Set[str]) -> None:
+    """Raise InvalidInput unless the page has a place for each of these parts, and no other."""
+    if odd := parts_of(page).keys() ^ names:
         marks = ", ".join(f"<!-- figures{name and ': '}{name} -->" for name in sorted(odd))
         raise InvalidInput(f"the page and the benchmarks don't agree on {marks}")
-    return PART.sub(lambda found: found[1] + parts[found[2] or ""] + found[4], page)
+
+
+def with_parts(page: str, parts: Mapping[str, str]) -> str:
+    """The page with these parts replaced."""
+    return PART.sub(lambda found: found[1] + parts.get(found[2] or "", found[3]) + found[4], page)
 
 
 def markdown(table: Figures, without: Collection[str] = ()) -> str:
@@ -61,10 +72,9 @@ def rows_of(page: str, part: str) -> list[dict[str, str]]:
 
 
 def batched_writes(page: str) -> dict[str, dict[str, str]]:
-    """The rows for transfers and ERC-20 transfers in batches, by their load."""
-    rows = rows_of(page, "throughput")
+    """The rows with the rates of the HEADLINES in batches, by the README's words."""
     return {
-        row["load"]: row
-        for row in rows
-        if row["load"].endswith("transfer") and row.get("in a request", "1") != "1"
+        HEADLINES[row["load"]]: row
+        for row in rows_of(page, "throughput")
+        if row["load"] in HEADLINES and "QuarkParsec/s" in row and row.get("in a request") != "1"
     }

@@ -1,6 +1,6 @@
 """The exchange of exchange.sol. A swap uses four contracts: a router, a pair and two coins.
 
-exchange.json is exchange.sol as solc compiled it, so the benchmarks need no compiler.
+exchange.json is exchange.sol as solc compiled it, so the tests need no compiler.
 """
 
 from __future__ import annotations

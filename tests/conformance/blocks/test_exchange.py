@@ -1,15 +1,15 @@
-"""The exchange's calls follow its ABI, and its contracts are where the benchmark looks for them."""
+"""The exchange's calls follow its ABI, and its contracts are where the load looks for them."""
 
 from __future__ import annotations
 
 import json
 from pathlib import Path
 
-import benchmarks.workloads.exchange as exchange
-from benchmarks.workloads.exchange import Exchange
 from eth_abi.abi import encode
 
 from quarkparsec.types import Recipient, home_key
+from tests.conformance.blocks import exchange
+from tests.conformance.blocks.exchange import Exchange
 from tests.shard.neighbours import PEOPLE, Neighbours, sign
 
 ARTIFACT = json.loads((Path(exchange.__file__).parent / "exchange.json").read_text())

@@ -9,7 +9,8 @@ from typing import Final
 import click
 
 from benchmarks.charts import BLUE, GRID, INK, ORANGE, new_chart, save_chart
-from benchmarks.manual import PAGE, PICTURES, batched_writes, parts_of, tables_of
+from benchmarks.report.manual import PAGE, PICTURES, batched_writes, parts_of, tables_of
+from benchmarks.rounds import without_range
 from cluster import ROOT
 from cluster.options import UserPath
 
@@ -26,7 +27,7 @@ def standings(plot: Path) -> None:
 def draw(page: str, path: Path) -> None:
     """Draw measured, published and modelled rates, each in a panel of its own."""
     measured = {
-        f"{node}\n{load}s, in batches": row[f"{node}/s"]
+        f"{node}\n{load}": row[f"{node}/s"]
         for load, row in batched_writes(page).items()
         for node in ("QuarkParsec", "anvil")
         if f"{node}/s" in row
@@ -40,9 +41,10 @@ def draw(page: str, path: Path) -> None:
             -1
         ]["transfers/s"]
         for title, rows in tables_of(parts_of(page)["model"]).items()
+        if title.startswith("model: ")
     }
     panels = {
-        "measured on one machine": (measured, BLUE),
+        "measured on one machine, in batches": (measured, BLUE),
         "published by others": (published, INK),
         "modelled: no such cluster has run": (modelled, ORANGE),
     }
@@ -51,7 +53,7 @@ def draw(page: str, path: Path) -> None:
     figure.suptitle("Transactions per second, on a logarithmic scale", weight="bold")
     all_axes = figure.subplots(len(panels), sharex=True, height_ratios=heights)
     for axes, (title, (rates, colour)) in zip(all_axes, panels.items(), strict=True):
-        for line, printed in enumerate(rates.values()):
+        for line, printed in enumerate(map(without_range, rates.values())):
             per_s = int(re.sub(r"\D", "", printed))
             axes.semilogx(per_s, line, "o", color=colour)
             axes.text(per_s * 1.15, line, printed, va="center", color=colour, size=9)

@@ -4,23 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from benchmarks.cpu_time import LapTimer
-from benchmarks.engine.phases import BlockResult, PhaseTimes
-from benchmarks.engine.scenario import (
-    BALANCE,
-    BASE_FEE,
-    BLOCK_GAS,
-    CHAIN_ID,
-    COINBASE,
-    FIRST_TIMESTAMP,
-    PREVRANDAO,
-    Block,
-    Scenario,
-)
-from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
@@ -38,8 +24,17 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.store import Store
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, Wei, home_key
+from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Wei, home_key
 
+CHAIN_ID: Final = 20803
+BASE_FEE: Final = Wei(10**9)
+BLOCK_GAS: Final = Gas(200_000_000)
+"""Room for every block of the benchmark."""
+
+BALANCE: Final = Wei(10**21)
+COINBASE: Final = Recipient(b"\xcc" * 20)
+PREVRANDAO: Final = Hash32(bytes(32))
+FIRST_TIMESTAMP: Final = 1_700_000_000
 GENESIS_HASH: Final = Hash32(bytes(32))
 HISTORY: Final = 128
 """Epochs of reverse diffs, as the devnet keeps them."""
@@ -48,6 +43,26 @@ RULES: Final = AdmissionRules(CHAIN_ID, "prague", BLOCK_GAS, BLOCK_GAS, COINBASE
 
 ALONE: Final = LaneRouter(ShardId(0), 1, frozenset({ShardId(0)}))
 """The only shard there is."""
+
+
+class PhaseTimes(NamedTuple):
+    """Seconds that one block took."""
+
+    decode: float
+    """Decoding, and recovering the senders."""
+    execute: float
+    """Running the transactions and making the receipts."""
+    roots: float
+    """State, transactions and receipts root, and the header."""
+    write: float
+    """One LevelDB batch, not synced."""
+
+
+class BlockResult(NamedTuple):
+    """What a block came to."""
+
+    times: PhaseTimes
+    gas_used: int
 
 
 def block_context(number: int) -> BlockContext:
@@ -74,16 +89,16 @@ class ShardPipeline:
         self._store: Final = store
         self._clock: Final = clock
         self._parent = GENESIS_HASH
-        self.state = self.reopened()
+        self.state = ShardState(store, ShardId(0), GENESIS_HASH, history=HISTORY, archive=False)
 
-    def run(self, block: Block) -> BlockResult:
-        """Execute and commit the next block."""
+    def run(self, block: Iterable[bytes]) -> BlockResult:
+        """Execute and commit the next block of raw transactions."""
         context = block_context(self.state.head + 1)
         watch = LapTimer(self._clock)
         transactions = [decode_transaction(raw) for raw in block]
         decode = watch.lap()
         draft = BlockDraft(self.state.journal(), context)
-        run_in_shard(draft, self.candidates(transactions), ALONE, BlockTime(), Hints())
+        run_in_shard(draft, self._candidates(transactions), ALONE, BlockTime(), Hints())
         execute = watch.lap()
         opening = Opening(self._parent, GENESIS_HASH, context)
         built = build_block(self.state, draft, Wei(draft.tips), opening)
@@ -95,31 +110,14 @@ class ShardPipeline:
         return BlockResult(
             PhaseTimes(decode, execute, roots, write),
             draft.gas_used if all(receipt.status for receipt in draft.receipts) else 0,
-            built.block.header.transactions_root,
-            built.block.header.receipts_root,
         )
 
-    def candidates(
-        self, transactions: Iterable[Transaction], runs_code: bool = False
-    ) -> list[Pooled]:
+    def _candidates(self, transactions: Iterable[Transaction]) -> list[Pooled]:
         """Transactions as the pool would hand them to lane 1."""
         return [
-            Pooled.of(Candidate(each, self._key(each), runs_code), RULES, 0, 0, Epoch(1))
+            Pooled.of(Candidate(each, self._key(each), False), RULES, 0, 0, Epoch(1))
             for each in transactions
         ]
-
-    def draft(self) -> BlockDraft:
-        """An empty block upon the head, as if nothing had been read yet in this epoch."""
-        return BlockDraft(self.state.journal(), block_context(self.state.head + 1))
-
-    def reopened(self) -> ShardState:
-        """The state with nothing in its caches."""
-        return ShardState(self._store, ShardId(0), GENESIS_HASH, history=HISTORY, archive=False)
-
-    def balance(self, recipient: Recipient) -> int:
-        """Wei, at the head."""
-        account = self.state.account(recipient)
-        return account.balance if account else 0
 
     def _write(self, built: BuiltBlock) -> None:
         self._store.write({**block_batch(built), **built.state.batch}, sync=False)
@@ -131,18 +129,6 @@ class ShardPipeline:
             return home_key(transaction.sender)
         account = self.state.account(recipient)
         return account.shard_key if account else home_key(recipient)
-
-
-class Ours(ShardPipeline):
-    """One shard over LevelDB, with the accounts of a scenario."""
-
-    def __init__(self, folder: Path, scenario: Scenario) -> None:
-        self._database: Final = LevelDBStore(folder)
-        create_accounts(self._database, scenario.recipients)
-        super().__init__(self._database)
-
-    def close(self) -> None:
-        self._database.close()
 
 
 def create_accounts(store: Store, recipients: Iterable[Recipient]) -> Hash32:

@@ -1,1 +1,0 @@
-"""Tests of the benchmark that compares the engine with py-evm."""
