@@ -2,17 +2,18 @@
 
 Each driver has one thread, which runs the machine's jobs and writes in the order in which the machine returned them.
 So writes reach the disk in order, and two jobs of the same machine never run at the same time. The machine itself is
-only stepped on the event loop. A short job runs there, too, if the thread has nothing that must come first.
+only stepped on the event loop. A short job or a quick write runs there, too, if the thread has nothing that must come
+first: waking the thread, and passing the interpreter's lock to and fro, would cost more than the work.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import time
 from collections.abc import Callable
 from concurrent.futures import Executor
+from functools import partial
 from typing import Any, Final, TypeVar
 
 from cluster.logs import REPORT_BUG
@@ -28,7 +29,7 @@ from quarkparsec.effects import (
     WakeAt,
 )
 from quarkparsec.errors import Corrupt, ExecutionFault, Rejected, Unavailable
-from quarkparsec.store import Store
+from quarkparsec.store import Batch, Store
 
 log = logging.getLogger("driver")
 
@@ -74,8 +75,11 @@ class Driver:
         send: Callable[[Any], None],
         announce: Callable[[Any], None],
         stepped: Callable[[], None],
+        is_quick: Callable[[Batch], bool] = lambda _: False,
     ) -> None:
-        self.failed: Final[asyncio.Future[None]] = asyncio.get_running_loop().create_future()
+        """`is_quick`: whether the store can take a batch without a sync at once."""
+        self._loop: Final = asyncio.get_running_loop()
+        self.failed: Final[asyncio.Future[None]] = self._loop.create_future()
         """Raises the error that stopped the machine. It must not be stepped again."""
         self._name: Final = name
         self._machine: Final = machine
@@ -84,6 +88,7 @@ class Driver:
         self._send: Final = send
         self._announce: Final = announce
         self._stepped: Final = stepped
+        self._is_quick: Final = is_quick
         self._timer: asyncio.TimerHandle | None = None
         self.worked_ms = 0.0
         """The CPU time of all jobs so far."""
@@ -97,36 +102,40 @@ class Driver:
 
     def step(self, event: Any) -> None:
         """Feed the machine one event, and carry out its effects. Does nothing if the machine has stopped."""
-        with contextlib.suppress(Unavailable):
-            self.run(lambda: self._machine.step(now_ms(), event))
+        self._take(self._machine.step, now_ms(), event)
 
     def run(self, step: Callable[[], list[Any]]) -> None:
         """Take a step and carry out its effects. Raises Rejected, or Unavailable if the machine has stopped."""
-        if not self.failed.done():
-            try:
-                for effect in step():
-                    self._carry_out(effect)
-            except Rejected:
-                raise
-            except Exception as error:  # noqa: BLE001 - after any other error, the machine's state is unreliable
-                self.fail(error)
-        if self.failed.done():
+        if not self._take(step):
             raise Unavailable(f"{self._name} has stopped")
+
+    def _take(self, step: Callable[..., list[Any]], *arguments: Any) -> bool:
+        """Returns whether the machine still runs after the step. Raises Rejected."""
+        if self.failed.done():
+            return False
+        try:
+            for effect in step(*arguments):
+                self._carry_out(effect)
+        except Rejected:
+            raise
+        except Exception as error:  # noqa: BLE001 - after any other error, the machine's state is unreliable
+            self.fail(error)
+        if self.failed.done():
+            return False
         self._stepped()
+        return True
 
     def do(self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
         """Queue `work` for the machine's thread, then call `then` with its result on the event loop.
 
         If `work` fails, the machine stops.
         """
-        loop = asyncio.get_running_loop()
         self._queued += 1
-        done = loop.run_in_executor(self._thread, self._unless_broken, work)
-        done.add_done_callback(lambda future: self._done(future, then))
+        self._thread.submit(self._work, work, then)
 
     def fail(self, error: BaseException) -> None:
         """Stop the machine because of `error`. Code that reads its store also calls this when it finds damage."""
-        if self.failed.done():  # work that was queued fails, too
+        if self.failed.done():
             return
         is_expected = isinstance(error, Unavailable | Corrupt | OSError)
         if is_expected and not isinstance(error, ExecutionFault):  # its owner says what to do
@@ -147,16 +156,22 @@ class Driver:
     def _carry_out(self, effect: Any) -> None:
         if isinstance(effect, Send):
             self._send(effect.message)
-        elif isinstance(effect, Run) and effect.is_short and not self._queued:
-            asyncio.get_running_loop().call_soon(self.step, self._run(effect))
-        elif isinstance(effect, Run):
-            self.do(lambda: self._run(effect), self.step)
         elif isinstance(effect, Persist):
-            self.do(lambda: self._persist(effect), self.step)
+            is_quick = not effect.sync and self._is_quick(effect.batch)
+            self._begin(partial(self._persist, effect), is_short=is_quick)
+        elif isinstance(effect, Run):
+            self._begin(partial(self._run, effect), is_short=effect.is_short)
         elif isinstance(effect, WakeAt):
             self._wake_at(effect.at_ms)
         else:
             self._announce(effect)
+
+    def _begin(self, work: Callable[[], JobDone | Persisted], *, is_short: bool) -> None:
+        """Do a job or a write. The machine hears of its end in a later step."""
+        if is_short and not self._queued:
+            self._loop.call_soon(self.step, work())
+        else:
+            self.do(work, self.step)
 
     def _run(self, effect: Run) -> JobDone:
         stopwatch = _start_stopwatch()
@@ -168,31 +183,30 @@ class Driver:
         self._store.write(effect.batch, sync=effect.sync)
         return Persisted(effect.token)
 
-    def _unless_broken(self, work: Callable[[], Result]) -> Result:
-        """Do `work`, unless earlier work has failed: no write may follow one that is missing."""
-        if self._broken:
-            raise Unavailable(f"{self._name} has stopped")
-        try:
-            return work()
-        except BaseException:
-            self._broken = True
-            raise
+    def _work(self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
+        """Do `work` in the thread, unless earlier work has failed: no write may follow one that is missing.
 
-    def _done(self, future: asyncio.Future[Result], then: Callable[[Result], None]) -> None:
-        self._queued -= 1
-        if future.cancelled():
+        The result goes straight to the event loop. A future of asyncio in between would cost another turn of it.
+        """
+        if self._broken:
             return
-        error = future.exception()
-        if error is not None:
-            self.fail(error)
+        try:
+            result = work()
+        except BaseException as error:  # noqa: BLE001 - it stops the machine, on the event loop
+            self._broken = True
+            self._loop.call_soon_threadsafe(self.fail, error)
         else:
-            then(future.result())
+            self._loop.call_soon_threadsafe(self._done, then, result)
+
+    def _done(self, then: Callable[[Result], None], result: Result) -> None:
+        self._queued -= 1
+        then(result)
 
     def _wake_at(self, at_ms: int) -> None:
         if self._timer is not None:
             self._timer.cancel()
         delay_s = max(0, at_ms - now_ms()) / 1000
-        self._timer = asyncio.get_running_loop().call_later(delay_s, self._wake, at_ms)
+        self._timer = self._loop.call_later(delay_s, self._wake, at_ms)
 
     def _wake(self, at_ms: int) -> None:
         if now_ms() < at_ms:  # the timer fired a little early, and the machine won't ask again

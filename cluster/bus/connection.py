@@ -207,9 +207,12 @@ class Connection(asyncio.Protocol):
             if self._tunnel is not None:
                 data = self._tunnel.decrypt(data)
             payloads = self._session.receive(data)
-            self._write(self._session.bytes_to_send())
-            if self._session.phase is Phase.OPEN and not self.ready.done():
-                self._open()
+            if not self.ready.done():
+                self._write(self._session.bytes_to_send())
+                if self._session.phase is Phase.OPEN:
+                    self._open()
+            elif self._tunnel is not None:
+                self._write(b"")  # TLS may have something of its own to answer
             for payload in payloads:
                 self._read(payload)
         except (InvalidInput, Rejected) as error:
@@ -354,8 +357,9 @@ class Connection(asyncio.Protocol):
         """Small frames leave together. So a slave is woken once for the orders to all its shards."""
         if not self._outgoing:
             self._loop.call_soon(self._flush)
-        self._outgoing.append(self._session.send(encode_envelope(envelope)))
-        self._outgoing_bytes += len(self._outgoing[-1])
+        frame = self._session.send(encode_envelope(envelope))
+        self._outgoing.append(frame)
+        self._outgoing_bytes += len(frame)
         if self._outgoing_bytes > GATHERED_BYTES_MAX:
             self._flush()
 

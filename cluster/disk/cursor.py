@@ -61,6 +61,11 @@ class Cursor:
         value: bytes | None = self._database.get(key, verify_checksums=True)
         return value
 
+    @property
+    def is_free(self) -> bool:
+        """Whether no other thread is reading with it, or changing the database."""
+        return not self._lock.locked()
+
     def retire(self) -> None:
         """Leave all lookups to LevelDB."""
         self._rests_until_s = float("inf")

@@ -60,6 +60,12 @@ STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
 
 BLOOM_FILTER_BITS: Final = 10
 
+QUICK_ROWS_MAX: Final = 64
+"""So many rows take about as long to write as it takes to wake a thread."""
+
+QUICK_LOG_SHARE: Final = 2 / 3
+"""Until the log has this share of the write buffer's size, the buffer has room. Rows take more memory than log."""
+
 COMPACTED_BYTES: Final = 16 * 2**20
 """A piece of a compaction that was asked for: a fraction of a second."""
 
@@ -127,6 +133,7 @@ class LevelDBStore(LevelDBReader):
         self._cursor: Final = Cursor(database)
         super().__init__(database, self._cursor.get)
         self._shortens = False
+        self._quick_until_bytes: Final = _buffer_bytes(sharers) * QUICK_LOG_SHARE
         try:
             if not is_old and (mark := self.get(FORMAT_ROW)) is not None:
                 self._shortens = mark in TRUE_BLOCKS_MARKS
@@ -148,6 +155,18 @@ class LevelDBStore(LevelDBReader):
                 writer.put(key, shorten(value) if key.startswith(tables) else value)
         with self._writing():
             self._log.append(writer, sync=sync)
+
+    def is_quick(self, batch: Mapping[bytes, bytes | None]) -> bool:
+        """Whether a write without a sync would return at once.
+
+        LevelDB makes a writer wait for compactions only when its write buffer is full. The log shows how
+        full that is.
+        """
+        return (
+            len(batch) <= QUICK_ROWS_MAX
+            and self._log.size_bytes < self._quick_until_bytes
+            and self._cursor.is_free
+        )
 
     def expect_small_writes(self) -> None:
         """Do without the cursor, whose iterator would be made anew after each write for a few lookups."""
@@ -215,15 +234,18 @@ class LevelDBStore(LevelDBReader):
                 raise self._failure from error
 
 
+def _buffer_bytes(sharers: int) -> int:
+    return max(share_of_room(STORE_BUFFER_BYTES_MAX, sharers), STORE_BUFFER_BYTES_MIN)
+
+
 def _open(path: Path, sharers: int) -> Any:
-    buffer = max(share_of_room(STORE_BUFFER_BYTES_MAX, sharers), STORE_BUFFER_BYTES_MIN)
     return plyvel.DB(
         str(path),
         create_if_missing=True,
         paranoid_checks=True,
         bloom_filter_bits=BLOOM_FILTER_BITS,
         lru_cache_size=share_of_room(STORE_CACHE_BYTES, sharers),
-        write_buffer_size=buffer,
+        write_buffer_size=_buffer_bytes(sharers),
         compression=None,
     )
 

@@ -33,6 +33,8 @@ class WriteLog:
         """The database has just been opened. This makes everything in it durable."""
         self._database: Final = database
         self._folder: Final = folder
+        self.size_bytes = 0
+        """Of the log, after the last batch."""
         self._begin()
 
     def append(self, batch: Any, *, sync: bool) -> None:
@@ -44,8 +46,9 @@ class WriteLog:
             self.close()
             self._begin()
         batch.write()
+        self.size_bytes = self._size_bytes()
         if sync:
-            self._note_synced(self._size_bytes())
+            self._note_synced(self.size_bytes)
 
     def sync(self) -> None:
         """Make all writes so far durable."""

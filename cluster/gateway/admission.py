@@ -155,7 +155,9 @@ class Admission:
     async def _admit_in_turn(self, batch: list[_Raw]) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
-            while pause_ms := self._backpressure.pause_ms(now_ms(), router.root.head().number):
+            while pause_ms := self._backpressure.pause_ms(
+                now_ms(), router.root.head().number, router.root.backlog_ms
+            ):
                 await asyncio.wait_for(router.head_changed.wait(), pause_ms / 1000)
         await self._admit_batch(batch)
         verdicts = [verdict.result() for _, verdict in batch if not verdict.cancelled()]

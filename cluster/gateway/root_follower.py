@@ -101,6 +101,8 @@ class RootFollower:
         self._head: RootBlock | None = None
         self.first_kept = Epoch(0)
         """Earlier blocks are pruned."""
+        self.backlog_ms = 0
+        """By how much a backlog lengthens the epoch after the head."""
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self.upheaval: Final = asyncio.Event()
@@ -208,7 +210,7 @@ class RootFollower:
     def hear(self, message: Message) -> None:
         """Take a notice of the master."""
         if isinstance(message, RootCommitted):
-            self.first_kept = Epoch(message.first_kept)
+            self.first_kept, self.backlog_ms = Epoch(message.first_kept), message.backlog_ms
             self._take(self._new_head(message.block))
         elif isinstance(message, WentBack):
             self._go_back(self._new_head(message.block))

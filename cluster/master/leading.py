@@ -397,7 +397,8 @@ class Master:
             self._tell_trouble()
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
-            self._tell_gateways(RootCommitted(effect.block.encode(), self._chain.first_kept()))
+            first_kept, backlog_ms = self._chain.first_kept(), self.machine.backlog_ms
+            self._tell_gateways(RootCommitted(effect.block.encode(), first_kept, backlog_ms))
             self._tell_split(effect.block)
             self._rule_orders.committed(effect.block)
             self._following.committed()

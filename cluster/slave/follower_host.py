@@ -45,6 +45,7 @@ class FollowerHost(OpenShard):
             send=tell_leader,
             announce=self._announced,
             stepped=self._wake,
+            is_quick=store.is_quick,
         )
 
     @property

@@ -91,6 +91,7 @@ class ShardHost(OpenShard):
             send=send,
             announce=self._announced,
             stepped=self._wake,
+            is_quick=store.is_quick,
         )
         self.is_shut = False
         """Whether the pool is closed because the shard is about to move."""

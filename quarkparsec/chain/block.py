@@ -31,11 +31,12 @@ from msgspec import Struct
 from quarkparsec.chain.block_order import BlockOrder, Offsets, check_outline, plain_outline
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs
-from quarkparsec.chain.rules import ChainRules, RuleChange, encode_rules
+from quarkparsec.chain.rules import ChainRules, RuleChange, decode_rules, encode_rules
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.state.sweeping import FIRST
 from quarkparsec.types import (
     RECIPIENT_BYTES,
@@ -56,6 +57,9 @@ SWEPT: Final = b""
 
 SWEEP_BEGINS: Final[bytes] = FIRST
 """The shard has just been split, and all entries may need sweeping."""
+
+_CACHED_SUMMARY_BYTES_MAX: Final = 1_024
+"""Enough for a summary with a few new contracts. It bounds the memory of their cache."""
 
 
 class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
@@ -246,6 +250,13 @@ class ShardSummary(NamedTuple):
         )
 
     @classmethod
+    def decode(cls, encoded: bytes) -> ShardSummary:
+        """Read what `encode` wrote. Raises InvalidInput for anything else."""
+        if len(encoded) <= _CACHED_SUMMARY_BYTES_MAX:
+            return _decode_summary(encoded)
+        return cls.from_item(rlp.decode_list(encoded))
+
+    @classmethod
     def from_item(cls, item: rlp.Item) -> ShardSummary:
         """Read a decoded summary. Raises InvalidInput."""
         fields, minted, outline = _list(item).copy(), Wei(0), b""
@@ -273,6 +284,18 @@ class ShardSummary(NamedTuple):
             minted,
             outline,
         )
+
+
+@lru_cache(maxsize=2 * SHARDS_MAX)
+def _decode_summary(encoded: bytes) -> ShardSummary:
+    """Cached, because every root block repeats the summaries of the shards that are idle."""
+    return ShardSummary.from_item(rlp.decode_list(encoded))
+
+
+@lru_cache(maxsize=2)
+def encode_summaries(summaries: tuple[ShardSummary, ...]) -> bytes:
+    """rlp([summary …]). Cached, because both a root block and its state root have it."""
+    return rlp.encode_sequence([summary.encode() for summary in summaries])
 
 
 @dataclass(frozen=True)
@@ -332,6 +355,11 @@ class RootBlock:
 
         A true block has two more fields: its rules, and [change …].
         """
+        return self._encoded
+
+    @cached_property
+    def _encoded(self) -> bytes:
+        """Kept, because a new block is stored and sent to the gateways."""
         participants = [rlp.encode_scalar(shard_id) for shard_id in self.participants]
         return rlp.wrap_list(
             self.header.encode()
@@ -340,23 +368,29 @@ class RootBlock:
             + rlp.encode_scalar(self.supply)
             + rlp.encode_scalar(self.demand)
             + rlp.encode_sequence(participants)
-            + rlp.encode_sequence([summary.encode() for summary in self.summaries])
+            + encode_summaries(self.summaries)
             + encode_schedule(self.rules, self.upcoming)
         )
 
     @classmethod
     def decode(cls, encoded: bytes) -> RootBlock:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
-        fields = rlp.decode_list(encoded)
+        # The rules and the summaries stay encoded at first, because most are found in caches.
+        fields = rlp.split_list(encoded)
         is_true = len(fields) == 9
-        upcoming = tuple(map(RuleChange.from_item, _list(fields.pop()))) if is_true else ()
-        rules = ChainRules.from_item(fields.pop()) if is_true else None
-        header, shard_count, fees_pending, supply, demand, participants, summaries = _list(
-            fields, 7
+        upcoming = (
+            tuple(map(RuleChange.from_item, rlp.decode_list(fields.pop()))) if is_true else ()
+        )
+        rules = decode_rules(fields.pop()) if is_true else None
+        if len(fields) != 7:
+            raise InvalidInput("a list in a block is malformed")
+        summaries = rlp.split_list(fields.pop())
+        header, shard_count, fees_pending, supply, demand, participants = rlp.decode_list(
+            rlp.encode_sequence(fields)
         )
         block = cls(
             Header.from_item(header),
-            tuple(map(ShardSummary.from_item, _list(summaries))),
+            tuple(map(ShardSummary.decode, summaries)),
             tuple([ShardId(rlp.scalar(each, bits=32)) for each in _list(participants)]),
             rlp.scalar(shard_count, bits=40),
             Wei(rlp.scalar(fees_pending)),

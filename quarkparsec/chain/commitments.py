@@ -26,13 +26,20 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from quarkparsec.chain.block import BodyEntry, ShardBlock, ShardSummary, encode_schedule
+from quarkparsec.chain.block import (
+    BodyEntry,
+    ShardBlock,
+    ShardSummary,
+    encode_schedule,
+    encode_summaries,
+)
 from quarkparsec.chain.block_order import BlockOrder
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.trie.building import rebuild
 from quarkparsec.trie.lists import Part, hash_parts, join_parts
 from quarkparsec.trie.nodes import NodeCache, hash_reference
 from quarkparsec.trie.trie import Trie
@@ -42,6 +49,10 @@ FEES_KEY: Final = b"fees"
 SUPPLY_KEY: Final = b"supply"
 SUMMARIES_KEY: Final = b"summaries"
 RULES_KEY: Final = b"rules"
+
+_FEES_PATH, _SUPPLY_PATH, _SUMMARIES_PATH, _RULES_PATH = map(
+    keccak, (FEES_KEY, SUPPLY_KEY, SUMMARIES_KEY, RULES_KEY)
+)
 
 _PARTS: Final = msgspec.msgpack.Decoder(tuple[list[Part], list[Part]])
 
@@ -70,7 +81,7 @@ def root_state_root(
 @lru_cache(maxsize=2)
 def _state_root(summaries: tuple[ShardSummary, ...], *rest: Any) -> Hash32:
     """Cached, because all empty blocks in a row have the same one."""
-    return root_state_trie(summaries, *rest).root
+    return rebuild(_state_leaves(summaries, *rest).items(), lambda _path, _node: None)
 
 
 def root_state_trie(
@@ -81,19 +92,29 @@ def root_state_trie(
     upcoming: tuple[RuleChange, ...],
 ) -> Trie:
     """The trie under that root, in memory."""
+    leaves = _state_leaves(tuple(summaries), fees_pending, supply, rules, upcoming)
+    cache = NodeCache(2 * len(leaves))
+    root, nodes = Trie(_nothing_stored, EMPTY_TRIE_ROOT, cache).update(leaves)
+    return Trie(nodes.get, root, cache)
+
+
+def _state_leaves(
+    summaries: tuple[ShardSummary, ...],
+    fees_pending: Wei,
+    supply: Wei,
+    rules: ChainRules | None,
+    upcoming: tuple[RuleChange, ...],
+) -> dict[bytes, bytes]:
     leaves: dict[bytes, bytes] = {
         keccak(summary.shard_id.to_bytes(SHARD_KEY_BYTES, "big")): summary.block_hash
         for summary in summaries
     }
-    leaves[keccak(FEES_KEY)] = rlp.encode_scalar(fees_pending)
-    leaves[keccak(SUPPLY_KEY)] = rlp.encode_scalar(supply)
-    body = rlp.encode_sequence([summary.encode() for summary in summaries])
-    leaves[keccak(SUMMARIES_KEY)] = keccak(body)
+    leaves[_FEES_PATH] = rlp.encode_scalar(fees_pending)
+    leaves[_SUPPLY_PATH] = rlp.encode_scalar(supply)
+    leaves[_SUMMARIES_PATH] = keccak(encode_summaries(summaries))
     if rules is not None:
-        leaves[keccak(RULES_KEY)] = keccak(rlp.wrap_list(encode_schedule(rules, upcoming)))
-    cache = NodeCache(2 * len(leaves))
-    root, nodes = Trie(_nothing_stored, EMPTY_TRIE_ROOT, cache).update(leaves)
-    return Trie(nodes.get, root, cache)
+        leaves[_RULES_PATH] = keccak(rlp.wrap_list(encode_schedule(rules, upcoming)))
+    return leaves
 
 
 def list_parts(

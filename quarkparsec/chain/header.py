@@ -12,7 +12,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from functools import cached_property
 from hashlib import sha256
-from typing import Final
+from operator import itemgetter
+from typing import Any, Final
 
 from quarkparsec.chain.log import BLOOM_BYTES
 from quarkparsec.codec import rlp
@@ -27,6 +28,25 @@ ZERO_HASH: Final = Hash32(bytes(32))
 
 _FIELDS: Final = 21
 _NONCE_BYTES: Final = 8
+_HASH_PREFIX: Final = b"\xa0"
+_RECIPIENT_PREFIX: Final = b"\x94"
+
+_FIXED: Final = itemgetter(0, 1, 2, 3, 4, 5, 6, 13, 14, 16, 19, 20)
+_FIXED_BYTES: Final = (
+    32,
+    32,
+    RECIPIENT_BYTES,
+    32,
+    32,
+    32,
+    BLOOM_BYTES,
+    32,
+    _NONCE_BYTES,
+    32,
+    32,
+    32,
+)
+"""The fields that have a fixed size, and those sizes."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,34 +80,39 @@ class Header:
     @cached_property
     def hash(self) -> Hash32:
         """The block's hash."""
-        return keccak(self.encode())
+        return keccak(self._encoded)
 
     def encode(self) -> bytes:
         """The RLP of the 21 fields in Ethereum's order."""
-        return rlp.wrap_list(
-            _encode_hash(self.parent_hash)
-            + _encode_hash(self.ommers_hash)
-            + b"\x94"
-            + self.coinbase
-            + _encode_hash(self.state_root)
-            + _encode_hash(self.transactions_root)
-            + _encode_hash(self.receipts_root)
-            + rlp.encode_bytes(self.logs_bloom)
-            + rlp.encode_scalar(self.difficulty)
-            + rlp.encode_scalar(self.number)
-            + rlp.encode_scalar(self.gas_limit)
-            + rlp.encode_scalar(self.gas_used)
-            + rlp.encode_scalar(self.timestamp)
-            + rlp.encode_bytes(self.extra_data)
-            + _encode_hash(self.prevrandao)
-            + rlp.encode_bytes(self.nonce)
-            + rlp.encode_scalar(self.base_fee)
-            + _encode_hash(self.withdrawals_root)
-            + rlp.encode_scalar(self.blob_gas_used)
-            + rlp.encode_scalar(self.excess_blob_gas)
-            + _encode_hash(self.parent_beacon_block_root)
-            + _encode_hash(self.requests_hash)
+        return self._encoded
+
+    @cached_property
+    def _encoded(self) -> bytes:
+        """Kept, because a header goes into its hash, its summary, a sealed record and a row."""
+        encoded = (
+            _HASH_PREFIX + self.parent_hash,
+            _HASH_PREFIX + self.ommers_hash,
+            _RECIPIENT_PREFIX + self.coinbase,
+            _HASH_PREFIX + self.state_root,
+            _HASH_PREFIX + self.transactions_root,
+            _HASH_PREFIX + self.receipts_root,
+            rlp.encode_bytes(self.logs_bloom),
+            rlp.encode_scalar(self.difficulty),
+            rlp.encode_scalar(self.number),
+            rlp.encode_scalar(self.gas_limit),
+            rlp.encode_scalar(self.gas_used),
+            rlp.encode_scalar(self.timestamp),
+            rlp.encode_bytes(self.extra_data),
+            _HASH_PREFIX + self.prevrandao,
+            rlp.encode_bytes(self.nonce),
+            rlp.encode_scalar(self.base_fee),
+            _HASH_PREFIX + self.withdrawals_root,
+            rlp.encode_scalar(self.blob_gas_used),
+            rlp.encode_scalar(self.excess_blob_gas),
+            _HASH_PREFIX + self.parent_beacon_block_root,
+            _HASH_PREFIX + self.requests_hash,
         )
+        return rlp.encode_sequence(encoded)
 
     @classmethod
     def decode(cls, encoded: bytes) -> Header:
@@ -97,30 +122,29 @@ class Header:
     @classmethod
     def from_item(cls, item: rlp.Item) -> Header:
         """Read a decoded header. Raises InvalidInput."""
-        if not isinstance(item, list) or len(item) != _FIELDS:
-            raise InvalidInput("a header has 21 fields")
+        values = _checked_fields(item)
         return cls(
-            parent_hash=_hash(item[0]),
-            ommers_hash=_hash(item[1]),
-            coinbase=Recipient(_fixed(item[2], RECIPIENT_BYTES)),
-            state_root=_hash(item[3]),
-            transactions_root=_hash(item[4]),
-            receipts_root=_hash(item[5]),
-            logs_bloom=_fixed(item[6], BLOOM_BYTES),
-            difficulty=rlp.scalar(item[7]),
-            number=Epoch(rlp.scalar(item[8], bits=64)),
-            gas_limit=Gas(rlp.scalar(item[9], bits=64)),
-            gas_used=Gas(rlp.scalar(item[10], bits=64)),
-            timestamp=rlp.scalar(item[11], bits=64),
-            extra_data=_bytes(item[12]),
-            prevrandao=_hash(item[13]),
-            nonce=_fixed(item[14], _NONCE_BYTES),
-            base_fee=Wei(rlp.scalar(item[15])),
-            withdrawals_root=_hash(item[16]),
-            blob_gas_used=rlp.scalar(item[17], bits=64),
-            excess_blob_gas=rlp.scalar(item[18], bits=64),
-            parent_beacon_block_root=_hash(item[19]),
-            requests_hash=_hash(item[20]),
+            parent_hash=values[0],
+            ommers_hash=values[1],
+            coinbase=values[2],
+            state_root=values[3],
+            transactions_root=values[4],
+            receipts_root=values[5],
+            logs_bloom=values[6],
+            difficulty=rlp.scalar(values[7]),
+            number=Epoch(rlp.scalar(values[8], bits=64)),
+            gas_limit=Gas(rlp.scalar(values[9], bits=64)),
+            gas_used=Gas(rlp.scalar(values[10], bits=64)),
+            timestamp=rlp.scalar(values[11], bits=64),
+            extra_data=values[12],
+            prevrandao=values[13],
+            nonce=values[14],
+            base_fee=Wei(rlp.scalar(values[15])),
+            withdrawals_root=values[16],
+            blob_gas_used=rlp.scalar(values[17], bits=64),
+            excess_blob_gas=rlp.scalar(values[18], bits=64),
+            parent_beacon_block_root=values[19],
+            requests_hash=values[20],
         )
 
 
@@ -136,22 +160,13 @@ def _show(value: object) -> object:
     return value.hex() if isinstance(value, bytes) else value
 
 
-def _encode_hash(value: Hash32) -> bytes:
-    return b"\xa0" + value
-
-
-def _bytes(item: rlp.Item) -> bytes:
-    if not isinstance(item, bytes):
+def _checked_fields(item: rlp.Item) -> list[Any]:
+    """The 21 byte strings of a decoded header. Raises InvalidInput unless those of a fixed size have it."""
+    if not isinstance(item, list) or len(item) != _FIELDS:
+        raise InvalidInput("a header has 21 fields")
+    if set(map(type, item)) != {bytes}:
         raise InvalidInput("a header's fields are byte strings")
+    for found, size in zip(map(len, _FIXED(item)), _FIXED_BYTES, strict=True):
+        if found != size:
+            raise InvalidInput(f"a header field has {found} bytes instead of {size}")
     return item
-
-
-def _fixed(item: rlp.Item, size: int) -> bytes:
-    value = _bytes(item)
-    if len(value) != size:
-        raise InvalidInput(f"a header field has {len(value)} bytes instead of {size}")
-    return value
-
-
-def _hash(item: rlp.Item) -> Hash32:
-    return Hash32(_fixed(item, 32))

@@ -10,10 +10,11 @@ other chain.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final, Protocol
 
 from quarkparsec.audit.catching_up import catch_up
+from quarkparsec.cache import Cache
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.amendments import later_keys
@@ -36,6 +37,9 @@ from quarkparsec.state.tables import CODE, NEW_CODE, code_key
 from quarkparsec.store import Batch, Store, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
+
+RECENT_BLOCKS: Final = 64
+"""Root blocks that stay in memory. A test goes back over a few, and needn't wait until they are decoded."""
 
 
 class Disks(Protocol):
@@ -72,6 +76,8 @@ class DevDatabases:
         for state in self.states:
             state.share_memory(len(self.states))
         self.head = self.chain.head()
+        self._recent = Cache[Epoch, RootBlock](RECENT_BLOCKS)
+        self._recent.put(self.head.number, self.head)
 
     def commit(self, sealed: Sealed, extra: Batch) -> None:
         """Make a block the head. `extra` is written to the root chain with it."""
@@ -87,18 +93,22 @@ class DevDatabases:
             self._apply(sealed)
             self.root.write(batch, sync=False)
         self.head = block
+        self._recent.put(block.number, block)
         if splits:
             self.open()
 
     def go_back(self, epoch: Epoch, amendments: int, extra: Batch) -> None:
         """Return to a block, and to so many of the amendments after it. Raises Rejected."""
-        block = self.chain.require(epoch)
+        block = self._block(epoch)
         if block.shard_count != self.head.shard_count or not is_swept(block):
             raise Rejected(
                 f"the shards have been split since block {epoch}, and can't go back there"
             )
-        self.root.write(_way_back(self._genesis, self.root, epoch, amendments) | extra, sync=False)
+        batch = _way_back(self.directory, self.root, self._block, epoch, amendments)
+        self.root.write(batch | extra, sync=False)
         self.head = block
+        self._recent = Cache(RECENT_BLOCKS)
+        self._recent.put(epoch, block)
         for store, state, summary in zip(self.stores, self.states, block.summaries, strict=True):
             _rewind(store, state, summary)
 
@@ -112,6 +122,9 @@ class DevDatabases:
         """Make everything durable."""
         for store in (*self.stores, self.root):
             store.write({}, sync=True)
+
+    def _block(self, number: Epoch) -> RootBlock:
+        return self._recent.get(number) or self.chain.require(number)
 
     def _commit_durably(self, sealed: Sealed, batch: Batch) -> None:
         for shard_id, built in sealed.shards.items():
@@ -157,7 +170,9 @@ def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> lis
             raise Corrupt(f"shard {lacking[0].shard_id} has lost blocks of the root chain")
     if block is not head:
         record = read_record(root).up_to(block.number)
-        root.write(_way_back(genesis, root, block.number, 0) | record.batch(), sync=True)
+        root.write(
+            _way_back(directory, root, chain.require, block.number, 0) | record.batch(), sync=True
+        )
     states = [open_shard(store, genesis, shard_id) for shard_id, store in sorted(shards.items())]
     for state, summary in zip(states, block.summaries, strict=True):
         _rewind(shards[state.shard_id], state, summary)
@@ -175,11 +190,17 @@ def _has(store: Store, summary: ShardSummary) -> bool:
         return False
 
 
-def _way_back(genesis: Genesis, root: Store, epoch: Epoch, amendments: int) -> Batch:
-    chain, directory = RootStore(root), Directory(root, genesis)
+def _way_back(
+    directory: Directory,
+    root: Store,
+    block_at: Callable[[Epoch], RootBlock],
+    epoch: Epoch,
+    amendments: int,
+) -> Batch:
+    chain = RootStore(root)
     batch = root_rows.head_batch(epoch) | root_rows.forget_gaps_batch(root, epoch)
     for number, _ in chain.rows(epoch + 1, chain.head_number() + 1):
-        block = chain.require(number)
+        block = block_at(number)
         batch |= root_rows.forget_batch(block) | directory.forget(block, epoch)
     return batch | dict.fromkeys(later_keys(root, epoch, amendments))
 

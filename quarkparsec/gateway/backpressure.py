@@ -27,11 +27,11 @@ class Backpressure:
         self._since_ms = 0
         self._count = 0
 
-    def pause_ms(self, now_ms: int, head: Epoch) -> int:
-        """How long a batch has to wait, unless a block comes sooner."""
+    def pause_ms(self, now_ms: int, head: Epoch, backlog_ms: int = 0) -> int:
+        """How long a batch has to wait, unless a block comes sooner. The master plans that `backlog_ms` later."""
         if head != self._head:
             self._head, self._since_ms, self._count = head, now_ms, 0
-        paused_ms = now_ms - self._since_ms - BACKPRESSURE_TURN_MS
+        paused_ms = now_ms - self._since_ms - BACKPRESSURE_TURN_MS - backlog_ms
         if (
             self._count >= BACKPRESSURE_FREE_TRANSACTIONS
             and 0 <= paused_ms < BACKPRESSURE_PAUSE_MS

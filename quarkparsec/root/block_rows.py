@@ -56,13 +56,12 @@ def encode_row(block: RootBlock) -> bytes:
         return block.encode()
     if _is_landmark(block):
         return _pack(_LANDMARK, block.encode())
-    fields = rlp.split_list(block.encode())
+    body = block.encode()
     if block.rules.senders or block.rules.deployers:
-        fields[_RULES] = rlp.encode_scalar(block.rules.since)
+        body = _with_reference(body, _RULES, block.rules.since)
     if block.participants or any(each.sweep != SWEPT for each in block.summaries):
-        return _pack(_BUSY, rlp.encode_sequence(fields))
-    fields[_SUMMARIES] = rlp.encode_scalar(_base(block))
-    return _pack(EMPTY, rlp.encode_sequence(fields))
+        return _pack(_BUSY, body)
+    return _pack(EMPTY, _with_reference(body, _SUMMARIES, _base(block)))
 
 
 def decode_row(row: bytes, read: ReadRow) -> RootBlock:
@@ -136,6 +135,13 @@ def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
 
 def _base(block: RootBlock) -> Epoch:
     return max(number_in(each.header) for each in block.summaries)
+
+
+def _with_reference(body: bytes, position: int, number: Epoch) -> bytes:
+    """The body with the number of another block in place of a field."""
+    fields = rlp.split_list(body)
+    fields[position] = rlp.encode_scalar(number)
+    return rlp.encode_sequence(fields)
 
 
 def _pack(kind: bytes, body: bytes) -> bytes:

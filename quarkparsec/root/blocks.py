@@ -26,7 +26,6 @@ from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots, root_state_roo
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import union
 from quarkparsec.chain.rules import RuleChange
-from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, invariant
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.root.epoch_plan import EpochPlan
@@ -54,7 +53,7 @@ def read_summary(
     sealed: Sealed, plan: EpochPlan, parent: RootBlock, tips: Wei, outline: bytes = b""
 ) -> ShardSummary:
     """The summary of a shard's sealed block. Raises InvalidInput unless the block belongs to this plan."""
-    summary = ShardSummary.from_item(rlp.decode_list(sealed.summary))
+    summary = ShardSummary.decode(sealed.summary)
     if summary.shard_id != sealed.shard_id:
         raise InvalidInput("its summary belongs to another shard")
     check_summary(summary, plan, parent, tips)

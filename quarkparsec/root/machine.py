@@ -134,6 +134,11 @@ class RootMachine:
         return self._rearrangement.topology
 
     @property
+    def backlog_ms(self) -> int:
+        """By how much a backlog lengthens the epoch after the head."""
+        return self._schedule.backlog_ms
+
+    @property
     def splits(self) -> bool:
         """Whether the next root block will split the shards."""
         return self._rearrangement.splits

@@ -10,7 +10,8 @@ If no shard has work and nothing else is pending, none takes part: the root bloc
 
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
-unless there are dozens of them.
+unless there are dozens of them. A *backlog* of many hundreds in a block lengthens the next epoch further, as long as
+blocks have room and are made quickly: a wallet waits for the next epoch to open, and then for its block.
 
 All shards wait for the slowest one, and only heavy transactions and turns are slow (`shard/candidate.py`). So an
 epoch that had a turn, or was long because of heavy transactions, is followed by *light* ones for as long as it took.
@@ -59,6 +60,16 @@ BUSY_MS_PER_TRANSACTION: Final = 2
 BUSY_EPOCH_MS: Final = 150
 """The longest time for that. Then the fixed costs of four shards take less than a tenth of a core."""
 
+BACKLOG_TRANSACTIONS_PER_MS: Final = 5
+"""The next block collects for a millisecond for each five transactions of the last one, if that is longer. So clients
+that keep a limited number waiting aren't slowed to less than 5,000 a second."""
+
+BACKLOG_EPOCH_MS: Final = 250
+"""The longest time for that."""
+
+WALLET_WAIT_MS: Final = 450
+"""That time and the making of its block must fit in here, even if that takes twice as long as for the last block."""
+
 SLOW_EPOCH_MS: Final = 1_000
 """The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
 shard is back."""
@@ -91,6 +102,8 @@ class Pace:
         self._genesis: Final = genesis
         self.opened_ms = 0
         self._interval_ms = genesis.min_epoch_ms
+        self.backlog_ms = 0
+        """By how much a backlog lengthens the next epoch."""
         self._light_until_ms = 0
         self._cautious_until_ms = 0
         self._chosen_ms: Final = defaultdict[ShardId, int](int)
@@ -144,14 +157,15 @@ class Pace:
             sorted([(each.shard_id, each.turn_gas) for each in reports if each.wants_turn])
         )
 
-    def committed(self, now_ms: int, transactions: int) -> None:
-        """An epoch with so many transactions has ended."""
+    def committed(self, now_ms: int, transactions: int, *, has_room: bool = True) -> None:
+        """An epoch with so many transactions has ended. `has_room`: whether its blocks were less than half full."""
         self._confirmations = CONFIRMATIONS if transactions else max(0, self._confirmations - 1)
         busy_ms = min(
             BUSY_EPOCH_MS, BUSY_MS_PER_TRANSACTION * (transactions - CALM_TRANSACTIONS_MAX)
         )
-        self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms)
         took_ms = now_ms - self.opened_ms
+        self.backlog_ms = _backlog_ms(transactions, took_ms) if has_room else 0
+        self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms + self.backlog_ms)
         reports, self._reports = self._reports, ()
         had_turn = any(each.has_run_turn for each in reports)
         was_heavy = sum(each.heavy_ms for each in reports) >= LONG_EPOCH_MS // 2
@@ -175,9 +189,9 @@ class Pace:
         says. `is_awaited`: the next block is needed, even if it is empty.
         """
         present = [member for member in members if member.joined]
-        if not all(member.is_caught_up(head) for member in present):
+        if {member.applied for member in present} - {head}:
             return None
-        work = max((member.work for member in present), default=Work.NONE)
+        work = max([member.work for member in present], default=Work.NONE)
         soon_ms = self.opened_ms + self._interval_ms
         times_ms = []
         if is_awaited or work == Work.READY:
@@ -192,6 +206,12 @@ class Pace:
         if heartbeat_ms and present:
             times_ms.append(self.opened_ms + heartbeat_ms)
         return min(times_ms, default=None)
+
+
+def _backlog_ms(transactions: int, took_ms: int) -> int:
+    """By how much longer than a busy one the next block collects."""
+    wanted_ms = min(BACKLOG_EPOCH_MS, transactions // BACKLOG_TRANSACTIONS_PER_MS)
+    return max(0, min(wanted_ms, WALLET_WAIT_MS - 2 * took_ms) - BUSY_EPOCH_MS)
 
 
 def participants(members: Iterable[Member], coinbase_home: ShardId) -> tuple[ShardId, ...]:
@@ -262,6 +282,11 @@ class Schedule:
         """Whether an operator waits for the next block."""
         return self._rearrangement.splits or self._rule_changes.is_awaited
 
+    @property
+    def backlog_ms(self) -> int:
+        """By how much a backlog lengthens the next epoch."""
+        return self._pace.backlog_ms
+
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
         heartbeat_ms = None if self.has_room else 0
@@ -308,4 +333,5 @@ class Schedule:
         for shard_id in block.participants:
             self._members[shard_id].has_kept_up(now_ms, now_ms - self._pace.opened_ms)
         counts = (block.summaries[shard].transaction_count for shard in block.participants)
-        self._pace.committed(now_ms, sum(counts))
+        has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
+        self._pace.committed(now_ms, sum(counts), has_room=has_room)

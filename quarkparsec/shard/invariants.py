@@ -37,8 +37,9 @@ def check_place(state: State, chain: ShardChain, term: int) -> None:
             round=round_,
             term=term,
         )
-    if isinstance(state, Idle | InRound):
-        invariant(not chain.must_split, "shard rule 5: a split shard waits for its other half")
+    elif not isinstance(state, Idle):
+        return
+    invariant(not chain.must_split, "shard rule 5: a split shard waits for its other half")
 
 
 def check_promises(before: State, event: Event, after: State, effects: Sequence[Effect]) -> None:
@@ -47,7 +48,7 @@ def check_promises(before: State, event: Event, after: State, effects: Sequence[
         is_durable = isinstance(event, Persisted) and event.token == before.token
         is_dropped = isinstance(before, Storing) and isinstance(after, Joining)
         invariant(is_durable or is_dropped, "shard rule 2: a shard waits for its synced write")
-    if any(isinstance(each, Send) and isinstance(each.message, Sealed) for each in effects):
+    if Sealed in [type(each.message) for each in effects if type(each) is Send]:
         invariant(
             isinstance(before, Storing | InDoubt) and isinstance(after, InDoubt),
             "shard rule 2: only a durable block is reported as sealed",

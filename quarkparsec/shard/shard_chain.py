@@ -21,6 +21,7 @@ from quarkparsec.shard.blocks.rows import (
     block_batch,
     born_batch,
     kept_batch,
+    next_roots_batch,
     root_batch,
     rules_batch,
 )
@@ -169,7 +170,9 @@ class ShardChain:
         self, head: RootHead, root_hashes: tuple[Hash32, ...], built: BuiltBlock | None
     ) -> Batch:
         """The writes for the root blocks up to `head`. `built` is this shard's block of that epoch."""
-        batch = commit_batch(self._store, head.epoch, root_hashes, built)
+        last = self.root_head
+        goes_on = last.since_ms is not None and last.epoch + len(root_hashes) == head.epoch
+        batch = commit_batch(self._store, head.epoch, root_hashes, built, goes_on)
         batch |= kept_batch(self._store, head.first_kept)
         return batch if head.rules == self.root_head.rules else batch | rules_batch(head.rules)
 
@@ -202,13 +205,18 @@ class ShardChain:
 
 
 def commit_batch(
-    reader: Reader, head: Epoch, hashes: Sequence[Hash32], built: BuiltBlock | None
+    reader: Reader,
+    head: Epoch,
+    hashes: Sequence[Hash32],
+    built: BuiltBlock | None,
+    goes_on: bool = False,
 ) -> Batch:
     """Everything that the commit of root block `head` changes here. `built` is this shard's block of that epoch.
 
-    A block also deletes some garbage of a split, except rows that this epoch has written again.
+    A block also deletes some garbage of a split, except rows that this epoch has written again. `goes_on`: whether
+    the hashes are known to follow those of the last commit. Then an idle shard reads nothing.
     """
-    batch = root_batch(reader, head, hashes)
+    batch = next_roots_batch(head, hashes) if goes_on else root_batch(reader, head, hashes)
     if built is not None:
         batch = collect(reader) | batch | built.state.batch | block_batch(built)
         batch |= born_batch(reader, head)

@@ -37,6 +37,8 @@ class RootCommitted(BusMessage, frozen=True):
     block: bytes
     first_kept: int = 0
     """Earlier blocks are pruned."""
+    backlog_ms: int = 0
+    """The next block collects transactions for this much longer than after any other busy block."""
 
 
 class WentBack(BusMessage, frozen=True):

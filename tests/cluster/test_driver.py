@@ -41,7 +41,9 @@ class Script:
 class Scene:
     """A driver with a real thread and a store in memory."""
 
-    def __init__(self, machine: Script, store: MemoryStore | None = None) -> None:
+    def __init__(
+        self, machine: Script, store: MemoryStore | None = None, *, is_quick: bool = False
+    ) -> None:
         self.machine: Final = machine
         self.store: Final = store or MemoryStore()
         self.sent: Final[list[Any]] = []
@@ -56,6 +58,7 @@ class Scene:
             send=self.sent.append,
             announce=self.announced.append,
             stepped=self._stepped,
+            is_quick=lambda _: is_quick,
         )
 
     async def heard(self, event: Any) -> None:
@@ -114,6 +117,48 @@ def test_a_short_job_needs_no_thread_but_never_overtakes_a_write() -> None:
         await one.heard(JobDone(2, (False, b"new")))
         one.driver.run(lambda: [Run(3, job, is_short=True)])
         await one.heard(JobDone(3, (True, b"new")))
+        one.close()
+
+    play(scene)
+
+
+class ThreadNotingStore(MemoryStore):
+    """Notes for each write whether it came from the thread that made the store."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._maker: Final = threading.get_ident()
+        self.on_the_loop: Final[list[bool]] = []
+
+    def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
+        self.on_the_loop.append(threading.get_ident() == self._maker)
+        super().write(batch, sync=sync)
+
+
+@pytest.mark.parametrize("is_quick", [True, False])
+def test_a_quick_write_needs_no_thread_unless_it_is_synced_or_would_overtake_another(
+    is_quick: bool,
+) -> None:
+    async def scene() -> None:
+        store = ThreadNotingStore()
+        one = Scene(Script({}), store, is_quick=is_quick)
+        syncs = (False, True, False)
+        one.driver.run(lambda: [Persist({}, sync, token) for token, sync in enumerate(syncs)])
+        await one.heard(Persisted(2))
+        assert store.on_the_loop == [is_quick, False, False]
+        assert one.machine.events == [Persisted(0), Persisted(1), Persisted(2)]
+        one.close()
+
+    play(scene)
+
+
+def test_a_quick_write_that_fails_stops_the_machine_before_its_next_effect() -> None:
+    async def scene() -> None:
+        effects = [Persist({b"a": b"1", b"b": b"2"}, False, 1), Send("promise")]
+        one = Scene(Script({"go": effects}), FullStore(), is_quick=True)
+        one.driver.step("go")
+        assert one.driver.failed.exception() is not None
+        assert one.sent == []
         one.close()
 
     play(scene)

@@ -29,6 +29,12 @@ def test_batches_get_in_until_the_next_block_is_late() -> None:
     assert backpressure.pause_ms(LATE_MS + 30, HEAD) == BACKPRESSURE_PAUSE_MS - 30
 
 
+def test_a_block_that_the_master_plans_later_is_late_that_much_later() -> None:
+    backpressure = _after(10_000)
+    assert backpressure.pause_ms(LATE_MS + 99, HEAD, backlog_ms=100) == 0
+    assert backpressure.pause_ms(LATE_MS + 100, HEAD, backlog_ms=100) == BACKPRESSURE_PAUSE_MS
+
+
 def test_a_block_ends_the_pause_and_begins_another_turn() -> None:
     backpressure, following = _after(10_000), Epoch(HEAD + 1)
     assert backpressure.pause_ms(LATE_MS, following) == 0

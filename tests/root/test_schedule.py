@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import (
     CAUTION_MS,
@@ -57,9 +59,30 @@ def test_epochs_with_work_keep_the_interval_of_the_genesis_file() -> None:
     assert pace(50).due_ms([member(0, Work.READY)], HEAD) == START_MS + 50
 
 
+@pytest.mark.parametrize(
+    ("transactions", "took_ms", "has_room", "interval_ms"),
+    [
+        pytest.param(1_000, 50, True, 200, id="a small backlog"),
+        pytest.param(5_000, 50, True, 250, id="a large one"),
+        pytest.param(5_000, 130, True, 190, id="a wallet would wait too long"),
+        pytest.param(5_000, 400, True, 150, id="slow blocks"),
+        pytest.param(5_000, 50, False, 150, id="full blocks"),
+    ],
+)
+def test_a_backlog_lengthens_the_next_epoch_while_blocks_are_quick_and_have_room(
+    transactions: int, took_ms: int, has_room: bool, interval_ms: int
+) -> None:
+    flooded = pace(10)
+    flooded.committed(START_MS + took_ms, transactions, has_room=has_room)
+    assert flooded.due_ms([member(0, Work.READY)], HEAD) == START_MS + interval_ms
+    assert flooded.backlog_ms == interval_ms - 150
+    flooded.committed(START_MS + took_ms, 1)
+    assert flooded.due_ms([member(0, Work.READY)], HEAD) == START_MS + 10
+
+
 def test_the_pace_follows_the_load_in_both_directions() -> None:
     following = pace(10)
-    for transactions, interval_ms in ((1, 10), (16, 10), (40, 56), (5_000, 150), (1, 10)):
+    for transactions, interval_ms in ((1, 10), (16, 10), (40, 56), (700, 150), (1, 10)):
         following.committed(START_MS, transactions)
         assert following.due_ms([member(0, Work.READY)], HEAD) == START_MS + interval_ms
 

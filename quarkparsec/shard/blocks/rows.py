@@ -281,6 +281,16 @@ def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> Batch:
     return batch
 
 
+def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> Batch:
+    """The same without reading, for hashes that follow directly upon those of the last batch."""
+    batch: Batch = {}
+    for number, root_hash in enumerate(hashes, head - len(hashes) + 1):
+        batch[epoch_key(ROOT, number)] = root_hash
+        if number > ROOT_HASHES_KEPT:
+            batch[epoch_key(ROOT, number - ROOT_HASHES_KEPT - 1)] = None
+    return batch
+
+
 def _leads_to(reader: Reader, epoch: int, root_hash: Hash32) -> bool:
     """Whether the stored hashes go on with this one. On a development chain, they may be of forgotten blocks."""
     if epoch and reader.get(epoch_key(ROOT, epoch - 1)) is None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster.disk.binding import plyvel
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import QUICK_ROWS_MAX, STORE_BUFFER_BYTES_MIN, LevelDBStore
 from quarkparsec.errors import Corrupt, DiskFull, Unavailable
 
 
@@ -18,6 +18,18 @@ def test_a_batch_survives_reopening(tmp_path: Path) -> None:
     store.close()
     reopened = LevelDBStore(tmp_path)
     assert (reopened.get(b"a"), reopened.get(b"b")) == (None, b"2")
+
+
+def test_only_a_small_batch_is_quick_and_only_while_the_write_buffer_has_room(
+    tmp_path: Path,
+) -> None:
+    store, small = LevelDBStore(tmp_path, sharers=10**6), {b"a": b"1"}
+    assert store.is_quick(small)
+    assert not store.is_quick({b"%d" % each: b"1" for each in range(QUICK_ROWS_MAX + 1)})
+    store.write({b"large": bytes(STORE_BUFFER_BYTES_MIN + 1)}, sync=False)
+    assert not store.is_quick(small)
+    store.write(small, sync=False)  # it begins a new buffer
+    assert store.is_quick(small)
 
 
 def test_a_scan_is_ordered_and_excludes_its_stop(tmp_path: Path) -> None:

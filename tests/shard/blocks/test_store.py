@@ -125,6 +125,18 @@ def follow_roots(store: MemoryStore, epochs: range, salt: bytes = b"") -> None:
     store.write(rows.root_batch(store, Epoch(epochs[-1]), hashes), sync=False)
 
 
+@pytest.mark.parametrize(
+    "held", [2, ROOT_HASHES_KEPT - 1, ROOT_HASHES_KEPT + 1, ROOT_HASHES_KEPT + 9]
+)
+@pytest.mark.parametrize("count", [1, 3])
+def test_hashes_that_go_on_get_the_same_rows_without_reading(held: int, count: int) -> None:
+    store, head = MemoryStore(), Epoch(held + count - 1)
+    follow_roots(store, range(held // 2))
+    follow_roots(store, range(held // 2, held))
+    hashes = [keccak(b"%d" % epoch) for epoch in range(held, head + 1)]
+    assert rows.next_roots_batch(head, hashes) == rows.root_batch(store, head, hashes)
+
+
 def test_only_the_last_root_hashes_are_kept() -> None:
     store, last = MemoryStore(), ROOT_HASHES_KEPT + 9
     follow_roots(store, range(last - 20))
