@@ -41,6 +41,7 @@ from typing import Any, Final
 from cluster.disk.binding import plyvel
 from cluster.disk.cursor import Cursor
 from cluster.disk.durable import make_folder, sync_folder
+from cluster.disk.range_cache import RangeCache
 from cluster.disk.recovery import recover
 from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
@@ -133,6 +134,7 @@ class LevelDBStore(LevelDBReader):
         self._cursor: Final = Cursor(database)
         super().__init__(database, self._cursor.get)
         self._shortens = False
+        self._ranges: RangeCache | None = None
         self._quick_until_bytes: Final = _buffer_bytes(sharers) * QUICK_LOG_SHARE
         try:
             if not is_old and (mark := self.get(FORMAT_ROW)) is not None:
@@ -155,6 +157,13 @@ class LevelDBStore(LevelDBReader):
                 writer.put(key, shorten(value) if key.startswith(tables) else value)
         with self._writing():
             self._log.append(writer, sync=sync)
+        if self._ranges is not None:
+            self._ranges.follow(batch)
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        if self._ranges is None:
+            return super().scan(start, stop)
+        return self._ranges.scan(start, stop)
 
     def is_quick(self, batch: Mapping[bytes, bytes | None]) -> bool:
         """Whether a write without a sync would return at once.
@@ -169,8 +178,12 @@ class LevelDBStore(LevelDBReader):
         )
 
     def expect_small_writes(self) -> None:
-        """Do without the cursor, whose iterator would be made anew after each write for a few lookups."""
+        """For a development chain, which writes the same few rows again and again, all in one thread.
+
+        Scans are cached. Lookups do without the cursor, whose iterator would be made anew after each write.
+        """
         self._cursor.retire()
+        self._ranges = RangeCache(super().scan)
 
     def size_bytes(self) -> int:
         """The approximate size of the database on disk, perhaps without the latest writes."""

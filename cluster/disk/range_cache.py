@@ -1,0 +1,75 @@
+"""Keeps the rows of the key ranges that were scanned last, and brings them up to date with every write.
+
+A scan in LevelDB passes every deleted version of a key until a compaction removes it. A test on a development chain
+writes the same blocks again and again, and each revert scans for them and deletes them. Without this cache, those
+scans would get slower with every test.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+
+from quarkparsec.store import MemoryStore
+
+RANGES_MAX: Final = 16
+"""A revert scans five ranges of a database."""
+
+RANGE_BYTES_MAX: Final = 2**18
+"""A range is forgotten once so much has been read and written there."""
+
+Row = tuple[bytes, bytes]
+Scan = Callable[[bytes, bytes], Iterator[Row]]
+
+
+class _Range:
+    """All rows with start ≤ key < stop."""
+
+    def __init__(self, start: bytes, stop: bytes) -> None:
+        self.start: Final = start
+        self.stop: Final = stop
+        self.rows: Final = MemoryStore()
+        self.taken_bytes = 0
+
+    def take(self, batch: Mapping[bytes, bytes | None]) -> None:
+        start, stop = self.start, self.stop
+        if own := {key: value for key, value in batch.items() if start <= key < stop}:
+            self.taken_bytes += sum([len(key) + len(value or b"") for key, value in own.items()])
+            self.rows.write(own, sync=False)
+
+
+class RangeCache:
+    """The ranges of one database, for one thread."""
+
+    def __init__(self, scan: Scan) -> None:
+        self._scan: Final = scan
+        self._ranges: Final = deque[_Range](maxlen=RANGES_MAX)
+        self._writes = 0
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[Row]:
+        """The rows with start ≤ key < stop, as they are now."""
+        for each in self._ranges:
+            if each.start <= start and stop <= each.stop:
+                return iter(list(each.rows.scan(start, stop)))
+        return self._scan_and_keep(start, stop)
+
+    def follow(self, batch: Mapping[bytes, bytes | None]) -> None:
+        """The database has taken a batch."""
+        self._writes += 1
+        for each in list(self._ranges):
+            each.take(batch)
+            if each.taken_bytes > RANGE_BYTES_MAX:
+                self._ranges.remove(each)
+
+    def _scan_and_keep(self, start: bytes, stop: bytes) -> Iterator[Row]:
+        """The range is kept only if the scan is read to its end, and nothing is written meanwhile."""
+        writes, size_bytes, rows = self._writes, 0, {}
+        for key, value in self._scan(start, stop):
+            size_bytes += len(key) + len(value)
+            if size_bytes <= RANGE_BYTES_MAX:
+                rows[key] = value
+            yield key, value
+        if size_bytes <= RANGE_BYTES_MAX and writes == self._writes:
+            self._ranges.append(found := _Range(start, stop))
+            found.take(rows)
