@@ -40,7 +40,7 @@ class ScaleSizes(NamedTuple):
 
     @property
     def flood(self) -> int:
-        """The transfers for each slave, where a cluster has many."""
+        """The transfers for each of the SPREAD_SLAVES."""
         return max(2, self.transactions // 4)
 
 
@@ -74,7 +74,10 @@ def measure_costs(sizes: ScaleSizes) -> list[MeasuredCosts]:
 
 
 def measure_check(sizes: ScaleSizes) -> dict[str, list[Flood]]:
-    """The rounds of each FLOODED token on CHECKED_SLAVES. Raises Rejected, Unavailable."""
+    """The rounds of each FLOODED token on CHECKED_SLAVES. Raises Rejected, Unavailable.
+
+    The epochs aren't taken off here, so the loads must be long enough to fill the blocks, as the model assumes.
+    """
     slaves = CHECKED_SLAVES
     floods: dict[str, list[Flood]] = {name: [] for name in FLOODED}
     with (
@@ -82,7 +85,7 @@ def measure_check(sizes: ScaleSizes) -> dict[str, list[Flood]]:
         console.status("checking the model"),
     ):
         for name in sizes.rounds * FLOODED:
-            floods[name].append(summed_up(flood(local, name, slaves, sizes.flood)))
+            floods[name].append(summed_up(flood(local, name, slaves, sizes.transactions)))
     return floods
 
 
