@@ -235,8 +235,8 @@ class Wanted:
     def add(self, needs: Mapping[bytes, LockType], places: Mapping[Recipient, ShardKey]) -> bool:
         """Add what a transaction needs, unless the batch has one of its accounts in another place."""
         known = self._places
-        for recipient, key in places.items():
-            if known.get(recipient, key) != key:
+        for recipient, place in places.items():
+            if known.get(recipient, place) != place:
                 return False
         known.update(places)
         for key, lock_type in needs.items():
