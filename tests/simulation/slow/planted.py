@@ -27,7 +27,7 @@ def _gives_up(self: Decider, task: Task, loan: Any) -> Any:
     if task.kind is not Kind.IN_TURN:
         return _RUN(self, task, loan)
     trial = Trial(ABANDONED_RUNS_MAX * task.submitted.gas_limit)
-    with patch.object(decider, "run_call", lambda *arguments: _RUN_CALL(*arguments, trial)):
+    with patch.object(decider, "run_in_call", lambda *arguments: _RUN_CALL(*arguments, trial)):
         return _RUN(self, task, loan)
 
 
@@ -35,7 +35,7 @@ def _keeps_no_gas(self: Pace, *arguments: Any) -> Any:
     return _SLOW_WORK(self, *arguments)._replace(turn_gas=0)
 
 
-_RUN, _RUN_CALL, _SLOW_WORK = Decider._run, decider.run_call, Pace.slow_work
+_RUN, _RUN_CALL, _SLOW_WORK = Decider._run, decider.run_in_call, Pace.slow_work
 
 PLANTED: Final = {
     "gives up instead of taking a turn": Planted(
