@@ -26,7 +26,8 @@ def plot(results: Mapping[TokenUse, Mapping[int, Sequence[Prediction]]], path: P
     axes = figure.subplots()
     for use, by_hosts in results.items():
         by_round = [[each.per_s for each in rounds] for rounds in by_hosts.values()]
-        least, rates, most = (list(map(choose, by_round)) for choose in (min, median, max))
+        rates = [median(each) for each in by_round]
+        least, most = [min(each) for each in by_round], [max(each) for each in by_round]
         axes.fill_between(list(by_hosts), least, most, color=COLOURS[use], alpha=0.2, linewidth=0)
         label = f"{use}: {rounded(rates[-1]):,.0f}"
         axes.loglog(

@@ -36,7 +36,7 @@ class Master:
         if isinstance(message, ReadLease):
             return Lease(self.left_ms)
         if isinstance(message, Follow):
-            connection.notify(RootCommitted(root_block(7, summary(0)).encode()))
+            connection.notify(RootCommitted(root_block(7, summary(0)).encode(), backlog_ms=40))
             return Nothing()
         raise InvalidInput("not asked for")
 
@@ -71,7 +71,7 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
         following = asyncio.create_task(follower.run())
         while not is_led(follower):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
-        assert follower.head().number == 7
+        assert (follower.head().number, follower.backlog_ms) == (7, 40)
 
         master.left_ms = 0
         while is_led(follower):  # noqa: ASYNC110 - nobody tells
