@@ -3,7 +3,8 @@ answers.
 
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
-The chain has blocks whose shards interleave, spread contracts, a split, and changes of rules, also one to come.
+The chain has blocks whose shards interleave, calls with several transactions, spread contracts, a split, and changes
+of rules, also one to come.
 """
 
 import json
@@ -70,6 +71,9 @@ def questions(rpc):
     head = rpc.request("eth_blockNumber")
     blocks = [Shown.read(rpc, number) for number in range(int(head, 16) + 1)]
     assert any(shown.is_interleaved for shown in blocks)
+    hashes = [each["hash"] for shown in blocks for each in shown.transactions]
+    tickets = [rpc.request("qp_getTicket", each)["ticket"] for each in hashes]
+    assert any(tickets.count(each) > 1 for each in tickets if each), "no transactions share a call"
     asked = [("eth_chainId", []), ("eth_getLogs", [{"fromBlock": "0x0", "toBlock": head}])]
     accounts = {"0x" + HISTORY.hex()}
     for shown in blocks:
