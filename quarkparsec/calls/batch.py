@@ -24,7 +24,7 @@ from quarkparsec.limits import (
     READ_AHEAD_WORDS_MAX,
 )
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.call import CallResult, call
+from quarkparsec.runners.evm.call import CallResult, call, call_each
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.prediction import Predictor, predictor
 from quarkparsec.state.journal import Journal
@@ -98,8 +98,7 @@ class _Scene:
             keys = sorted({key for each in alike for key in keys_of(each)})
             state.words_here.update(self._reader.words(self._epoch, keys))
         missed_before = state.missed_count
-        for each in alike:
-            yield call(self._journal, each, self._block, self._out_of_time)
+        yield from call_each(self._journal, alike, self._block, self._out_of_time)
         if keys_of is not None and state.missed_count == missed_before:
             predictors.put((self._client, function), keys_of)
 

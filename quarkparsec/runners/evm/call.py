@@ -8,8 +8,10 @@ stops a call that takes too long.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Set
-from typing import NamedTuple
+from collections.abc import Callable, Iterable, Iterator, Set
+from itertools import groupby
+from operator import attrgetter
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.fees import effective_gas_price, intrinsic_and_floor_gas
 from quarkparsec.chain.log import Log
@@ -26,6 +28,8 @@ from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_meant
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Gas, Recipient, Wei
+
+_ALL_BUT_DATA: Final = attrgetter(*[each for each in CallMessage._fields if each != "data"])
 
 
 class GasTooLow(Rejected):
@@ -59,12 +63,31 @@ def call(
 
     Raises Rejected if the call can't start (funds, fee cap, intrinsic gas), and OutOfTime if it takes too long.
     """
-    block, terms = prepare(journal, call, block)
-    world = _begin(journal, call, block, terms, out_of_time)
-    try:
-        return _run(world, call, terms)
-    finally:
-        journal.rollback(0)
+    (result,) = call_each(journal, (call,), block, out_of_time)
+    return result
+
+
+def call_each(
+    journal: Journal,
+    calls: Iterable[CallMessage],
+    block: BlockContext,
+    out_of_time: Callable[[], bool],
+) -> Iterator[CallResult]:
+    """Run calls on top of the journal, and undo each before the next. Raises the errors of `call`.
+
+    Neighbours that differ only in their data begin together: their sender pays once, and the same keys are warm.
+    """
+    for _, group in groupby(calls, _ALL_BUT_DATA):
+        alike = list(group)
+        seen, terms = prepare(journal, alike[0], block)
+        try:
+            world = _begin(journal, alike[0], seen, terms, out_of_time)
+            start, accessed = world.checkpoint(), frozenset(journal.accessed)
+            for each in alike:
+                yield _run(world, each)
+                world.restart(start, accessed)
+        finally:
+            journal.rollback(0)
 
 
 def prepare(
@@ -93,7 +116,7 @@ def call_and_keep(
     terms = _terms(journal, call, block)
     world = _begin(journal, call, block, terms, out_of_time)
     world.traces_transfers = traces_transfers
-    result = _run(world, call, terms)
+    result = _run(world, call)
     unused = call.gas_limit - result.gas_used
     journal.add_balance(call.sender, unused * terms.gas_price)
     if terms.tip > 0:
@@ -126,12 +149,16 @@ def _terms(journal: Journal, call: CallMessage, block: BlockContext) -> GasTerms
         check_type(call.unsigned(), block.fork)
         if call.to is None:
             raise Rejected("EIP-7702 transaction cannot be used to create contract")
-    intrinsic, floor = intrinsic_and_floor_gas(call, block.fork)
-    if call.gas_limit < max(intrinsic, floor):
-        want = max(intrinsic, floor)
-        raise GasTooLow(f"intrinsic gas too low: have {call.gas_limit}, want {want}")
     price = effective_gas_price(call, block.base_fee)
-    return GasTerms(intrinsic, floor, price, Wei(price - block.base_fee))
+    return GasTerms(*_gas_of_data(call, block), price, Wei(price - block.base_fee))
+
+
+def _gas_of_data(call: CallMessage, block: BlockContext) -> tuple[Gas, Gas]:
+    """The intrinsic gas and the floor. Raises GasTooLow."""
+    both = intrinsic_and_floor_gas(call, block.fork)
+    if call.gas_limit < max(both):
+        raise GasTooLow(f"intrinsic gas too low: have {call.gas_limit}, want {max(both)}")
+    return both
 
 
 def _begin(
@@ -144,18 +171,18 @@ def _begin(
     journal.begin_transaction(call.frame_key)
     world = World(journal, block, rules_in(block), call.sender, terms.gas_price, out_of_time)
     interpreter.watch_hashes(world)
+    journal.charge(call.sender, call.gas_limit * terms.gas_price)
+    make_warm(world, call.to, call.access_list)
+    apply_authorizations(world, call.authorizations)
     return world
 
 
-def _run(world: World, call: CallMessage, terms: GasTerms) -> CallResult:
+def _run(world: World, call: CallMessage) -> CallResult:
     journal, limit = world.journal, call.gas_limit
-    journal.charge(call.sender, limit * world.gas_price)
-    make_warm(world, call.to, call.access_list)
-    if call.authorizations:
-        apply_authorizations(world, call.authorizations)
-    outermost = run_outermost(world, call.to, call.value, call.data, limit - terms.intrinsic_gas)
+    intrinsic, floor = _gas_of_data(call, world.block)
+    outermost = run_outermost(world, call.to, call.value, call.data, limit - intrinsic)
     spent = limit - outermost.gas_left
-    gas_used = gas_after_refund(world, limit, outermost.gas_left, terms.floor_gas)
+    gas_used = gas_after_refund(world, limit, outermost.gas_left, floor)
     fault = outermost.fault
     return CallResult(
         Gas(gas_used),

@@ -7,7 +7,7 @@ undo log or in the fields that `checkpoint` copies.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Set
 from typing import Any
 
 from quarkparsec.chain.log import Log
@@ -116,6 +116,17 @@ class World:
         self.journal.rollback(undo)
         del self.logs[logs:]
         del self.destroyed[destroyed:]
+
+    def restart(self, checkpoint: Checkpoint, accessed: Set[bytes]) -> None:
+        """Roll back to before the outermost frame, and forget what even a failed one leaves behind.
+
+        `accessed`: the keys that were accessed then.
+        """
+        self.rollback(checkpoint)
+        self.journal.accessed &= accessed
+        self.journal.newborn.clear()
+        self.stubs.clear()
+        self.translations.clear()
 
     def hash(self, data: bytes) -> int:
         """KECCAK256 outside of machine code. Pairs of words can be remembered: their hashes are often storage
