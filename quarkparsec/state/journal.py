@@ -421,6 +421,11 @@ class Journal(VisibleAccounts):
         self.undo.append((self.warm, key, None))
         return True
 
+    def note_access(self, key: bytes) -> None:
+        """Leave behind what `make_warm` would in a frame that fails at once."""
+        if key not in self.warm:
+            self.accessed.add(key)
+
     def make_all_warm(self, keys: list[bytes]) -> None:
         """Make keys warm that are all cold."""
         self.warm.update(keys)

@@ -34,7 +34,7 @@ def account(number: int) -> Recipient:
 
 
 STOPS, REVERTS, SPENDS, RECURS, DESTROYS = (account(SLOTS + number) for number in range(1, 6))
-LACKS, CALLS_IN_VAIN, COUNTS = (account(SLOTS + number) for number in range(6, 9))
+LACKS, CALLS_IN_VAIN, COUNTS, UNDOES = (account(SLOTS + number) for number in range(6, 10))
 
 PROGRAM: Final = account(2 * SLOTS)
 """The first of the contracts that a loop brings along."""
@@ -51,6 +51,7 @@ CALLEES: Final = {
     LACKS: assemble("1 0 0 CALLER EXTCODECOPY"),
     CALLS_IN_VAIN: assemble("PUSH0 " * 6 + "STATICCALL"),
     COUNTS: assemble("SELFBALANCE"),
+    UNDOES: assemble("1 0 TSTORE 0 0 REVERT"),
 }
 
 
@@ -125,6 +126,7 @@ def loops() -> list[Loop]:
         *_memory(),
         *_state(),
         *_calls(),
+        *_misses(),
         *_creations(),
         *_cold_code(),
         *_large_code(),
@@ -230,6 +232,24 @@ def _calls() -> Iterator[Loop]:
     yield loop("CALL, as deep as it goes", f"0 0 0 0 0 {to} GAS CALL POP")
     to = hex(int.from_bytes(DESTROYS, "big"))
     yield loop("SELFDESTRUCT", f"0 0 0 0 0 {to} 10000 CALL POP")
+
+
+def _misses() -> Iterator[Loop]:
+    """A frame that is undone empties the native interpreter's cache, so each warm access after it is a miss."""
+    undo = f"0 0 0 0 0 0x{UNDOES.hex()} 200 CALL POP "
+    first = int.from_bytes(PROGRAM, "big")
+    bodies = {
+        "SLOAD": "{number} SLOAD POP",
+        "SSTORE": "GAS {number} SSTORE",
+        "STATICCALL": "PUSH0 PUSH0 PUSH0 PUSH0 {callee} GAS STATICCALL POP",
+    }
+    for name, body in bodies.items():
+        accesses = [body.format(number=each, callee=hex(first + each)) for each in range(1, 33)]
+        missing = loop(f"{name}, never cached", undo + " ".join(accesses))
+        yield missing._replace(program=lambda _: assemble("STOP"))
+    for name, callee in (("what reverts", REVERTS), ("what is undone", UNDOES)):
+        failing = f"PUSH0 PUSH0 PUSH0 PUSH0 0x{callee.hex()} GAS DELEGATECALL POP"
+        yield loop(f"DELEGATECALL of {name}", failing)
 
 
 def _creations() -> Iterator[Loop]:

@@ -113,6 +113,12 @@ def _open_window(frame: Frame, window: list[int]) -> CallData:
 
 def load_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
     """Pay for access to the code at `recipient`, and return it. Follows one delegation (EIP-7702)."""
+    code, precompile = load_own_code(frame, recipient)
+    return follow_delegation(frame, code), precompile
+
+
+def load_own_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
+    """Pay for access to the code at `recipient`, and return it, even if it is a delegation."""
     world = frame.state
     charge_access(frame, recipient)
     precompile = world.rules.precompiles.get(recipient)
@@ -121,11 +127,16 @@ def load_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | N
     code = visible_code(world, recipient)
     if not code and recipient == CONSOLE and world.block.console is not None:
         return code, _printing(world.block.console)
-    delegate = delegate_of(code) if world.rules.delegates else None
+    return code, None
+
+
+def follow_delegation(frame: Frame, code: bytes) -> bytes:
+    """The code that runs in place of this one. If that is a delegate's, the frame pays for the access."""
+    delegate = delegate_of(code) if frame.state.rules.delegates else None
     if delegate is None:
-        return code, None
+        return code
     charge_access(frame, delegate)
-    return visible_code(world, delegate), None
+    return visible_code(frame.state, delegate)
 
 
 def _printing(console: Callable[[bytes], None]) -> Precompile:

@@ -39,7 +39,7 @@ from quarkparsec.runners.py_evm import (
     WriteProtection,
 )
 from quarkparsec.runners.py_evm import opcode_values as op
-from quarkparsec.state.account import RESERVED_BYTE, delegate_of
+from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Recipient
 
@@ -339,9 +339,9 @@ class _Host:
         memory, journal = self._memory, frame.state.journal
         if opcode == _SLOAD:
             owner, slot, _ = _read_slot(memory)
-            journal.make_warm(owner + slot)
+            journal.note_access(owner + slot)
         elif opcode != _SSTORE:
-            journal.make_warm(_read_account(memory)[0])
+            journal.note_access(_read_account(memory)[0])
         self._registers[_RETURNED_BYTES] = 0
         self._return_to_caller(frame, 0, has_failed=True)
 
@@ -406,10 +406,11 @@ class _Host:
         """Begin the call whose message the machine has written, as `instructions.calls` does."""
         base, wanted, own, to, value_word = _read_call(self._memory)
         world, registers, value = frame.state, self._registers, _number(value_word)
-        code, precompile = calls.load_code(frame, to)
-        is_delegated = precompile is None and delegate_of(world.journal.code(to)) is not None
-        if is_delegated:  # the delegate has become warm
-            self._cache.drop()
+        code, precompile = calls.load_own_code(frame, to)
+        is_plain = not code or code[0] != RESERVED_BYTE
+        if not is_plain:
+            self._cache.drop()  # a delegate becomes warm
+            code = calls.follow_delegation(frame, code)
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
         gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
         depth, pays = registers[base // REGISTER + _DEPTH], opcode in (_CALL, _STATICCALL)
@@ -418,7 +419,7 @@ class _Host:
             return
         if world.out_of_time is not None:
             world.check_time()
-        is_foreign = code and code[0] == RESERVED_BYTE
+        is_foreign = not is_plain and code and code[0] == RESERVED_BYTE
         if precompile is not None and not value and to in world.rules.precompiles:
             self._compute(frame, precompile, base // REGISTER, gas)
         elif (
@@ -438,7 +439,7 @@ class _Host:
                 frame.gas -= gas
             if code:
                 analysis = self._analyses.of_contract(code)
-                if not is_delegated:
+                if is_plain:
                     self._cache.put_code(world, to, analysis)
                 self._begin(base, analysis, gas)
             else:

@@ -7,8 +7,8 @@ which of them are warm. The write buffer has what the machine has done with them
 2. The cache is *dropped* whenever the journal may have changed otherwise: after a frame has been rolled back, around
    creations and other machines, and if the journal has another version than when the last transaction ended.
 
-Dropping costs nothing, and a miss costs what the instruction would cost without a cache. So no contract gains by
-provoking either.
+Dropping costs nothing, and a miss little more than the instruction would without a cache. `scripts/bench gas` has
+loops that provoke both.
 """
 
 from __future__ import annotations
