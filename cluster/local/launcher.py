@@ -205,6 +205,9 @@ def main(
         if clean:
             directory.check_can_begin(wanted)
             directory.clear()
+        source = click.get_current_context().get_parameter_source("cores")
+        if source is ParameterSource.COMMANDLINE and directory.config.exists():
+            console.print("--cores is for a new cluster; this one keeps its processes")
         config = _prepare(console, directory, lock, wanted, ports, logs)
         others = prepare_followers(directory, config, wanted, count - 1, ports, locks)
         lock.share()

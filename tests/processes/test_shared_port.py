@@ -272,7 +272,8 @@ def test_a_new_cluster_is_made_for_its_cores_and_keeps_its_layout(tmp_path, monk
         assert cluster.names() == layout
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", cluster.port))
-    monkeypatch.setenv("QUARKPARSEC_CORES", "1")
-    with cluster:
+    assert "keeps its processes" not in console.read_text()
+    with RunningCluster(tmp_path / "data", "--cores", "1") as cluster:
         wait_for(lambda: present(cluster) == layout[:2], "a gateway is missing")
+    assert "--cores is for a new cluster; this one keeps its processes" in console.read_text()
     assert console.read_text().count("A new cluster") == 1
