@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import mmap
+import os
 import re
 from typing import Final
 
 from cluster import ROOT
+from cluster.gateway.port import shared_port
+from cluster.local.sizing.cores import usable_cores
 
 ONLY_LINUX: Final = re.compile(
     r"memfd_create|SOCK_SEQPACKET|[\"']/(proc|sys)/|prctl|pidfd|eventfd|epoll|sched_[gs]etaffinity"
@@ -13,11 +17,34 @@ ONLY_LINUX: Final = re.compile(
 )
 
 
-def test_only_the_lifeline_has_a_call_of_linux() -> None:
-    """Its other way is tested in tests/cluster/test_lifeline.py."""
+def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
+    """That of the lifeline is tested in tests/cluster/test_lifeline.py, and the others below."""
     found = {
         (path.name, call[0])
         for path in (ROOT / "cluster").rglob("*.py")
         for call in ONLY_LINUX.finditer(path.read_text())
     }
-    assert found == {("lifeline.py", "prctl")}
+    assert found == {
+        ("lifeline.py", "prctl"),
+        ("cores.py", "sched_getaffinity"),
+        ("cores.py", '"/proc/'),
+        ("shared_port.py", "memfd_create"),
+    }
+
+
+def test_cores_are_counted_without_affinity_and_cgroups(monkeypatch, tmp_path) -> None:
+    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
+    monkeypatch.setattr(os, "cpu_count", lambda: 7)
+    assert usable_cores(tmp_path / "missing") == 7
+
+
+def test_gateways_share_memory_without_a_file_that_is_only_in_memory(monkeypatch) -> None:
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+    descriptor = shared_port._new_memory()
+    try:
+        os.ftruncate(descriptor, 8)
+        with mmap.mmap(descriptor, 0) as one, mmap.mmap(descriptor, 0) as other:
+            one[0] = 5
+            assert other[0] == 5
+    finally:
+        os.close(descriptor)
