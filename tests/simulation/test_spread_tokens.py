@@ -6,6 +6,7 @@ QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 6.
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from random import Random
 
 import pytest
@@ -13,6 +14,7 @@ import pytest
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Slot
 from tests.plants import expect
+from tests.runners.evm.engines import plain
 from tests.settings import amount
 from tests.simulation.contracts import TALLY
 from tests.simulation.sabotage_spreading import SPREAD_PATCHES
@@ -50,4 +52,6 @@ def test_no_token_is_lost_or_made(first: int) -> None:
 @pytest.mark.parametrize("bug", SPREAD_PATCHES)
 def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
     SPREAD_PATCHES[bug].plant(monkeypatch)
-    expect(SPREAD_SYMPTOMS[bug], run, SEEDS_UNTIL_FOUND)
+    # The native interpreter keeps original words in its cache, and would have that bug only on a miss.
+    with plain() if bug == "finds no originals" else nullcontext():
+        expect(SPREAD_SYMPTOMS[bug], run, SEEDS_UNTIL_FOUND)
