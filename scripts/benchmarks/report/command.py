@@ -51,7 +51,7 @@ RESULTS: Final = Path("bench-results")
 def report(names: tuple[str, ...]) -> None:
     """Run benchmarks in turn, and write their figures and charts into the manual.
 
-    Without names, this takes up to 20 minutes on two cores, and the machine should do nothing else. It changes
+    Without names, this takes about half an hour on two cores, and the machine should do nothing else. It changes
     docs/performance.md, its pictures and the README. A benchmark that fails or isn't run keeps its figures.
     """
     write_report(ROOT, {name: SOURCES[name] for name in names or MAIN})

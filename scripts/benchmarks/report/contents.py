@@ -49,9 +49,10 @@ MAIN: Final = {
         {"rpc": PagePart(without=("eth_getBalance", "eth_call"))},
     ),
 }
-"""What the report runs unless it is given names. Together they must stay under 20 minutes on two cores."""
+"""What the report runs unless it is given names. Together they take about half an hour on two cores."""
 
 FURTHER: Final = {
+    "cores": Source("", {"cores": PagePart()}, runs=1),
     "cross-shard": Source(
         "--transactions 2000 --probes 0",
         {
