@@ -23,7 +23,7 @@
                                             may be left out
         "trusted_proxies": ["10.0.0.0/24"], addresses or networks whose X-Forwarded-For is believed; may be left out
         "allow_unprotected_txs": false,     whether it accepts transactions without a chain id; may be left out
-        "budget": null                      what a client may spend each second (docs/json-rpc.md); 0 is
+        "budget": null                      what a client may spend each second (docs/reference/limits.md); 0 is
                                             no limit; null is the usual one, or none if "host" is a loopback address
                                             and no proxy is trusted
       }, …],

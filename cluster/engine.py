@@ -30,7 +30,7 @@ _SUFFIX: Final = ".evm"
 _UNUSABLE: Final = "machine code can't be kept in %s (%s), so each start takes longer"
 _DANGER: Final = (
     "%s: anybody who may send one transaction of 2^24 gas can hold up all blocks for about %d seconds, again and "
-    "again. Don't open this node to strangers; see Fallbacks in docs/installing.md"
+    "again. Don't open this node to strangers; see Fallbacks in docs/reference/platforms.md"
 )
 
 log = logging.getLogger("engine")

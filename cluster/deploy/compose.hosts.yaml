@@ -1,4 +1,4 @@
-# One host's part of a chain on three hosts. Each of them runs this file with its own ADDRESS: see docs/deploying.md.
+# One host's part of a chain on three hosts. Each runs this file with its own ADDRESS: see docs/how-to/three-hosts.md.
 name: quarkparsec-host
 
 x-container: &container

@@ -166,7 +166,8 @@ class Following:
             )
         elif status.trouble != before.trouble and status.trouble and not status.follows:
             log.warning(
-                "nobody can follow the new blocks: %s; see docs/network.md", status.trouble
+                "nobody can follow the new blocks: %s; see docs/concepts/network.md",
+                status.trouble,
             )
 
     def _wake(self) -> None:

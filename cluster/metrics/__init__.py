@@ -1,1 +1,1 @@
-"""What the processes count and measure, and how Prometheus gets it. See docs/monitoring.md."""
+"""What the processes count and measure, and how Prometheus gets it. See docs/how-to/monitoring.md."""

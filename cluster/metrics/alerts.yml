@@ -45,7 +45,7 @@ groups:
           summary: "A transaction in shard {{ $labels.shard }} could run, but has waited for {{ $value | humanizeDuration }}"
           description: >-
             `quarkparsec status` names it, and any shard that is away. Otherwise check the load of the hosts, and
-            spread it with `quarkparsec reshard` and `quarkparsec rebalance`. See docs/monitoring.md.
+            spread it with `quarkparsec reshard` and `quarkparsec rebalance`. See docs/how-to/alerts.md.
 
       # It goes on firing while a master restarts.
       - alert: ProducerLied
@@ -55,7 +55,7 @@ groups:
           summary: "The producer has signed an invalid block, or two blocks of one number"
           description: >-
             This follower stays at its last good block. `quarkparsec status` names the file with the evidence, which
-            `quarkparsec verify` checks on any node. Tell the chain's other users. See docs/network.md.
+            `quarkparsec verify` checks on any node. Tell the chain's other users. See docs/concepts/network.md.
 
       - alert: ProducerNotSigning
         expr: >-
@@ -67,7 +67,7 @@ groups:
           summary: "The producer doesn't sign its blocks"
           description: >-
             No follower gets them. `quarkparsec status` says whether the key is missing, or why the producer doubts
-            that its history is the only one. See docs/network.md.
+            that its history is the only one. See docs/concepts/network.md.
 
       # An average, because a source that sends rubbish counts as usable for a moment at each new attempt.
       - alert: FollowerHasNoSource

@@ -5,7 +5,7 @@
     with start_chain(shards=4) as chain:
         w3 = Web3(HTTPProvider(chain.url))
 
-With pytest, the fixture `quarkparsec_chain` is such a chain (`plugin`). docs/dev-chain.md has more.
+With pytest, the fixture `quarkparsec_chain` is such a chain (`plugin`). docs/how-to/dev-chain.md has more.
 """
 
 from __future__ import annotations

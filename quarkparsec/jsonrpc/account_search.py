@@ -2,7 +2,7 @@
 
 The history of states lists the epochs that changed an account. Their blocks are searched for transactions that *name*
 it: as sender, target or new contract, or as the source of a log. If a block has none, a contract may have called or
-paid the account, and the block is traced. docs/clients.md says what can't be found that way.
+paid the account, and the block is traced. docs/getting-started/clients.md says what can't be found that way.
 """
 
 from __future__ import annotations

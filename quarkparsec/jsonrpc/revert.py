@@ -31,5 +31,5 @@ def _cannot_see(elsewhere: ContractElsewhere) -> str:
     return (
         f"{data(elsewhere.recipient)} lives under shard key 0x{elsewhere.shard_key:08x}, "
         f"this call runs under 0x{elsewhere.caller_key:08x}; "
-        'see "Where a contract lives" in docs/sharding.md'
+        'see "Where a contract lives" in docs/concepts/contracts.md'
     )

@@ -1,4 +1,4 @@
-"""The snippets of the README and docs/clients.md work as printed, except for the port and npm's compiler."""
+"""The snippets of the README and of the page on clients work as printed, except for the port and npm's compiler."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.processes.running_cluster import ROOT, RunningCluster
 pytestmark = [pytest.mark.processes, node_needed]
 
 README: Final = (ROOT / "README.md").read_text()
-CLIENTS: Final = (ROOT / "docs" / "clients.md").read_text()
+CLIENTS: Final = (ROOT / "docs/getting-started/clients.md").read_text()
 BOB: Final = Account.from_key(KEYS[1]).address
 
 
@@ -29,7 +29,7 @@ def snippets(title: str, cluster: RunningCluster, page: str = CLIENTS) -> list[s
 
 
 def shell(commands: str, folder: Path, cluster: RunningCluster, toolbox: Toolbox) -> str:
-    """Run commands in a project that has the tools, after the exports in docs/clients.md."""
+    """Run commands in a project that has the tools, after the exports in docs/getting-started/clients.md."""
     packages = toolbox.folder / "node_modules"
     (folder / "node_modules").symlink_to(packages)
     tools = [(toolbox.folder / NODE).parent, *packages.glob("@foundry-rs/*-*/bin")]

@@ -33,7 +33,9 @@ def test_the_container_listens_where_its_port_is_published_on_loopback(
 
 def test_the_node_knows_the_commands_for_three_hosts() -> None:
     node = yaml.safe_load((DEPLOY / "compose.hosts.yaml").read_text())["services"]["node"]
-    lines = re.findall(r"\$tools quarkparsec (.+)", (ROOT / "docs/deploying.md").read_text())
+    lines = re.findall(
+        r"\$tools quarkparsec (.+)", (ROOT / "docs/how-to/three-hosts.md").read_text()
+    )
     assert lines
     for name, *arguments in (node["command"], *map(str.split, lines)):
         command = main.get_command(click.Context(main), name)

@@ -1,4 +1,4 @@
-"""Follows the guide in docs/deploying.md: runs its commands on the hosts that they name.
+"""Follows the guide in docs/how-to/three-hosts.md: runs its commands on the hosts that they name.
 
 Each host has a folder of its own, as if it were another machine. `scp` copies between them, and `quarkparsec` runs
 this checkout. Everything else is what an operator would run.
@@ -21,7 +21,7 @@ from tests.hosts.network import Network, address
 from tests.patience import PATIENCE_S
 from tests.processes.running_cluster import ROOT
 
-PAGE: Final = ROOT / "docs" / "deploying.md"
+PAGE: Final = ROOT / "docs/how-to/three-hosts.md"
 MAIN_PART: Final = "Three hosts, step by step"
 FOLDER: Final = "quarkparsec"
 HOSTS: Final = range(1, 4)

@@ -1,4 +1,4 @@
-"""A cluster on three hosts, set up as docs/deploying.md says, with the accounts of the development chain."""
+"""A cluster on three hosts, set up as docs/how-to/three-hosts.md says, with the accounts of the development chain."""
 
 from __future__ import annotations
 

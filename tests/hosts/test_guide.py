@@ -1,4 +1,4 @@
-"""The guide in docs/deploying.md works: its own commands make a cluster, add a host to it, and replace a lost one."""
+"""The commands of docs/how-to/three-hosts.md make a cluster, add a host to it, and replace a lost one."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ import pytest
 from web3 import HTTPProvider, Web3
 
 from cluster.config import ClusterConfig, load_config
-from tests.hosts.guide import HOSTS, MAIN_PART, PAGE, Guide
+from tests.hosts.guide import HOSTS, MAIN_PART, Guide
 from tests.hosts.network import Network
 from tests.hosts.running_hosts import url, wait_until_whole
+from tests.processes.running_cluster import ROOT
 from tests.processes.test_wallets import ALICE, CAROL, FEES, send
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(1_800)]
@@ -64,8 +65,12 @@ def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
 
 
 def shown_config() -> ClusterConfig:
-    """The cluster.json in the guide."""
-    (text,) = re.findall(r"^```json\n(.+?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL)
+    """The cluster.json in the manual."""
+    (text,) = re.findall(
+        r"^```json\n(.+?)^```$",
+        (ROOT / "docs/reference/cluster-json.md").read_text(),
+        re.MULTILINE | re.DOTALL,
+    )
     return msgspec.json.decode(text, type=ClusterConfig)
 
 

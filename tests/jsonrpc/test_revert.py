@@ -70,7 +70,7 @@ def test_who_could_not_be_seen_is_named_after_the_reason(returned: bytes, told: 
     elsewhere = ContractElsewhere(Recipient(b"\xab" * 20), ShardKey(0x1F), ShardKey(0xFFFFFFF2))
     assert revert_words(returned, elsewhere) == (
         f"execution reverted: {told}0x{'ab' * 20} lives under shard key 0x0000001f, this call runs "
-        'under 0xfffffff2; see "Where a contract lives" in docs/sharding.md'
+        'under 0xfffffff2; see "Where a contract lives" in docs/concepts/contracts.md'
     )
 
 

@@ -28,7 +28,7 @@ from tests.platforms.using import PAYEE, Run, ask, output_of, pay_and_call, wait
 
 DEPLOY: Final = ROOT / "cluster" / "deploy"
 DOCKERFILE: Final = (DEPLOY / "Dockerfile").read_text()
-GUIDE: Final = (ROOT / "docs" / "deploying.md").read_text()
+GUIDE: Final = (ROOT / "docs/how-to/deploying.md").read_text()
 
 DOCKER_TMPFS: Final = "rw,noexec,nosuid,nodev"
 """Docker's flags for a tmpfs. Those of the Compose file come after them."""

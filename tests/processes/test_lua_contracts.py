@@ -173,7 +173,7 @@ def test_the_manuals_program_signs_a_payment(
 ) -> None:
     install_command(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    page = (ROOT / "docs" / "lua.md").read_text()
+    page = (ROOT / "docs/how-to/lua.md").read_text()
     (program,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     command = [sys.executable, "-c", program.replace("http://127.0.0.1:8545", cluster.url)]
     assert subprocess.check_output(command, cwd=ROOT, text=True) == "[5, 0]\n"

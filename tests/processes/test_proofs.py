@@ -33,7 +33,7 @@ VISITOR, NOBODY = somebody("visitor", 1), somebody("nobody", 2)
 @pytest.fixture(scope="module")
 def verify():
     (source,) = re.findall(
-        r"```python\n(.*?)```", (ROOT / "docs/json-rpc.md").read_text(), re.DOTALL
+        r"```python\n(.*?)```", (ROOT / "docs/reference/proofs.md").read_text(), re.DOTALL
     )
     names = {}
     exec(source, names)  # noqa: S102 - the manual's own code

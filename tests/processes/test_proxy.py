@@ -1,4 +1,4 @@
-"""Behind nginx, configured as docs/deploying.md shows, each user is a client of its own."""
+"""Behind nginx, configured as docs/how-to/deploying.md shows, each user is a client of its own."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     if program is None:
         pytest.skip("nginx isn't installed")
     folder, port = tmp_path_factory.mktemp("proxy"), free_port()
-    section = (ROOT / "docs/deploying.md").read_text().partition("## Behind a proxy")[2]
+    section = (ROOT / "docs/how-to/deploying.md").read_text().partition("## Behind a proxy")[2]
     command, text, *_ = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)
     made = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2"
     made += " -keyout rpc.key -out rpc.pem -subj /CN=rpc -addext subjectAltName=IP:127.0.0.1"

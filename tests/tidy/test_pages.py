@@ -13,13 +13,21 @@ from cluster import ROOT
 
 README = ROOT / "README.md"
 README_LINES_MAX = 119
-PAGES = sorted((ROOT / "docs").glob("*.md"))
+PAGES = sorted((ROOT / "docs").rglob("*.md"))
 TOP_PAGES = [README, ROOT / "CHANGELOG.md"]
+GROUPS = {
+    "Getting started": "getting-started",
+    "Concepts": "concepts",
+    "How-to": "how-to",
+    "Reference": "reference",
+    "The project": "docs",
+}
+"""The folder of each group in the README's table."""
 
 CODE_BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)")
 QUOTED_PATH = re.compile(r"(?<!\[)`([\w./]+(?:\.py|\.md|/))`")
-NAMED_PAGE = re.compile(r"(?<![\w/])docs/[\w-]+\.md")
+NAMED_PAGE = re.compile(r"(?<![\w/])docs/[\w/-]+\.md")
 
 
 def prose(page: Path) -> str:
@@ -51,7 +59,7 @@ def project_files(pattern: str) -> list[Path]:
     return [*ROOT.glob(pattern), *(path for folder in folders for path in folder.rglob(pattern))]
 
 
-@pytest.mark.parametrize("page", [*TOP_PAGES, *PAGES], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [*TOP_PAGES, *PAGES], ids=lambda page: page.stem)
 def test_every_link_and_path_leads_somewhere(page: Path) -> None:
     assert list(dead_ends(page)) == []
 
@@ -67,7 +75,7 @@ def test_dead_ends_are_found(tmp_path: Path) -> None:
 
 
 def test_every_page_that_the_code_names_exists() -> None:
-    paths = [path for pattern in ("*.py", "*.y*ml") for path in project_files(pattern)]
+    paths = [path for pattern in ("*.py", "*.y*ml", "*.cfg") for path in project_files(pattern)]
     named = {name for path in paths for name in NAMED_PAGE.findall(path.read_text())}
     assert named
     assert [name for name in named if not (ROOT / name).exists()] == []
@@ -81,6 +89,11 @@ def test_the_readme_is_short() -> None:
     assert len(README.read_text().splitlines()) <= README_LINES_MAX
 
 
-def test_the_readme_has_a_row_for_every_page() -> None:
-    rows = re.findall(r"^\| \[.+?\]\((docs/.+?)\) \|", README.read_text(), re.MULTILINE)
-    assert sorted(ROOT / name for name in rows) == PAGES
+def test_the_readme_lists_every_page_once_and_in_its_group() -> None:
+    table = README.read_text().partition("## The manual")[2]
+    listed = [
+        (ROOT / name, GROUPS[group])
+        for group, links in re.findall(r"^\| \*\*(.+?)\*\*.*?\|(.+)", table, re.MULTILINE)
+        for name in re.findall(r"\]\((docs/.+?)\)", links)
+    ]
+    assert sorted(listed) == [(page, page.parent.name) for page in PAGES]

@@ -157,7 +157,7 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
     if genesis.producer is not None:
         yield (
             f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "
-            "`quarkparsec handover --resume`; if it has followers, catch up from them first (docs/network.md)"
+            "`quarkparsec handover --resume`; if it has followers, catch up from them first (docs/how-to/handover.md)"
         )
 
 

@@ -1,1 +1,1 @@
-"""The live page: its files are in static/, and docs/monitoring.md says what it shows."""
+"""The live page: its files are in static/, and docs/how-to/live-page.md says what it shows."""

@@ -1,4 +1,4 @@
-"""The beginning of a chain, and the files that describe it. docs/genesis.md explains their fields.
+"""The beginning of a chain, and the files that describe it. docs/reference/genesis.md explains their fields.
 
 definition    `Genesis`: what all nodes of a chain agree on
 accounts      the accounts of block 0, and their summary

@@ -1,4 +1,4 @@
-"""Contracts in Lua: a machine beside the EVM. docs/lua.md is for those who write them.
+"""Contracts in Lua: a machine beside the EVM. docs/how-to/lua.md is for those who write them.
 
 `run` executes a call or a creation whose code begins with `PREFIX`. It uses nothing but its host.
 

@@ -1,4 +1,4 @@
-"""What a program pays, in gas. docs/lua.md has the same table for readers.
+"""What a program pays, in gas. docs/reference/lua-language.md has the same table for readers.
 
 Gas buys time: 2²⁴ gas must take under a second, so one gas buys 30 to 50 ns. Each price covers the worst case, which
 `scripts/bench gas` measures. What the host does, such as storage, logs and calls, has the EVM's prices besides.

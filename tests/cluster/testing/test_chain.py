@@ -1,4 +1,4 @@
-"""The chain for Python's tests, used as docs/dev-chain.md shows."""
+"""The chain for Python's tests, used as docs/how-to/dev-chain.md shows."""
 
 import os
 import re
@@ -20,7 +20,7 @@ from tests.processes.running_cluster import ROOT
 
 @pytest.mark.processes
 def test_the_manuals_test_file_passes_and_leaves_no_file(tmp_path):
-    section = (ROOT / "docs/dev-chain.md").read_text().partition("## In Python's tests")[2]
+    section = (ROOT / "docs/how-to/dev-chain.md").read_text().partition("## In Python's tests")[2]
     (tmp_path / "test_it.py").write_text(re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0])
     assert "= cluster.testing.plugin" in (ROOT / "setup.cfg").read_text()
     settings = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}

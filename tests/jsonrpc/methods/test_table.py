@@ -20,7 +20,8 @@ from quarkparsec.jsonrpc.methods.table import METHODS
 from tests.parsing import parse
 
 HERE = Path(__file__).parent
-MANUAL = "\n".join((ROOT / "docs" / name).read_text() for name in ("json-rpc.md", "dev-chain.md"))
+PAGES = ("json-rpc.md", "admin.md", "dev-methods.md")
+MANUAL = "\n".join((ROOT / "docs/reference" / name).read_text() for name in PAGES)
 
 ALL = {**METHODS, **ADMIN_METHODS, **DEVELOPMENT_METHODS}
 DOCUMENTED = {

@@ -1,4 +1,4 @@
-"""What docs/lua.md shows works, and costs what it says."""
+"""What the pages on Lua show works, and costs what they say."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ from quarkparsec.runners.lua.runtime import Runtime
 from quarkparsec.runners.lua.translator import Translator
 from tests.runners.lua.small_world import ALICE, BOB, CAROL, SmallWorld, number
 
-PAGE = (ROOT / "docs" / "lua.md").read_text().split("## Examples")[0]
+GUIDE = (ROOT / "docs/how-to/lua.md").read_text().split("## Examples")[0]
+PAGE = GUIDE + (ROOT / "docs/reference/lua-language.md").read_text()
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL))
 ETHER = 10**18
 

@@ -155,6 +155,6 @@ def test_the_readme_and_the_picture_show_the_figures_of_the_page(tmp_path: Path)
 def test_rates_stand_only_in_generated_parts() -> None:
     for sample in ("5,570 ERC-20 transfers a second", "600 tx/s", "9000 TPS", headlines(TEXT)):
         assert RATE.search(sample)
-    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")]
-    found = {page.name: RATE.findall(PART.sub("", page.read_text())) for page in pages}
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
+    found = {page: RATE.findall(PART.sub("", page.read_text())) for page in pages}
     assert {name: rates for name, rates in found.items() if rates} == {}
