@@ -1,57 +1,15 @@
 """The file that tells every process of a cluster where the others are.
 
-    {
-      "format": 5,                          of this file and the data beside it; may be left out
-      "genesis": "genesis.json",            path, relative to this file
-      "secret": "secret",                   path of 32 random bytes, mode 0600
-      "token": "jwt.hex",                   path of 32 random bytes in hex, mode 0600
-      "masters": [{"name": "master-0", "host": "127.0.0.1", "port": 18545}, …],
-      "slaves": [{"name": "slave-0", "host": "127.0.0.1", "port": 18546}, …],
-      "gateways": [{
-        "name": "gateway-0",
-        "host": "127.0.0.1", "port": 8545,  the JSON-RPC server for everybody
-        "admin": {"host": "127.0.0.1", "port": 8546},
-        "origins": ["localhost"],           web pages that may use it, such as "https://app.example"; "*" is all,
-                                            and "localhost" all that this machine serves
-        "hosts": ["localhost"],             names by which clients may call it, beside IP addresses; "*" is all
-        "page": true,                       whether browsers get the live page; it needs "qp" among the "apis"
-        "apis": null,                       the namespaces that it serves, such as ["eth", "net"]; null is all
-        "metrics": true,                    whether it answers GET /metrics
-        "own_process": false,               true: a single master serves only this gateway's admin port, and
-                                            `python -m cluster gateway` the other one; may be left out
-        "processes": 4,                     so many processes serve its port, and none of them is the master's;
-                                            may be left out
-        "trusted_proxies": ["10.0.0.0/24"], addresses or networks whose X-Forwarded-For is believed; may be left out
-        "allow_unprotected_txs": false,     whether it accepts transactions without a chain id; may be left out
-        "budget": null                      what a client may spend each second (docs/reference/limits.md); 0 is
-                                            no limit; null is the usual one, or none if "host" is a loopback address
-                                            and no proxy is trusted
-      }, …],
-      "etcd": null,                         or where the masters keep their log, see below
-      "replicas": 1,                        1, 3 or 5: how many processes have each piece of data
-      "min_epoch_ms": null,                 overrides the genesis file unless null
-      "keep_blocks": "30d",                 older blocks are pruned; a time, or a number; may be left out
-      "follow": ["https://rpc.example"],    the clusters that this one follows; may be left out
-      "trust": "0x…",                       the first producer, if the genesis file names none; may be left out
-      "comment": "…"                        any text; may be left out
-    }
+The docstrings of the fields are the manual's reference of that file: `scripts/write-references` copies them to
+docs/reference/cluster-json.md.
 
 A process keeps its data in a folder of its own beside this file: `master-0/`, `slave-0/`.
 
 A single master needs no etcd, and the first gateway is part of its process, unless that has several. Several masters
-keep their log in etcd (quarkparsec/root/root_log.py), and no gateway is part of them. Only masters read this part:
+keep their log in etcd (quarkparsec/root/root_log.py), and no gateway is part of them.
 
-    "etcd": {
-      "endpoints": [{"host": "10.0.0.1", "port": 2379}, …],
-      "ca": "ca.pem",                       paths; null without TLS
-      "cert": "client.pem", "key": "client.key",
-      "user": "quarkparsec",                null without authentication
-      "password": "etcd-password"           path of a file, mode 0600
-    }
-
-`slaves` lists the slaves that a new chain begins with and that the launcher starts. Which slave holds which shard,
-and which slaves have joined or left, is stored beside the root chain (quarkparsec/root/topology.py). The master tells
-the other processes.
+Which slave holds which shard, and which slaves have joined or left, is stored beside the root chain
+(quarkparsec/root/topology.py). The master tells the other processes.
 """
 
 from __future__ import annotations
@@ -103,8 +61,11 @@ class ProcessConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One process: its name, and where it listens."""
 
     name: str
+    """A name that no other process of the cluster has, such as `slave-0`."""
     host: str
+    """The address on which the process listens."""
     port: int
+    """The port on which it listens: a gateway for JSON-RPC, a master or a slave for the other processes."""
 
 
 class MasterConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
@@ -119,16 +80,30 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """One gateway. It serves JSON-RPC at its own address, and the admin methods at another one."""
 
     admin: Endpoint
+    """The `host` and the `port` of its admin port."""
     origins: tuple[str, ...] = ()
+    """The web pages that may use it, such as `"https://app.example"`. `"*"` is all, and `"localhost"` all that this
+    machine serves."""
     hosts: tuple[str, ...] = (LOCALHOST,)
+    """The names by which clients may call it, beside IP addresses. `"*"` is all."""
     apis: tuple[str, ...] | None = None
+    """The namespaces that it serves, such as `["eth", "net"]`. `null` is all."""
     budget: int | None = None
+    """What a client may spend each second; 0 is no limit. `null` is the usual budget, or no limit if `host` is a
+    loopback address and no proxy is trusted."""
     page: bool = True
+    """Whether browsers get the live page. That needs `qp` among the `apis`."""
     metrics: bool = True
+    """Whether it answers `GET /metrics`."""
     own_process: bool | msgspec.UnsetType = msgspec.UNSET
+    """If `true`, a single master serves only this gateway's admin port, and `python -m cluster gateway` serves the
+    other one."""
     trusted_proxies: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The addresses or networks whose `X-Forwarded-For` is believed, such as `["10.0.0.0/24"]`."""
     allow_unprotected_txs: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether it accepts transactions without a chain id."""
     processes: int | msgspec.UnsetType = msgspec.UNSET
+    """How many processes serve its port, at most 32. If there are several, none of them is the master's."""
 
     @property
     def process_names(self) -> list[str]:
@@ -171,11 +146,17 @@ class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Where etcd is, and what it asks for."""
 
     endpoints: tuple[Endpoint, ...]
+    """The `host` and the `port` of each member."""
     ca: str | None = None
+    """The path of the certificate that vouches for etcd's members; `null` without TLS."""
     cert: str | None = None
+    """The path of the masters' certificate; `null` without TLS."""
     key: str | None = None
+    """The path of the masters' private key; `null` without TLS."""
     user: str | None = None
+    """The user as whom the masters log in; `null` without authentication."""
     password: str | None = None
+    """The path of a file with that user's password, with mode 0600."""
 
     @property
     def names(self) -> list[str]:
@@ -187,19 +168,33 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The whole file."""
 
     genesis: str
+    """The path of the genesis file."""
     secret: str
+    """The path of 32 random bytes, with mode 0600. Whoever has them belongs to the cluster."""
     token: str
+    """The path of 32 random bytes in hex, with mode 0600. They sign the tokens for the admin port."""
     masters: list[MasterConfig]
+    """The masters. Several of them need `etcd`."""
     slaves: list[SlaveConfig]
+    """The slaves that a new chain begins with, and that the launcher starts."""
     gateways: list[GatewayConfig]
+    """The gateways. The first is part of a single master's process, unless it has several `processes`."""
     etcd: EtcdConfig | None = None
+    """Where several masters keep their log. Only masters read it."""
     replicas: Literal[1, 3, 5] = 1
+    """How many processes have each piece of data: 1, 3 or 5."""
     min_epoch_ms: int | None = None
+    """Overrides the genesis file's minimum time between two epochs, unless it is `null`."""
     format: int = FIRST_FORMAT
+    """The data format of this file and of the data beside it."""
     keep_blocks: int | str | msgspec.UnsetType = msgspec.UNSET
+    """Older blocks are pruned. A time, such as `"30d"`, or a number of blocks."""
     comment: str | msgspec.UnsetType = msgspec.UNSET
+    """Any text."""
     follow: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The URLs of the clusters that this one follows."""
     trust: str | msgspec.UnsetType = msgspec.UNSET
+    """The address of the first producer, if the genesis file names none."""
 
     @property
     def trusted(self) -> Recipient | None:

@@ -71,7 +71,7 @@ PROMISES = {
     ),
 }
 
-THE_MANUAL = ("tests/scripts/benchmarks/test_report.py",)
+THE_MANUAL = ("tests/scripts/benchmarks/test_report.py", "tests/scripts/test_references.py")
 
 CHOSEN = (*(test for tests in PROMISES.values() for test in tests), *THE_MANUAL)
 """Beginnings of test ids."""

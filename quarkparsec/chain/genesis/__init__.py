@@ -3,6 +3,7 @@
 definition    `Genesis`: what all nodes of a chain agree on
 accounts      the accounts of block 0, and their summary
 values        numbers, addresses and bytes as people write them
+fields        what each field of our own format means
 file          our own format
 importing     the formats of other nodes: `ethereum` and `quarkchain` translate them into ours
 """

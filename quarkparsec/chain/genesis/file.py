@@ -19,7 +19,6 @@ from quarkparsec.chain.genesis.accounts import (
     write_account,
 )
 from quarkparsec.chain.genesis.definition import (
-    SETTINGS,
     ContractCalls,
     ContractKey,
     Genesis,
@@ -27,6 +26,7 @@ from quarkparsec.chain.genesis.definition import (
     Shuffle,
     edited_since,
 )
+from quarkparsec.chain.genesis.fields import FIELDS
 from quarkparsec.chain.genesis.values import (
     COMMENT,
     Fields,
@@ -59,20 +59,6 @@ from quarkparsec.types import (
     shard_of,
 )
 
-_FIELDS: Final = (
-    *("chain_id", "fork", "shard_count", "timestamp", "gas_limit", "transaction_gas_limit"),
-    *(
-        "base_fee",
-        "coinbase",
-        *SETTINGS,
-        "contract_calls",
-        "contract_key",
-        "shuffle",
-        "extra_data",
-    ),
-    *(*Permissions._fields, "producer", "owner", "alloc", "well_known", "development", "migrated"),
-    "spread_contracts",
-)
 _CONTRACT_FIELDS: Final = ("name", "code", "nonce", "has_storage", "balance", "storage")
 
 _read_count: Final = number_of(63)
@@ -84,7 +70,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
 
     If the accounts of exactly this text have been read before, pass them as `known`, and they aren't read again.
     """
-    file = _load(text if known is None else without_accounts(text)).only(_FIELDS)
+    file = _load(text if known is None else without_accounts(text)).only(FIELDS)
     for name in ("alloc", "well_known"):
         file.get(name, bool)  # they may be empty, but not missing
     well_known, everywhere = _read_well_known(file.inner("well_known"))

@@ -81,10 +81,20 @@ def test_two(): assert ask(USED) == "compared"
     assert checked_strings(source) == {"used", "compared"}
 
 
+@cache
+def documented_rows() -> list[tuple[str, str, str]]:
+    """Each method in the manual's tables, with its arguments and its cost. A row may have several names."""
+    rows = re.findall(r"^\| ((?:`\w+[_.]\w+`(?:, )?)+) \|(.*?)\|(.*?)\|.*\|", MANUAL, re.MULTILINE)
+    return [
+        (name.strip("`"), arguments.strip(), cost.strip())
+        for names, arguments, cost in rows
+        for name in names.split(", ")
+    ]
+
+
 @pytest.mark.parametrize("method", DOCUMENTED.values(), ids=DOCUMENTED)
 def test_a_method_has_a_row_in_the_manual_with_its_arguments_and_cost(method: Method) -> None:
-    rows = re.findall(r"^\| `([\w.]+)` \| (.*?) \| (\w+) \|", MANUAL, re.MULTILINE)
-    documented = {name: (arguments, cost) for name, arguments, cost in rows}
+    documented = {name: (arguments, cost) for name, arguments, cost in documented_rows()}
     names = [
         argument.name if argument.default is REQUIRED else f"[{argument.name}]"
         for argument in method.arguments
@@ -93,9 +103,7 @@ def test_a_method_has_a_row_in_the_manual_with_its_arguments_and_cost(method: Me
 
 
 def test_the_manual_names_no_other_method() -> None:
-    assert set(re.findall(r"^\| `(\w+[_.]\w+)` \|.*\|.*\|", MANUAL, re.MULTILINE)) == set(
-        DOCUMENTED
-    )
+    assert {name for name, _, _ in documented_rows()} == set(DOCUMENTED)
 
 
 @each_method

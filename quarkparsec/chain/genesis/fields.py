@@ -1,0 +1,58 @@
+"""The fields that a genesis file may have, and their meanings. The manual's table is written from them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+FIELDS: Final[Mapping[str, str]] = {
+    "chain_id": """The chain id that wallets sign for: up to 2⁵² − 20. From 2²⁰ on, shard keys have no networks of
+        their own.""",
+    "fork": """The first rules of the EVM: `"osaka"`, `"prague"` or `"cancun"`.""",
+    "shard_count": "The initial number of shards, a power of two.",
+    "timestamp": """The time of block 0, in seconds since 1970. No block can be earlier, so if it is more than a day
+        in the future, `new-genesis` refuses it and a first start warns.""",
+    "gas_limit": """The gas limit of one shard's block, at most 100,000,000 (2²⁶ under Osaka). The limit of the
+        cluster's block is this times the shard count.""",
+    "transaction_gas_limit": """The gas limit of one transaction. `"0x1000000"` is Ethereum's (EIP-7825), and the
+        most under Osaka. With a larger one, a single transaction can hold up its shard for longer.""",
+    "base_fee": """Wei per gas in the first epoch. After that, it follows the fullest shard as in EIP-1559, but never
+        falls below 0.001 gwei. `"0x0"` makes gas free forever, so accounts without money can send transactions.""",
+    "coinbase": """The account that receives the tips of every epoch: at its home, or wherever it lives if it is a
+        contract.""",
+    "min_epoch_ms": """The minimum time between the beginnings of two epochs. After a busy block, the next one
+        collects transactions for up to 150 ms. After one with more than 750, for up to 250 ms, if blocks are less
+        than half full and quickly made.""",
+    "heartbeat_ms": """How often an idle chain makes a block; 0 means never. After the last transaction, 12 blocks
+        come faster, one every 250 ms, for clients that wait for confirmations.""",
+    "history_ms": """For how long the state of a past epoch can be read, at least. An idle chain makes fewer epochs,
+        and keeps them for longer.""",
+    "archive": """`true` keeps the state of all epochs, which takes more disk space. Otherwise older states are
+        pruned. `--keep-blocks` prunes them in any case.""",
+    "contract_calls": """Which contracts a contract can call. `"any_key"`: all, as on Ethereum. `"same_key"`: only
+        those with the same shard key.""",
+    "contract_key": """Where new contracts live. `"home"`: under their creator's home key, so contracts end up on all
+        shards; with `any_key`, beside a contract that their creation mentions. `"common"`: all under one key, and so
+        in one shard, which has to run them all.""",
+    "shuffle": """The order of a shard's own transactions within a block. `"none"`: the highest tip first, and the
+        earlier arrival if tips are equal; but once the calls of one contract have half a block's gas, those of others
+        go first. `"seeded"`: a random order.""",
+    "extra_data": "Up to 32 bytes in block 0.",
+    "code_size_limit": """Bytes of a new contract's code: from Ethereum's 24,576, which holds if this is left out, to
+        122,880. Init code may have twice as many, within the 128 KiB of a transaction. A byte costs 200 gas, so
+        Osaka's limit for a transaction allows about 75,000. Lua keeps the usual limit.""",
+    "senders": "The addresses that may send transactions. If it is empty or left out, everybody may.",
+    "deployers": "The addresses that may create contracts. If it is empty or left out, everybody may.",
+    "producer": "The address whose key signs the blocks. If it is left out, nobody can follow the chain.",
+    "owner": "The address whose key can appoint another producer. May be left out.",
+    "alloc": """Recipient → `balance`, `nonce`, `code`, `storage` (slot → word), `spread` (for a contract) and
+        `shard_key` (default: the home key), all optional. A user's further accounts under other keys have their
+        24-byte addresses; a shard holds one account of a recipient.""",
+    "well_known": """Recipient → `name`, `code`, and optionally `nonce`, `balance`, `storage` and `has_storage`:
+        contracts that tools expect at these addresses.""",
+    "development": """`true` lets everybody who reaches the JSON-RPC port change accounts and the time, and go back to
+        earlier blocks. `quarkparsec run --dev` writes such a file. May be left out.""",
+    "migrated": """Written by the migration of data format 2, which fixes all fields of the hash. A new chain on one
+        machine ignores it.""",
+    "spread_contracts": "`true` lets transactions create spread contracts. May be left out.",
+}

@@ -1,0 +1,36 @@
+"""`scripts/write-references`, and which function writes which part of which page."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+import click
+
+from cluster import ROOT
+from cluster.command import Command
+from references import commands, files, methods, monitoring
+from references.markdown import with_parts
+from references.python_names import python_names
+
+WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
+    "docs/how-to/alerts.md": {"alerts": monitoring.alerts},
+    "docs/reference/cluster-json.md": {"fields": files.cluster_fields},
+    "docs/reference/commands.md": {"overview": commands.overview, "commands": commands.details},
+    "docs/reference/dev-methods.md": {"methods": methods.development_methods},
+    "docs/reference/genesis.md": {"fields": files.genesis_fields},
+    "docs/reference/json-rpc.md": {"methods": methods.public_methods},
+    "docs/reference/metrics.md": {"metrics": monitoring.metrics},
+    "docs/reference/python.md": {"names": python_names},
+}
+
+
+@click.command(cls=Command)
+def main() -> None:
+    """Write the generated parts of the manual from the code, and print the pages that have changed."""
+    for name, writers in WRITERS.items():
+        old = (ROOT / name).read_text()
+        new = with_parts(old, writers)
+        if new != old:
+            (ROOT / name).write_text(new)
+            click.echo(name)

@@ -1,0 +1,50 @@
+"""Markdown tables, and the generated parts of a page.
+
+Such a part stands between `<!-- generated: NAME -->` and `<!-- /generated -->`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Final
+
+from quarkparsec.errors import InvalidInput
+
+PART: Final = re.compile(r"(<!-- generated: ([\w-]+) -->\n).*?(<!-- /generated -->)", re.DOTALL)
+
+
+def with_parts(page: str, writers: Mapping[str, Callable[[], str]]) -> str:
+    """The page with each part written anew. Raises InvalidInput unless it has exactly these parts."""
+    if odd := {name for _, name, _ in PART.findall(page)} ^ writers.keys():
+        raise InvalidInput(f"the page and its writers don't agree on {', '.join(sorted(odd))}")
+    return PART.sub(lambda found: f"{found[1]}{writers[found[2]]()}{found[3]}", page)
+
+
+def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """A table. Its cells may have line breaks and vertical bars."""
+    head, *lines = (
+        "| " + " | ".join(one_line(cell).replace("|", r"\|") for cell in row) + " |\n"
+        for row in (headings, *rows)
+    )
+    return f"{head}{'|---' * len(headings)}|\n{''.join(lines)}"
+
+
+def one_line(text: str) -> str:
+    """The text without line breaks and indentation."""
+    return " ".join(text.split())
+
+
+def escaped(text: str) -> str:
+    """Plain text, in which Markdown finds no emphasis and no tags. What stands in backticks stays."""
+    return re.sub(r"(`[^`]*`)|([*<])", lambda found: found[1] or "\\" + found[2], text)
+
+
+def quoted(names: Iterable[str]) -> str:
+    """Names as code, with commas between them."""
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def summary(docstring: str | None) -> str:
+    """The first paragraph of a docstring, in one line."""
+    return one_line((docstring or "").partition("\n\n")[0])

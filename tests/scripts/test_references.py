@@ -1,0 +1,96 @@
+"""The generated parts of the manual are what the code says today."""
+
+from __future__ import annotations
+
+import ast
+import re
+from importlib import import_module
+
+import msgspec
+import pytest
+from references.command import WRITERS
+from references.files import struct_table
+from references.markdown import PART, escaped, table, with_parts
+from references.python_names import public_names
+
+from cluster import ROOT
+from quarkparsec.errors import InvalidInput
+
+PYTHON_PAGE = (ROOT / "docs/reference/python.md").read_text()
+
+
+@pytest.mark.parametrize("name", WRITERS)
+def test_a_generated_reference_is_current(name):
+    page = (ROOT / name).read_text()
+    assert page == with_parts(page, WRITERS[name]), "run scripts/write-references"
+
+
+def test_every_page_with_a_generated_part_has_a_writer():
+    pages = {page for page in ROOT.glob("docs/**/*.md") if PART.search(page.read_text())}
+    assert pages == {ROOT / name for name in WRITERS}
+
+
+def test_only_the_text_between_the_marks_is_replaced():
+    page = "a\n<!-- generated: x -->\n%s\n<!-- /generated -->\nb\n"
+    assert with_parts(page % "old", {"x": lambda: "new\\1\n"}) == page % "new\\1"
+
+
+def test_a_page_that_has_lost_its_marks_is_refused():
+    with pytest.raises(InvalidInput, match="don't agree on x"):
+        with_parts("no marks", {"x": str})
+
+
+def test_help_text_cannot_break_a_table():
+    written = table(["a"], [[escaped("x|y\n   *: <all> `<*>`")]])
+    assert written == "| a |\n|---|\n| x\\|y \\*: \\<all> `<*>` |\n"
+
+
+class Explained(msgspec.Struct):
+    """Not the docstring of a field."""
+
+    port: int
+    """Where it listens."""
+    hosts: tuple[str, ...] = ("localhost",)
+    """Its names."""
+
+
+class Unexplained(Explained):
+    """Not the docstring of a field."""
+
+    later: int = 0
+
+
+def test_a_field_is_shown_with_its_docstring_and_its_default():
+    assert struct_table(Explained).splitlines()[2:] == [
+        "| `port` | Where it listens. | required |",
+        '| `hosts` | Its names. | `["localhost"]` |',
+    ]
+
+
+def test_a_field_without_a_docstring_is_refused():
+    with pytest.raises(InvalidInput, match=r"Unexplained\.later needs a docstring"):
+        struct_table(Unexplained)
+
+
+def test_imported_and_private_names_are_not_promised():
+    source = "from a import b, c\n__all__ = ['c']\nD: int = 1\nE, _f = 1, 2\nclass G: h = 1\ndef i(): j = 1"
+    assert list(public_names(ast.parse(source + "\nT = TypeVar('T')"))) == [
+        "c",
+        "D",
+        "E",
+        "G",
+        "i",
+    ]
+
+
+def test_every_promised_name_can_be_imported_as_the_manual_spells_it():
+    rows = re.findall(r"^\| \[`([\w.]+)`\].* \| (`.+`) \|$", PYTHON_PAGE, re.MULTILINE)
+    promised = [(module, name) for module, names in rows for name in re.findall(r"\w+", names)]
+    assert ("quarkparsec.chain.bloom", "may_contain") in promised
+    assert [each for each in promised if not hasattr(import_module(each[0]), each[1])] == []
+
+
+def test_the_example_of_the_python_names_prints_what_it_says(capsys):
+    (example,) = re.findall(r"```python\n(.*?)```", PYTHON_PAGE, re.DOTALL)
+    exec(example, {})  # noqa: S102 - the manual's own code
+    assert capsys.readouterr().out == example.rpartition("# ")[2]
