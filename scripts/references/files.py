@@ -18,7 +18,7 @@ from references.markdown import table
 
 def cluster_fields() -> str:
     """A section for each kind of object in `cluster.json`."""
-    sections = {
+    sections: dict[str, type[msgspec.Struct]] = {
         "The top level": ClusterConfig,
         "A master or a slave": ProcessConfig,
         "A gateway": GatewayConfig,
