@@ -13,7 +13,8 @@ import sys
 sys.path.insert(0, {str(ROOT)!r})
 from cluster.commands.entry import main
 
-main()
+if __name__ == "__main__":
+    main()
 """
 
 
