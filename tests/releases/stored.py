@@ -1,4 +1,30 @@
-"""The chains that earlier releases have written (docs/testing.md), unpacked for a test."""
+"""The chains that earlier releases have written (docs/testing.md), unpacked for a test.
+
+The archives, each with its data format and its contents:
+
+    505ee70           2   payments, a token, calls across shards, a split
+    505ee70-killed    2   well-known contracts used under two keys. Killed during a sweep, while its shards were held
+                          back from applying a committed block
+    505ee70-migrated  5   `505ee70` after its migration
+    b273210           5   like `505ee70`, with a contract in Lua and an EIP-7702 delegation
+    b273210-backup    5   a backup of that chain
+    b273210-dev       5   a development chain with a snapshot
+    4182a7d           6   true blocks whose shards interleave, a split, a change of rules that holds, and one that is
+                          still to come
+    4182a7d-backup    6   a backup of that chain
+    07506ec           6   the same in short rows, with an allow-list and a code size limit
+    07506ec-backup    6   a backup of that chain
+    ffb7593-dev       6   a development chain with a gap, a snapshot, and changes of accounts that no block has yet
+    4670a4d           6   like `07506ec`, with spread contracts
+    edd686b           6   release 0.3.0: a producer, a spread token, Lua, a delegation, changes of rules and a split.
+                          Its answers include traces and proofs
+    edd686b-backup    6   a backup of that chain
+    edd686b-pruned    6   such a chain after pruning
+    edd686b-dev       6   such a development chain, with a snapshot
+    ef427d0           7   like `4670a4d`, with revision 1 of the rules and calls of several transactions
+    ef427d0-backup    7   a backup of that chain
+    ef427d0-dev       7   like `ffb7593-dev`, with revision 1 of the rules
+"""
 
 import json
 import tarfile
