@@ -174,7 +174,7 @@ def _syncing(results: Results, blocks: int) -> None:
             while (left := goal - producer.head()) > 0:
                 producer.load(
                     Transfers(),
-                    PAYMENTS_IN_BLOCK * left,
+                    PAYMENTS_IN_BLOCK * min(left, blocks),  # a load must end within its time limit
                     backlog=PAYMENTS_IN_BLOCK,
                     batch=PAYMENTS_IN_BLOCK // 2,
                 )
