@@ -151,11 +151,17 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     text = encode_file(fields)
     genesis = parse_genesis(text)
     check_timestamp(genesis, "choose another with --timestamp")
-    _check_is_usable(genesis)
+    _check_senders_have_ether(genesis)
     write_file(output, text, replace=False)
     if faucet:
         write_file(key_file, f"{data(key)}\n".encode(), private=True, replace=False)
     _describe(output, genesis, of_coinbase, key_file if faucet else None)
+    if genesis.base_fee and not genesis.supply:
+        click.echo(
+            "Warning: the chain has no ether, so nobody can pay for gas. Add accounts to `alloc` before it "
+            "begins, or make another file with --fund, --faucet or --free-gas",
+            err=True,
+        )
     if options["producer"] is None:
         add_key(key_beside(output), producer_key)
         click.echo(
@@ -237,14 +243,10 @@ def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gif
     return ""
 
 
-def _check_is_usable(genesis: Genesis) -> None:
-    """Raise InvalidInput if nobody could ever send a transaction."""
+def _check_senders_have_ether(genesis: Genesis) -> None:
+    """Raise InvalidInput if no account of the allow-list could ever send a transaction."""
     if not genesis.base_fee:
         return
-    if not genesis.supply:
-        raise InvalidInput(
-            "the chain would have no ether, so nobody could pay for gas; add --fund, --faucet or --free-gas"
-        )
     entries, senders = genesis.alloc.entries, genesis.permissions.senders
     if senders and not any(each in entries and entries[each].balance for each in senders):
         raise InvalidInput(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Final
 
 from rich.console import Group, RenderableType
 from rich.table import Table
@@ -11,6 +11,9 @@ from rich.table import Table
 from quarkparsec.audit.auditor import Auditor
 from quarkparsec.audit.findings import Finding
 from quarkparsec.audit.money import Money
+
+_ALWAYS_COUNTED: Final = ("root blocks", "shard blocks", "states", "blocks run again")
+"""Programs find these fields even if there was nothing of the kind to check."""
 
 
 def render(auditor: Auditor) -> RenderableType:
@@ -30,7 +33,7 @@ def as_json(auditor: Auditor) -> dict[str, Any]:
     """Plain values. Amounts in wei are decimal strings, because they do not fit JSON numbers."""
     money = auditor.money
     return {
-        "checked": dict(auditor.checked),
+        "checked": dict.fromkeys(_ALWAYS_COUNTED, 0) | dict(auditor.checked),
         "money": None if money is None else {**_wei(money), "epoch": money.epoch},
         "unchecked": list(_unchecked(auditor)),
         "count": auditor.findings.count,

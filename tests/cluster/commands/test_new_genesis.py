@@ -73,8 +73,6 @@ def run(tmp_path, *flags):
         (("--fund", f"{CHECKED.replace('aA', 'AA')}=1"), "wrong checksum"),
         (("--fund", f"{RICH}=1", "--coinbase", CHECKED.replace("aA", "AA")), "wrong checksum"),
         (("--fund", f"{CHECKED}=1", "--fund", f"{CHECKED.lower()}=2"), "twice"),
-        ((), "would have no ether"),
-        (("--fund", f"{RICH}=0"), "would have no ether"),
         (("--fund", f"{RICH}=1", "--allow-sender", CHECKED), "no allowed sender would have ether"),
         (("--free-gas", "--allow-sender", ""), "names no address"),
         (("--free-gas", "--allow-sender", "@nowhere"), "cannot read nowhere"),
@@ -86,6 +84,20 @@ def run(tmp_path, *flags):
 def test_a_mistake_that_cannot_be_undone_is_refused(tmp_path, flags, words):
     code, said, genesis = run(tmp_path, "--chain-id", "1337", *flags)
     assert (code, words in said, genesis) == (2, True, False), said
+
+
+@pytest.mark.parametrize(
+    ("flags", "warns"),
+    [
+        ((), True),
+        (("--fund", f"{RICH}=0"), True),
+        (("--fund", f"{RICH}=1"), False),
+        (("--free-gas",), False),
+    ],
+)
+def test_a_chain_where_nobody_can_pay_is_written_with_a_warning(tmp_path, flags, warns):
+    code, said, genesis = run(tmp_path, "--chain-id", "1337", *flags)
+    assert (code, genesis.chain_id, "Warning: the chain has no ether" in said) == (0, 1337, warns)
 
 
 def test_tips_go_to_somebody_who_has_a_key(tmp_path):
