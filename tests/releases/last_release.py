@@ -14,13 +14,13 @@ LAUNCH = "from cluster.local.launcher import main; main()"
 """The release's scripts would install its packages."""
 
 
-def check_out(folder):
+def check_out(folder, commit=COMMIT):
     """Skips the test if git doesn't have it."""
-    command = ["git", "archive", COMMIT, "cluster", "quarkparsec", "genesis"]
+    command = ["git", "archive", commit, "cluster", "quarkparsec", "genesis", "scripts"]
     try:
         packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
     except (FileNotFoundError, subprocess.CalledProcessError):
-        pytest.skip(f"needs git, and a clone that has commit {COMMIT[:8]}")
+        pytest.skip(f"needs git, and a clone that has commit {commit[:8]}")
     with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
         archive.extractall(folder, filter="data")
     compileall.compile_dir(folder, quiet=1)  # or else each of twelve processes does it
