@@ -22,14 +22,16 @@ from typing import Final, Literal, TypeVar
 import msgspec
 
 from cluster.disk.durable import write_file
+from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis.values import read_checked_address
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
-from quarkparsec.network.urls import check_url
+from quarkparsec.network.urls import check_url, may_have_secret
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Recipient
@@ -264,11 +266,9 @@ def load_config(path: Path) -> ClusterConfig:
     """Read and check a cluster file. Raises InvalidInput, Incompatible."""
     text = b""
     try:
-        text = current_config(plain_json(path.read_bytes()))
-        check_format(
-            str(path), b"%d" % msgspec.json.decode(text, type=_AnyConfig, strict=False).format
-        )
-        config = msgspec.json.decode(text, type=ClusterConfig, strict=False)
+        text = current_config(plain_json(read_json_text(path)))
+        check_format(str(path), b"%d" % read_typed_json(text, _AnyConfig, strict=False).format)
+        config = read_typed_json(text, ClusterConfig, strict=False)
         check_config(config, has_begun=any(path.parent.glob("master-*")))
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
@@ -356,7 +356,8 @@ def with_retention(config: ClusterConfig, keep_blocks: str | None) -> ClusterCon
 
 def save_config(path: Path, config: ClusterConfig) -> None:
     """Write a cluster file. If this is interrupted, the old file stays."""
-    write_file(path, msgspec.json.format(msgspec.json.encode(config), indent=2) + b"\n")
+    text = msgspec.json.format(msgspec.json.encode(config), indent=2) + b"\n"
+    write_file(path, text, private=any(map(may_have_secret, config.follow or ())))
 
 
 def create_secret(path: Path) -> None:

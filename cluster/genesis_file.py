@@ -17,6 +17,7 @@ import msgspec
 
 from cluster import GENESIS_FILES
 from cluster.disk.durable import write_file
+from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis import (
     Alloc,
     AllocSummary,
@@ -27,6 +28,7 @@ from quarkparsec.chain.genesis import (
 )
 from quarkparsec.chain.genesis.file import plain_fields, without_accounts, without_producer
 from quarkparsec.chain.genesis.importing import Imported, import_genesis
+from quarkparsec.codec.json_text import GENESIS_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.progress import Track, untracked
 
@@ -84,7 +86,9 @@ def save_genesis(path: Path, text: bytes, genesis: Genesis) -> None:
 def read_genesis(path: Path) -> bytes:
     """The text of a genesis file. Raises InvalidInput."""
     try:
-        return path.read_bytes()
+        return read_json_text(path, GENESIS_LIMITS)
+    except JsonPastLimit as error:
+        raise InvalidInput(f"cannot read {path}: {error}") from error
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
 
@@ -136,7 +140,9 @@ def summary_of(text: bytes, genesis: Genesis) -> Summary:
 def load_summary(path: Path) -> Summary | None:
     """The summary of the genesis file at `path`; None if there is none for its present contents."""
     with contextlib.suppress(OSError, *MALFORMED), path.open("rb") as file:
-        held = msgspec.json.decode(path.with_suffix(".summary").read_bytes(), type=Summary)
+        held = read_typed_json(
+            read_json_text(path.with_suffix(".summary"), GENESIS_LIMITS), Summary, GENESIS_LIMITS
+        )
         if held.sha256 == hashlib.file_digest(file, "sha256").digest():
             return held
     return None

@@ -19,6 +19,7 @@ from typing import Any, Final
 from cluster.config import Endpoint
 from cluster.disk.durable import make_folder, write_file
 from cluster.limits import ETCD_TIMEOUT_MS
+from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import Unavailable
 
 _NEW: Final = "new"
@@ -72,7 +73,7 @@ def _ask(member: Endpoint, path: str, body: dict[str, Any]) -> dict[str, Any]:
     try:
         connection.request("POST", f"/v3/cluster/{path}", json.dumps(body), _HEADERS)
         response = connection.getresponse()
-        answer: dict[str, Any] = json.loads(response.read())
+        answer: dict[str, Any] = read_json(response.read())
     finally:
         connection.close()
     if response.status != http.HTTPStatus.OK:

@@ -12,9 +12,11 @@ from urllib.parse import urljoin
 import aiohttp
 import orjson
 
+from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, check_size, read_json
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE
+from quarkparsec.network.urls import shown_url, without_secrets
 
 CONNECT_TIMEOUT_MS: Final = 2_000
 """A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""
@@ -50,6 +52,8 @@ class RpcClient:
         cluster, which are tried if this one can't be reached.
         """
         self.url: Final = url
+        self.name: Final = shown_url(url)
+        """The URL without its secrets, for messages."""
         self._session: Final = session
         self._secret: Final = secret
         self._urls: Final = [url, *others]
@@ -63,19 +67,19 @@ class RpcClient:
         """The result of one call. Raises Rejected, Unavailable."""
         answer = await self._post(_request(0, method, params))
         if not isinstance(answer, dict):
-            raise Unavailable(f"{self.url} answered {method} with something other than an object")
-        return _result(answer)
+            raise Unavailable(f"{self.name} answered {method} with something other than an object")
+        return _result(answer, self.url)
 
     async def batch(self, calls: Sequence[Call]) -> list[Any]:
         """The results of one batch, in the order of `calls`. A call that failed has its error there."""
         requests = [_request(number, *call) for number, call in enumerate(calls)]
         answers = await self._post(requests)
         if isinstance(answers, dict):
-            _result(answers)
+            _result(answers, self.url)
         if not isinstance(answers, list):
-            raise Unavailable(f"{self.url} answered a batch with something other than a list")
+            raise Unavailable(f"{self.name} answered a batch with something other than a list")
         by_id = {answer.get("id"): answer for answer in answers}
-        return [_outcome(by_id.get(number)) for number in range(len(calls))]
+        return [_outcome(by_id.get(number), self.url) for number in range(len(calls))]
 
     async def all(self, calls: Iterable[Call]) -> list[Any]:
         """The results of any number of calls, batch by batch. Raises the first error among them."""
@@ -96,38 +100,47 @@ class RpcClient:
             with contextlib.suppress(*_NOT_SENT):
                 return await self._post_to(self._urls[0], orjson.dumps(body), headers)
             self._urls.append(self._urls.pop(0))
-        raise Unavailable(f"cannot connect to {self.url}")
+        raise Unavailable(f"cannot connect to {self.name}")
 
     async def _post_to(self, url: str, body: bytes, headers: dict[str, str]) -> Any:
         try:
             async with self._session.post(
                 url, data=body, headers=headers, timeout=_TIMEOUT
             ) as response:
-                return orjson.loads(await response.read())
+                answer = bytearray()
+                async for piece in response.content.iter_any():
+                    answer += piece
+                    check_size(len(answer), USUAL_LIMITS)
+                return read_json(bytes(answer))
         except _NOT_SENT:
             raise
+        except (aiohttp.ClientResponseError, aiohttp.InvalidURL) as error:  # they repeat the URL
+            raise Unavailable(f"{shown_url(url)}: {type(error).__name__}") from None
         except (aiohttp.ClientError, TimeoutError) as error:
-            raise Unavailable(f"{url}: {error or type(error).__name__}") from error
-        except orjson.JSONDecodeError as error:
-            raise Unavailable(f"{url} did not answer with JSON") from error
+            words = without_secrets(str(error), url) or type(error).__name__
+            raise Unavailable(f"{shown_url(url)}: {words}") from None
+        except JsonPastLimit as error:
+            raise Unavailable(f"{shown_url(url)}: {error}") from error
+        except ValueError as error:
+            raise Unavailable(f"{shown_url(url)} did not answer with JSON") from error
 
 
 def _request(number: int, method: str, params: Sequence[Any]) -> dict[str, Any]:
     return {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
 
 
-def _outcome(answer: dict[str, Any] | None) -> Any:
+def _outcome(answer: dict[str, Any] | None, url: str) -> Any:
     if answer is None:
         return Unavailable("the server left out an answer of the batch")
     try:
-        return _result(answer)
+        return _result(answer, url)
     except QuarkparsecError as error:
         return error
 
 
-def _result(answer: dict[str, Any]) -> Any:
+def _result(answer: dict[str, Any], url: str) -> Any:
     error = answer.get("error")
     if error is not None:
         kind = Unavailable if error.get("code") == UNAVAILABLE else Rejected
-        raise kind(str(error.get("message", error)))
+        raise kind(without_secrets(str(error.get("message", error)), url))
     return answer.get("result")

@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple, NoReturn
 
 from cluster.config import Endpoint, EtcdConfig
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
+from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
 _HEADERS: Final = {"Content-Type": "application/json"}
@@ -218,7 +219,7 @@ class Etcd:
             connection = http.client.HTTPSConnection(host, port, timeout=timeout_s, context=tls)
         try:
             connection.request("GET", "/version")
-            version = json.loads(connection.getresponse().read()).get("etcdserver")
+            version = read_json(connection.getresponse().read()).get("etcdserver")
             if version is None:
                 raise Unavailable("a member doesn't say its release")
             check_release(version)
@@ -236,7 +237,7 @@ class Etcd:
         if response.status != _OK and "json" not in response.headers.get("Content-Type", ""):
             _raise_setup_fault(response.status, text.decode(errors="replace").strip())
         if response.status != _OK:
-            _raise_fault(json.loads(text))
+            _raise_fault(read_json(text))
         return _result(text)
 
     def _post(
@@ -264,7 +265,7 @@ def _raise_setup_fault(status: int, words: str) -> NoReturn:
 
 def _result(text: bytes) -> dict[str, Any]:
     """An answer, or one line of a stream. A stream wraps each result, and has its errors in place of one."""
-    answer = json.loads(text)
+    answer = read_json(text)
     if "error" in answer:
         _raise_fault(answer)
     result: dict[str, Any] = answer.get("result", answer)

@@ -20,11 +20,13 @@ import msgspec
 
 from cluster.config import CONFIG_FILE, ClusterConfig, load_config, save_config
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
+from cluster.disk.json_files import read_json_text
 from cluster.disk.topology_file import TOPOLOGY_FILE
 from cluster.genesis_file import read_genesis
 from cluster.migration.building import OLD_MASTER, build
 from cluster.migration.report import REPORT_FILE, details, summary
 from cluster.progress import progress_bars
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
 from quarkparsec.migration.databases import is_old_topology
 from quarkparsec.migration.files import is_old_config
@@ -75,7 +77,7 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
             return
         verified = folder / _DRAFT / _VERIFIED
         config = load_config(config_path)
-        if not verified.exists() or is_old_config(config_path.read_bytes()):
+        if not verified.exists() or is_old_config(read_json_text(config_path)):
             say(f"{folder} has data format 2, from an older release. Migrating it…")
             _prepare(config_path, config)
             save_config(config_path, msgspec.structs.replace(config, genesis=GENESIS_FILE))
@@ -87,7 +89,7 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
 def _check_has_no_old_slaves(config_path: Path) -> None:
     """Raise Incompatible if the slaves' old data is here without the master's, which would begin a new chain."""
     folder = config_path.parent
-    if is_old_config(config_path.read_bytes()):
+    if is_old_config(read_json_text(config_path)):
         for slave in load_config(config_path).slaves:
             path = folder / slave.name / TOPOLOGY_FILE
             if path.exists() and is_old_topology(path.read_bytes()):
@@ -120,7 +122,7 @@ def _prepare(config_path: Path, config: ClusterConfig) -> None:
         write_file(draft / REPORT_FILE, details(result).encode())
         sync_tree(draft)
         make_folder(original)
-        write_file(original / CONFIG_FILE, _with_plain_names(config_path.read_bytes()))
+        write_file(original / CONFIG_FILE, _with_plain_names(read_json_text(config_path)))
         write_file(original / GENESIS_FILE, text)
         for name, path in (("secret", config.secret), ("jwt.hex", config.token)):
             write_file(original / name, (folder / path).read_bytes(), private=True)
@@ -135,7 +137,7 @@ def _prepare(config_path: Path, config: ClusterConfig) -> None:
 def _with_plain_names(config: bytes) -> bytes:
     """An old cluster.json that names the copies beside it, wherever its own files were."""
     names = {"genesis": GENESIS_FILE, "secret": "secret", "token": "jwt.hex"}
-    fields = msgspec.json.decode(config)
+    fields = read_typed_json(config, dict[str, object])
     if names.items() <= fields.items():
         return config
     return msgspec.json.format(msgspec.json.encode(fields | names))

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.disk.durable import make_folder, write_file
+from cluster.disk.json_files import read_json_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.network.evidence import Evidence
 
@@ -32,7 +33,7 @@ class EvidenceFiles:
             return ""
         if path.name != self._known[0]:
             try:
-                words = str(Evidence.decode(path.read_bytes()))
+                words = str(Evidence.decode(read_json_text(path)))
             except (InvalidInput, OSError):
                 words = "there is evidence against the producer"
             advice = "`quarkparsec verify` checks it on any node, and moving it away lets this one go on"

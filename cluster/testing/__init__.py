@@ -53,10 +53,12 @@ class Chain:
 
     def request(self, method: str, *params: Any) -> Any:
         """The result of a JSON-RPC method, such as `evm_mine`. Raises RequestFailed."""
+        from quarkparsec.codec.json_text import read_typed_json  # late, as ChainThread
+
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
         with closing(HTTPConnection("127.0.0.1", self._thread.port)) as connection:
             connection.request("POST", "/", body, {"Content-Type": "application/json"})
-            answer = json.load(connection.getresponse())
+            answer = read_typed_json(connection.getresponse().read(), dict[str, Any])
         if "error" in answer:
             raise RequestFailed(**answer["error"])
         return answer["result"]

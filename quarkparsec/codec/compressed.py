@@ -6,15 +6,24 @@ import zlib
 from typing import Final
 
 _GZIP: Final = b"\x1f\x8b"
+_WITH_HEADER: Final = zlib.MAX_WBITS | 16
+_PIECE_BYTES: Final = 2**13
+"""So many inflate to 8 MB at most."""
 
 
 def unpacked(given: bytes, bytes_max: int) -> bytes | None:
     """The contents, or `given` itself if it isn't compressed. None if it is damaged, or holds more than the limit."""
     if not given.startswith(_GZIP):
         return given
-    inflater = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
+    # The first pass keeps nothing, so that a refusal takes little memory.
+    inflater, size_bytes = zlib.decompressobj(wbits=_WITH_HEADER), 0
     try:
-        contents = inflater.decompress(given, bytes_max)
+        for start in range(0, len(given), _PIECE_BYTES):
+            size_bytes += len(inflater.decompress(given[start : start + _PIECE_BYTES]))
+            if size_bytes > bytes_max:
+                return None
+            if inflater.eof:
+                return zlib.decompress(given, _WITH_HEADER, size_bytes + 1)
     except zlib.error:
         return None
-    return contents if inflater.eof else None
+    return None

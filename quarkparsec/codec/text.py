@@ -8,13 +8,11 @@ from typing import Final
 
 from quarkparsec.errors import InvalidInput
 
-_STRING_OR_COMMENT: Final = re.compile(
-    rb'("(?:[^"\\\n]|\\.)*+")|//[^\n]*|/\*.*?(?:\*/|\Z)', re.DOTALL
+_JSON_OR_COMMENT: Final = re.compile(
+    rb'((?:[^"/]++|"(?:[^"\\\n]++|\\.)*+"?)++|/(?![/*]))|//[^\n]*|/\*.*?(?:\*/|\Z)', re.DOTALL
 )
-_OPEN_OR_CLOSE: Final = bytes.maketrans(b"[{]}", b"(())")
-_NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[{]}"))
-_DEPTH: Final = 16
-_DEEP_BRACKETS: Final = 500
+_COMMENTS_MAX: Final = 2**22
+"""Removing so many takes some seconds."""
 _OFFSET: Final = re.compile(r"\(byte (\d+)\)$")
 
 
@@ -35,19 +33,17 @@ def plain_text(text: bytes) -> bytes:
 def plain_json(text: bytes) -> bytes:
     """The same for JSON, without the comments that Besu and many editors allow. Lines keep their numbers.
 
-    Raises InvalidInput for a text so deep that its parser could overflow the stack.
+    Raises InvalidInput.
     """
     text = as_utf8(text)
-    if b"//" in text or b"/*" in text:
-        text = _STRING_OR_COMMENT.sub(
-            lambda found: found[1] or b"\n" * found[0].count(b"\n"), text
-        )
-    brackets = text.translate(_OPEN_OR_CLOSE, _NO_BRACKETS)
-    for _ in range(_DEPTH):
-        brackets = brackets.replace(b"()", b"")
-    if brackets.count(b"(") > _DEEP_BRACKETS:
-        raise InvalidInput("the file's JSON is nested too deeply")
-    return text
+    if b"//" not in text and b"/*" not in text:
+        return text
+    plain = bytearray()
+    for count, found in enumerate(_JSON_OR_COMMENT.finditer(text)):
+        if count > 2 * _COMMENTS_MAX:
+            raise InvalidInput(f"the JSON has more than {_COMMENTS_MAX:,} comments")
+        plain += found[1] or b"\n" * found[0].count(b"\n")
+    return bytes(plain)
 
 
 def with_line(error: Exception, text: bytes) -> str:

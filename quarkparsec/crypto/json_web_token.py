@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
 
 AGE_S_MAX: Final = 60
@@ -55,7 +56,7 @@ def _sign(secret: bytes, signed: str) -> bytes:
 
 def _read(part: str, kind: Any) -> Any:
     try:
-        return msgspec.json.decode(_decode(part), type=kind)
+        return read_typed_json(_decode(part), kind)
     except MALFORMED as error:
         raise InvalidInput("the token is malformed") from error
 

@@ -14,6 +14,7 @@ from typing import Final
 
 import msgspec
 
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, Rejected
@@ -83,7 +84,7 @@ def _find_metadata(wanted: bytes, texts: Sequence[str]) -> _Metadata:
         file = text.strip().encode()
         if len(file) <= _CHUNK_BYTES and ipfs_hash(file) == wanted:
             try:
-                return msgspec.json.decode(file, type=_Metadata)
+                return read_typed_json(file, _Metadata)
             except MALFORMED as error:
                 raise Rejected("the code names a file that isn't solc's metadata") from error
     raise Rejected(

@@ -10,13 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-import orjson
-
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.codec.json_text import read_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
@@ -198,7 +197,7 @@ class AccountSearch:
         """The last creation counts: an earlier one was deleted by its own transaction (EIP-6780)."""
         shown = data(self._recipient)
         for trace in reversed(traces):
-            for operation in orjson.loads(trace.json):
+            for operation in read_json(trace.json):
                 if operation["type"] in _CREATIONS and operation["to"] == shown:
                     return Hash32(trace.transaction_hash), parse_recipient(operation["from"])
         return None

@@ -11,24 +11,25 @@ answer. Anything else is an invalid request.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple, Union
 
-import orjson
 from msgspec import Struct
 
-from quarkparsec.codec.json_text import to_json
-from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX, RPC_DEPTH_MAX, RPC_PUNCTUATION_MAX
+from quarkparsec.codec.json_text import JsonLimits, JsonPastLimit, read_json, to_json
+from quarkparsec.jsonrpc.limits import (
+    RPC_BATCH_MAX,
+    RPC_BODY_BYTES_MAX,
+    RPC_DEPTH_MAX,
+    RPC_PUNCTUATION_MAX,
+)
 from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
 
 Id = Union[int, float, str, None]
 
-_ESCAPE: Final = re.compile(rb"\\.", re.DOTALL)
-_NOT_STRUCTURE: Final = bytes(set(range(256)) - set(b'[]{}"'))
+_LIMITS: Final = JsonLimits(RPC_BODY_BYTES_MAX, RPC_PUNCTUATION_MAX, RPC_DEPTH_MAX)
 _NOT_SEPARATORS: Final = bytes(set(range(256)) - set(b",[{"))
 _NOT_PUNCTUATION: Final = bytes(set(range(256)) - set(b'[]{},"\\'))
-_AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 
 
 class Request(Struct, frozen=True, gc=False):
@@ -53,31 +54,18 @@ def parse_body(body: bytes) -> object:
     is_long = len(body) > RPC_PUNCTUATION_MAX
     if is_long and len(body.translate(None, _NOT_PUNCTUATION)) > RPC_PUNCTUATION_MAX:
         raise RpcError(PARSE_ERROR, "parse error: too many values")
-    if nests_deeper(body, RPC_DEPTH_MAX):
-        raise RpcError(PARSE_ERROR, "parse error: nested too deep")
     try:
-        return orjson.loads(body)
-    except orjson.JSONDecodeError:
+        return read_json(body, _LIMITS)
+    except JsonPastLimit:
+        words = "nested too deep" if len(body) <= RPC_BODY_BYTES_MAX else "too large"
+        raise RpcError(PARSE_ERROR, f"parse error: {words}") from None
+    except ValueError:
         raise RpcError(PARSE_ERROR, "parse error") from None
 
 
 def count_values(body: bytes) -> int:
     """About how many values a body has. Parsing takes time for each, and hardly any for their length."""
     return len(body.translate(None, _NOT_SEPARATORS))
-
-
-def nests_deeper(body: bytes, levels: int) -> bool:
-    """Whether lists and objects in `body` are nested deeper than `levels`. Arbitrary if it isn't JSON."""
-    if body.count(b"[") + body.count(b"{") <= levels:
-        return False
-    plain = _ESCAPE.sub(b"", body) if b"\\" in body else body
-    structure = plain.translate(_AS_BRACKETS, _NOT_STRUCTURE)
-    # Without two adjacent quotes, the same brackets are inside of strings. Usually, no quote is left.
-    brackets = b"".join(structure.replace(b'""', b"").split(b'"')[::2])
-    for _ in range(levels):
-        # Each round removes the innermost pairs, and so one level.
-        brackets = brackets.replace(b"[]", b"")
-    return bool(brackets)
 
 
 def read_request(message: object) -> Request | InvalidRequest:

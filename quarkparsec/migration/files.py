@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
+from quarkparsec.codec.json_text import genesis_limits, read_typed_json
 from quarkparsec.codec.quantities import parse_data, parse_quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput
@@ -50,7 +51,7 @@ ADDED_CONTRACTS: Final = frozenset(
 def _fields(text: bytes) -> dict[str, msgspec.Raw]:
     """The members of a JSON object, still encoded. Anything else has none, and its parser will say why."""
     try:
-        return msgspec.json.decode(text, type=dict[str, msgspec.Raw])
+        return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
     except MALFORMED:
         return {}
 
@@ -73,7 +74,7 @@ def current_genesis(text: bytes) -> bytes:
     if "universal" not in fields or "well_known" in fields:
         return text
     try:
-        old = msgspec.json.decode(text, type=_OldGenesis)
+        old = read_typed_json(text, _OldGenesis, genesis_limits(text))
     except MALFORMED as error:
         raise InvalidInput(f"genesis: {error}") from error
     gas_limit = hex(min(old_gas_limit(text), _GAS_LIMIT_MAX))
@@ -90,7 +91,9 @@ def current_genesis(text: bytes) -> bytes:
 def old_gas_limit(text: bytes) -> int:
     """The gas limit as a genesis file of format 2 has it. Raises InvalidInput."""
     try:
-        return parse_quantity(msgspec.json.decode(text, type=_OldGenesis).gas_limit, bits=63)
+        return parse_quantity(
+            read_typed_json(text, _OldGenesis, genesis_limits(text)).gas_limit, bits=63
+        )
     except (InvalidInput, *MALFORMED) as error:
         raise InvalidInput(f"genesis: gas_limit: {error}") from error
 
@@ -125,7 +128,7 @@ def current_config(text: bytes) -> bytes:
     """A cluster.json with today's fields. Only one of format 2 changes. Raises msgspec.ValidationError."""
     if not is_old_config(text):
         return text
-    old = msgspec.json.decode(text, type=_OldConfig)
+    old = read_typed_json(text, _OldConfig)
     kept = {name: raw for name, raw in _fields(text).items() if name not in old.__struct_fields__}
     gateway = {"name": "gateway-0", **old.gateway, "admin": old.admin}
     if not old.gateway_in_master:

@@ -15,6 +15,7 @@ import msgspec
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import MALFORMED, InvalidInput
@@ -48,7 +49,7 @@ class Evidence(msgspec.Struct, frozen=True):
     def decode(cls, text: bytes) -> Evidence:
         """Raises InvalidInput."""
         try:
-            return msgspec.json.decode(plain_json(text), type=cls)
+            return read_typed_json(plain_json(text), cls)
         except MALFORMED as error:
             raise InvalidInput(f"this is no file of evidence: {error}") from error
 

@@ -1,14 +1,25 @@
-"""The URLs of sources."""
+"""The URLs of nodes. All but the scheme, the host and the port may be a secret, and is never shown."""
 
 from __future__ import annotations
 
+from base64 import b64encode
 from typing import Final
-from urllib.parse import urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
 from quarkparsec.errors import InvalidInput
 
 HTTP_SCHEMES: Final = {"http": "http", "https": "https", "ws": "http", "wss": "https"}
 """The schemes that a source may have. A node serves HTTP and WebSockets at the same address."""
+
+HIDDEN: Final = "…"
+
+_PART_CHARACTERS_MIN: Final = 4
+"""A shorter password, path or query is found in any text by chance."""
+
+_WORD_CHARACTERS_MIN: Final = 8
+"""A shorter word in a path or a query, such as `v3` or `key`, is no token."""
+
+_AS_SLASHES: Final = str.maketrans("&=;", "///")
 
 
 def check_url(url: str) -> None:
@@ -20,11 +31,45 @@ def check_url(url: str) -> None:
         is_right = False
     if not is_right or not url.isprintable() or " " in url:
         raise InvalidInput(
-            f"{url[:100]!r} is no URL such as https://rpc.example or ws://127.0.0.1:8545"
+            f"{shown_url(url)[:100]!r} is no URL such as https://rpc.example or ws://127.0.0.1:8545. "
+            "In a password or a path, write spaces and signs such as / as %20 and %2F"
         )
 
 
 def shown_url(url: str) -> str:
-    """A source's URL without its password, path and query, any of which may be a secret."""
-    parts = urlsplit(url)
+    """A URL without its login, path and query. Of a malformed one, only what is surely none of those."""
+    try:
+        parts = urlsplit(url)
+        _ = parts.port
+    except ValueError:
+        return HIDDEN
+    if not parts.netloc:
+        return HIDDEN
+    if url.count("@") > parts.netloc.count("@"):  # a / in a login makes its start look like a host
+        return f"{parts.scheme}://{HIDDEN}"
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
+
+
+def may_have_secret(url: str) -> bool:
+    """Whether a URL has more than can be shown."""
+    return url.rstrip("/") != shown_url(url)
+
+
+def without_secrets(words: str, url: str) -> str:
+    """A server's message without the secrets of its URL. Many repeat the path or the login that they refuse."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        return HIDDEN
+    user, password = parts.username or "", parts.password or ""
+    whole = [password, parts.path.strip("/"), parts.query]
+    pieces = f"{user}/{parts.path}/{parts.query}".translate(_AS_SLASHES).split("/")
+    found = [each for each in whole if len(each) >= _PART_CHARACTERS_MIN]
+    found += [each for each in pieces if len(each) >= _WORD_CHARACTERS_MIN]
+    forms = {form for each in found for form in (each, unquote(each), quote(unquote(each)))}
+    if user or password:
+        login = unquote(f"{user}:{password}").encode("latin-1", "replace")
+        forms.add(b64encode(login).decode())
+    for form in sorted(forms, key=lambda each: (-len(each), each)):
+        words = words.replace(form, HIDDEN)
+    return words

@@ -1,11 +1,13 @@
 """Sources that misbehave, on this machine."""
 
+import asyncio
 import contextlib
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import requests
+from aiohttp import web
 
 
 @contextlib.contextmanager
@@ -42,3 +44,25 @@ def changing(url, **changes):
         yield json.dumps(reply).encode()
 
     return answer
+
+
+@contextlib.contextmanager
+def serving(handle, tls=None):
+    """The port of a server that passes every request to an aiohttp handler."""
+
+    async def start():
+        runner = web.ServerRunner(web.Server(handle, access_log=None), shutdown_timeout=0.1)
+        await runner.setup()
+        await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls).start()
+        return runner
+
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        runner = loop.run_until_complete(start())
+        thread = threading.Thread(target=loop.run_forever, daemon=True)
+        thread.start()
+        try:
+            yield runner.addresses[0][1]
+        finally:
+            asyncio.run_coroutine_threadsafe(runner.cleanup(), loop).result()
+            loop.call_soon_threadsafe(loop.stop)
+            thread.join()

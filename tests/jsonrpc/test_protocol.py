@@ -6,8 +6,6 @@ import json
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from quarkparsec.jsonrpc.limits import (
     RPC_BATCH_MAX,
@@ -21,34 +19,10 @@ from quarkparsec.jsonrpc.protocol import (
     encode_error,
     encode_refusal,
     encode_result,
-    nests_deeper,
     parse_body,
     read_request,
 )
 from quarkparsec.jsonrpc.rpc_error import RpcError
-
-JSON = st.recursive(
-    st.none()
-    | st.booleans()
-    | st.integers()
-    | st.text()
-    | st.sampled_from(["[", "]]", '"{', "\\"]),
-    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(), inner, max_size=4),
-    max_leaves=40,
-)
-
-
-def depth(value: Any) -> int:
-    """Levels of lists and objects, the slow way."""
-    members = value.values() if isinstance(value, dict) else value
-    is_nested = isinstance(value, (list, dict))
-    return 1 + max(map(depth, members), default=0) if is_nested else 0
-
-
-@given(JSON, st.integers(0, 6))
-def test_the_depth_of_json_is_read_off_its_bytes(value: object, levels: int) -> None:
-    for text in (json.dumps(value), json.dumps(value, ensure_ascii=False, indent=1)):
-        assert nests_deeper(text.encode("utf-8", "replace"), levels) == (depth(value) > levels)
 
 
 @pytest.mark.parametrize("opening", [b"[", b'{"a":', b'[{"a":'])

@@ -35,6 +35,7 @@ from cluster.progress import progress_bars
 from cluster.system_errors import explain
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.progress import Track
+from quarkparsec.root.network.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
 
 BACKUP_RETRY_MS: Final = 2_000
@@ -143,7 +144,8 @@ def _write(identity: Identity, draft: Path, track: Track) -> None:
     with fetched(identity, draft.parent, track) as (root, shards), path.open("rb") as genesis:
         head = RootStore(root).head()
         description = describe(identity.genesis, head, cluster_mark(identity.secret))
-        rows = [portable_rows(root), *(store.scan(b"", b"\xff") for store in shards.values())]
+        of_root = ((key, without_urls(key, row)) for key, row in portable_rows(root))
+        rows = [of_root, *(store.scan(b"", b"\xff") for store in shards.values())]
         databases = (rows[number] for number in track("writing", range(len(rows))))
         has_summary = head.rules is not None and path.stat().st_size >= SUMMARISED_BYTES_MIN
         summary = load_summary(path) if has_summary else None

@@ -36,6 +36,7 @@ from cluster.disk.durable import write_file
 from cluster.disk.workspace import leave_room
 from cluster.genesis_file import Summary
 from cluster.limits import COPIED_ROWS_BYTES
+from quarkparsec.codec.json_text import GENESIS_LIMITS, read_typed_json
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput
 from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
 from quarkparsec.versions import check_format
@@ -223,7 +224,7 @@ class BackupReader:
     def _read_description(self) -> Description:
         line = self._file.readline(BACKUP_LINE_BYTES_MAX)
         try:
-            return msgspec.json.decode(line, type=Description)
+            return read_typed_json(line, Description)
         except MALFORMED as error:
             raise self._damage("its description is malformed") from error
 
@@ -236,7 +237,7 @@ class BackupReader:
         for piece in self.genesis_pieces():
             checksum.update(piece)
         try:
-            summary = msgspec.json.decode(text, type=Summary)
+            summary = read_typed_json(bytes(text), Summary, GENESIS_LIMITS)
         except MALFORMED as error:
             raise self._damage("the summary of its genesis file is malformed") from error
         if summary.sha256 != checksum.digest():

@@ -41,6 +41,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.progress import Track
+from quarkparsec.root.network.role import without_urls
 from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
@@ -184,6 +185,8 @@ def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[byte
         )
     if chain.hash_of(head.number) != head.hash:
         raise Corrupt(f"the master has another root block {head.number} than before")
+    # A copy that `kill -9` leaves behind lies among the backups.
+    rows = {key: without_urls(key, row) for key, row in rows.items()}
     put(store, {**rows, **pruning_rows(later)})
 
 

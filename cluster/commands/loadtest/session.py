@@ -21,6 +21,7 @@ from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Stream
 from cluster.local.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.network.urls import shown_url
 
 REQUEST_TIMEOUT_S: Final = 30.0
 DISPLAY_S: Final = 0.1
@@ -115,7 +116,7 @@ async def _report(
     failed = await checking.failed_transactions(client, checked, blocks)
     wrong_nonces = await checking.wrong_nonces(client, load.streams, tally.committed)
     return LoadReport(
-        url=plan.url,
+        url=shown_url(plan.url),
         client=found.client_version,
         chain_id=found.chain_id,
         kind=plan.workload.name,

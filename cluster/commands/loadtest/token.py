@@ -5,15 +5,15 @@ token.json is token.sol as solc compiled it, so it needs no compiler.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from quarkparsec.codec.json_text import read_json
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Recipient
 
-_ARTIFACT: Final = json.loads(Path(__file__).with_name("token.json").read_text())
+_ARTIFACT: Final = read_json(Path(__file__).with_name("token.json").read_bytes())
 
 CREATION_CODE: Final = bytes.fromhex(_ARTIFACT["bytecode"].removeprefix("0x"))
 """The data of the transaction that creates a token; its sender becomes the owner."""

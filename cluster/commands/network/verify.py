@@ -15,6 +15,7 @@ import click
 from cluster.command import Command
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.network.proofs import LightClient
+from cluster.disk.json_files import read_json_text
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
@@ -108,7 +109,7 @@ def _read(flag: str, read: Any, text: str) -> Any:
 
 def _judge(path: Path, data_dir: Path, trusted: Recipient | None) -> Evidence:
     try:
-        evidence = Evidence.decode(path.read_bytes())
+        evidence = Evidence.decode(read_json_text(path))
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     directory = DataDirectory(data_dir)

@@ -27,6 +27,7 @@ from cluster.local.layout import DataDirectory
 from cluster.local.rpc_client import RpcClient
 from cluster.options import Url, data_dir_option
 from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.network.urls import shown_url
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 """A gateway first waits for a master that was lost, and then says that there is none."""
@@ -117,6 +118,6 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
             task.cancel()
         await asyncio.gather(*asked, return_exceptions=True)
     raise Unavailable(
-        f"no gateway answers at {', '.join(urls)}: {words}. "
+        f"no gateway answers at {', '.join(map(shown_url, urls))}: {words}. "
         f"If the cluster should run on this machine, start it with scripts/run_cluster.py"
     )

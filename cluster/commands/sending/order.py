@@ -51,7 +51,7 @@ async def sign_order(client: RpcClient, order: Order, private_key: bytes) -> Sig
         return await _ordinary(client, chain_id, key, order, private_key)
     if key is not None:
         raise Rejected(
-            f"{client.url} serves a single shard key; to choose shard keys, use the URL of the whole cluster"
+            f"{client.name} serves a single shard key; to choose shard keys, use the URL of the whole cluster"
         )
     return await _native(client, chain_id, order, private_key)
 

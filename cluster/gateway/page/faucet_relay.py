@@ -14,6 +14,7 @@ import aiohttp
 from cluster.config import GatewayConfig
 from cluster.gateway.port.admin import load_token_secret
 from cluster.identity import Identity
+from quarkparsec.codec.json_text import read_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.errors import Unavailable
@@ -65,4 +66,4 @@ async def _post(url: str, secret: bytes, call: object) -> Any:
         aiohttp.ClientSession(raise_for_status=True) as session,
         session.post(url, json=call, headers=headers) as response,
     ):
-        return await response.json()
+        return read_json(await response.read())

@@ -17,6 +17,7 @@ import msgspec
 import orjson
 
 from cluster.disk.durable import make_folder, write_file
+from cluster.disk.json_files import read_json_text
 from cluster.driver import now_ms
 from cluster.gateway.port.observation import LiveNode, read_activity
 from cluster.limits import (
@@ -26,6 +27,7 @@ from cluster.limits import (
     SOURCES_BYTES_MAX,
     SOURCES_MAX,
 )
+from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.solidity_metadata import find_sources, metadata_hash
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -49,8 +51,8 @@ class SourceShelf:
     def read(self, named: bytes) -> Any:
         """The sources for the hash of some metadata. None if they are missing or damaged."""
         try:
-            return orjson.loads(self._path(named).read_bytes())
-        except (OSError, orjson.JSONDecodeError):
+            return read_json(read_json_text(self._path(named)))
+        except (OSError, ValueError):
             return None
 
     def add(self, named: bytes, texts: list[str]) -> None:

@@ -41,6 +41,7 @@ from quarkparsec.chain.genesis.values import (
     read_text,
 )
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, AllowList, Permissions
+from quarkparsec.codec.json_text import genesis_limits, read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
@@ -123,7 +124,7 @@ def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
     """The members of a file, still encoded. Raises InvalidInput."""
     text = plain_json(text)
     try:
-        return msgspec.json.decode(text, type=dict[str, msgspec.Raw])
+        return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
     except MALFORMED as error:
         load_object(text)  # its error says more, but it accepts NaN
         raise InvalidInput(f"genesis: {with_line(error, text)}") from error

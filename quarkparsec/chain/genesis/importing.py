@@ -18,7 +18,7 @@ from quarkparsec.chain.genesis.file import (
 )
 from quarkparsec.chain.genesis.translation import Translation, gas_limit_max, lowered_gas
 from quarkparsec.chain.genesis.values import Fields, load_object, one_of, read_number, read_text
-from quarkparsec.codec.compressed import unpacked
+from quarkparsec.codec.json_text import unpacked_json
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput
 
@@ -105,9 +105,7 @@ def _opened(text: bytes) -> tuple[bytes, set[str]]:
 def _unpacked(text: bytes) -> bytes:
     if found := _GZIP_IN_HEX.fullmatch(text):
         text = bytes.fromhex(found[1].decode())
-    contents = unpacked(text, UNPACKED_BYTES_MAX)
-    if contents is None:
-        raise InvalidInput(
-            f"genesis: the compressed file is damaged, or holds more than {UNPACKED_BYTES_MAX // 2**20} MB"
-        )
-    return contents
+    try:
+        return unpacked_json(text, UNPACKED_BYTES_MAX)
+    except InvalidInput as error:
+        raise InvalidInput(f"genesis: {error}") from error

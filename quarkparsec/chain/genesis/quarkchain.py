@@ -6,7 +6,6 @@ each recipient gets the sum of its balances in the genesis token, at its home.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
@@ -20,6 +19,7 @@ from quarkparsec.chain.genesis.values import (
     read_number,
     read_text,
 )
+from quarkparsec.codec.json_text import genesis_limits, read_exact_json
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
@@ -123,7 +123,7 @@ def _grant(
 
 def _items(path: str, text: bytes) -> Iterator[Fields]:
     try:
-        items: list[Any] = read_list(json.loads(plain_json(text)))
-    except (ValueError, RecursionError, InvalidInput) as error:
+        items: list[Any] = read_list(read_exact_json(plain_json(text), genesis_limits(text)))
+    except (ValueError, ArithmeticError, RecursionError, InvalidInput) as error:
         raise InvalidInput(f"genesis: {named(path)}: {error}") from error
     return (Fields(item, f"{named(path)}.{number}") for number, item in enumerate(items))

@@ -13,6 +13,7 @@ from decimal import Decimal
 from difflib import get_close_matches
 from typing import Any, Final, TypeVar
 
+from quarkparsec.codec.json_text import JsonLimits, JsonPastLimit, genesis_limits, read_exact_json
 from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
@@ -35,10 +36,12 @@ _HEXADECIMAL: Final = re.compile(r"(?:0[xX])?([0-9a-fA-F]*)", re.ASCII)
 _REQUIRED: Final[Any] = object()
 
 
-def load_object(text: bytes) -> dict[str, Any]:
+def load_object(text: bytes, limits: JsonLimits | None = None) -> dict[str, Any]:
     """Read a JSON object in UTF-8. Numbers stay exact, and no name may be repeated."""
     try:
-        found = json.loads(text, object_pairs_hook=_without_repetition, parse_float=Decimal)
+        found = read_exact_json(text, limits or genesis_limits(text), _without_repetition)
+    except JsonPastLimit as error:
+        raise InvalidInput(f"genesis: {error}") from error
     except (ValueError, ArithmeticError, RecursionError) as error:
         raise InvalidInput(f"genesis: the file isn't JSON: {error}") from error
     if not isinstance(found, dict):

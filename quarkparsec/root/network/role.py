@@ -31,12 +31,13 @@ from quarkparsec.chain.signed import (
     is_appointed,
     rules_after,
 )
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.effects import Effects
 from quarkparsec.errors import MALFORMED, Corrupt, Rejected
 from quarkparsec.root.network.importer import Importer
 from quarkparsec.root.store import ROLE_ROW, RootStore
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Batch, MemoryStore, Reader
 from quarkparsec.types import Epoch, Recipient
 
 Keys = Mapping[Recipient, bytes]
@@ -78,9 +79,17 @@ class StoredRole(msgspec.Struct, frozen=True):
     def read(cls, reader: Reader) -> StoredRole:
         """The role in a root chain. Raises Corrupt."""
         try:
-            return msgspec.json.decode(reader.get(ROLE_ROW) or b"{}", type=cls)
+            return read_typed_json(reader.get(ROLE_ROW) or b"{}", cls)
         except MALFORMED as error:
             raise Corrupt(f"the role of the cluster: {error}") from error
+
+
+def without_urls(key: bytes, row: bytes) -> bytes:
+    """A row of the root chain as a backup has it. URLs may have secrets. Raises Corrupt."""
+    if key != ROLE_ROW:
+        return row
+    role = StoredRole.read(MemoryStore({key: row}))
+    return msgspec.json.encode(replace(role, sources=(), left=()))
 
 
 def restored_batch(genesis: Genesis, reader: Reader) -> Batch:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any, Final, NamedTuple
 
-import msgspec
-
 from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.call import CALL_MEMBERS, CallObject, parse_call
@@ -117,7 +116,7 @@ def parse_typed_data(value: object) -> Hash32:
     if type(value) is not str:
         return hash_typed_data(value)
     try:
-        return hash_typed_data(msgspec.json.decode(value))
+        return hash_typed_data(read_typed_json(value.encode(), object))
     except MALFORMED as error:
         raise InvalidInput(f"typed data: {error}") from error
 

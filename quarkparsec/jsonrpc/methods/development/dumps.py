@@ -13,7 +13,7 @@ from quarkparsec.chain.genesis.values import (
     read_number,
     read_word,
 )
-from quarkparsec.codec.compressed import unpacked
+from quarkparsec.codec.json_text import JsonLimits, unpacked_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, Rejected
@@ -24,6 +24,9 @@ from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.limits import CHOSEN_TIME_S_MAX, STATE_DUMP_BYTES_MAX
 from quarkparsec.types import Slot, home_key
 from quarkparsec.wire.development import AccountChange, LoadState
+
+_LIMITS: Final = JsonLimits(STATE_DUMP_BYTES_MAX, STATE_DUMP_BYTES_MAX // 8)
+"""A member of a dump takes more than eight bytes."""
 
 
 async def dump_state(dev_api: DevApi, with_history: bool) -> str:
@@ -41,9 +44,9 @@ async def load_state(dev_api: DevApi, order: LoadState) -> bool:
 
 def parse_dump(value: object) -> LoadState:
     """Read what anvil_dumpState has returned, here or in anvil. Raises InvalidInput."""
-    text = _inflated(parse_bytes(value))
+    text = unpacked_json(parse_bytes(value), _LIMITS.bytes_max)
     try:
-        dump = Fields(load_object(text))
+        dump = Fields(load_object(text, _LIMITS))
         if "accounts" not in dump.members:
             raise dump.error("accounts", "this field is missing")
         accounts, head = (
@@ -57,15 +60,6 @@ def parse_dump(value: object) -> LoadState:
         )
     except InvalidInput as error:
         raise InvalidInput(str(error).replace("genesis", "state", 1)) from error
-
-
-def _inflated(packed: bytes) -> bytes:
-    text = unpacked(packed, STATE_DUMP_BYTES_MAX)
-    if text is None:
-        raise InvalidInput(
-            f"the state is damaged, or has more than {STATE_DUMP_BYTES_MAX // 2**20} MB"
-        )
-    return text
 
 
 def _change(accounts: Fields, name: str) -> AccountChange:
