@@ -28,6 +28,7 @@ SUBCOMMANDS: Final = {
     "reshard": "cluster.commands.operating.reshard:main",
     "change-rules": "cluster.commands.operating.change_rules:main",
     "handover": "cluster.commands.network.handover:main",
+    "rewind": "cluster.commands.network.rewind:main",
     "verify": "cluster.commands.network.verify:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",

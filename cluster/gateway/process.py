@@ -54,6 +54,7 @@ from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
+from quarkparsec.jsonrpc.methods.network import lost_blocks_error
 from quarkparsec.jsonrpc.methods.table import METHODS, methods_of
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
@@ -296,6 +297,7 @@ def _answer(
         together=_together,
         report_fault=_report_fault,
         counts=meter.requests if meter else None,
+        obstacle=partial(lost_blocks_error, cluster),
     )
 
     async def answer(body: bytes, client: Client) -> bytes:

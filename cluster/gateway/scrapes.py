@@ -122,6 +122,7 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
     yield Metric.FOLLOWER_SYNCING.at(status.is_syncing)
     yield Metric.SOURCES_USABLE.at(sum(not each.trouble for each in status.sources))
     yield Metric.PRODUCER_LIED.at(status.has_evidence)
+    yield Metric.LOST_BLOCKS.at(max(0, head + 1 - status.lost_from) if status.lost_from else 0)
 
 
 def _of_member_status(

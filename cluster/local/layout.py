@@ -122,6 +122,7 @@ class DataDirectory:
         self.logs: Final = self.path / "logs"
         self.run: Final = self.path / "run"
         self.unfinished_restore: Final = self.path / "unfinished-restore"
+        self.unfinished_rewind: Final = self.path / "unfinished-rewind"
         self.unfinished_sync: Final = self.path / "unfinished-sync"
 
     @property
@@ -136,7 +137,7 @@ class DataDirectory:
 
     def check_is_there(self) -> None:
         """Raise Unavailable if there is no cluster's configuration in the folder, or Incompatible."""
-        self._check_no_restore()
+        self._check_nothing_is_unfinished()
         if self.unfinished_sync.exists():
             raise Unavailable(
                 f"{self.path} is still fetching its state; if that was interrupted, start the cluster again"
@@ -192,7 +193,7 @@ class DataDirectory:
         if ports is None:
             with PortReservations() as briefly:
                 return self.prepare(options, briefly, track)
-        self._check_no_restore()
+        self._check_nothing_is_unfinished()
         if self.config.exists():
             self._check_chain(options, track)
             config = self._resume(options, ports)
@@ -290,10 +291,14 @@ class DataDirectory:
             make_folder(self.unfinished_sync)
         return config if joining.trusted is None else replace(config, trust=data(joining.trusted))
 
-    def _check_no_restore(self) -> None:
+    def _check_nothing_is_unfinished(self) -> None:
         if self.unfinished_restore.exists():
             raise Unavailable(
                 f"a restore into {self.path} has not finished; if it was killed, run it again"
+            )
+        if self.unfinished_rewind.exists():
+            raise Unavailable(
+                f"a rewind of {self.path} has not finished; `quarkparsec rewind` completes it"
             )
 
     def _check_chain(self, options: Options, track: Track) -> None:

@@ -6,23 +6,27 @@ import asyncio
 import contextlib
 import logging
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
 from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.identity import Identity
+from cluster.master.signing import Signing
 from cluster.network.client import SourceClient
 from cluster.network.evidence_files import EvidenceFiles
-from cluster.network.fetching import explained, fetch
+from cluster.network.fetching import SourcePeer, explained, fetch
+from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.network.batch import batch_bytes_max
 from quarkparsec.network.evidence import Evidence
 from quarkparsec.network.follower import Follower
 from quarkparsec.network.sources import NAME_BYTES, introduction, read_answer
+from quarkparsec.network.tenure_exchange import exchange
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.store import Reader
+from quarkparsec.types import Hash32
 from quarkparsec.wire.network import NetworkStatus
 
 INLINE_BATCH_BYTES_MAX: Final = 2**14
@@ -40,11 +44,14 @@ class Following:
         machine: RootMachine,
         driver: Driver,
         reader: Reader,
+        signing: Signing,
         tell: Callable[[NetworkStatus], None],
     ) -> None:
         self._genesis: Final = identity.genesis
         self._trusted: Final = identity.config.trusted
         self._driver: Final = driver
+        self._machine: Final = machine
+        self._signing: Final = signing
         self._tell: Final = tell
         self._files: Final = EvidenceFiles(identity.folder)
         self._follower: Final = Follower(now_ms(), identity.genesis, machine, reader)
@@ -85,12 +92,41 @@ class Following:
         for task in self._tasks:
             task.cancel()
 
+    # --- tenures
+
+    async def hear(self, packed: bytes) -> None:
+        """Another cluster has shown a succession. Raises InvalidInput, Unavailable."""
+        succession = await self._signing.read_succession(packed)
+        if self._follower.hears_strangers:
+            await self.show(succession)
+
+    async def show(self, succession: SignedBlock) -> None:
+        """Admit a succession if it leads to a higher tenure. Gateways learn of that before the next block."""
+        self._driver.run(lambda: self._machine.learn(now_ms(), succession))
+        self.committed()
+        self._report()
+
+    async def proof_after(self, known: Hash32) -> Sequence[SignedBlock]:
+        """A page of the highest tenure's proof. Raises Unavailable."""
+        return await self._signing.proof_after(known)
+
+    async def _exchange(self, client: SourceClient, tenure: Hash32) -> None:
+        """If this fails, the source's blocks may still be good, and a later answer begins another exchange."""
+        try:
+            await exchange(self, self._follower.tenure, SourcePeer(client, self._genesis), tenure)
+        except QuarkparsecError as error:
+            log.info("%s has another tenure, but exchanges no proofs: %s", client.name, error)
+
+    # --- sources
+
     async def _keep_asking(self, url: str) -> None:
         client, said = SourceClient(url), ""
         try:
             while True:
                 await self._until_due(url)
                 words = await self._ask(url, client)
+                if not self._machine.role.follows:  # a producer doesn't need its former sources
+                    continue
                 if words and words != said:
                     log.warning(
                         "%s is passed over: %s; unless that ends, check it, or follow another",
@@ -114,10 +150,14 @@ class Following:
         follower = self._follower
         request, tip = follower.request(url), follower.tip
         try:
-            name = introduction(self._name, follower.revision)
+            name = (
+                introduction(self._name, follower.revision) if self._machine.role.follows else b""
+            )
             answer = await fetch(
                 client, self._genesis, request, name, batch_bytes_max(tip.shard_count)
             )
+            if tenure := follower.begin_exchange(now_ms(), url, answer):
+                await self._exchange(client, tenure)
             read = partial(read_answer, self._genesis, self._trusted, tip, request, answer)
             found = (
                 read()
@@ -159,7 +199,9 @@ class Following:
                 "this cluster %s the chain from now on",
                 "follows" if status.follows else "produces",
             )
-        if status.trouble != before.trouble and status.has_evidence:
+        if status.lost_from != before.lost_from and status.lost_from:
+            log.error("this cluster shows no blocks any more, because %s", status.trouble)
+        elif status.trouble != before.trouble and status.has_evidence:
             log.error(
                 "this cluster stays at its last good block: %s; tell the chain's other users",
                 status.trouble,

@@ -69,7 +69,7 @@ from quarkparsec.wire.member_status import (
     StandbyReport,
 )
 from quarkparsec.wire.moves import MoveReport
-from quarkparsec.wire.network import NetworkOrder, NetworkQuery
+from quarkparsec.wire.network import NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import ChangeRules, MakeReady, Operation, Reshard, Resharded
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
@@ -155,7 +155,9 @@ class Master:
         asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
         self._rule_orders: Final = RuleOrders(config, credentials, machine, driver)
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
-        self._following: Final = Following(identity, machine, driver, store, self._tell_gateways)
+        self._following: Final = Following(
+            identity, machine, driver, store, self._signing, self._tell_gateways
+        )
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
@@ -233,6 +235,9 @@ class Master:
         if isinstance(message, NetworkQuery):
             return await self._signing.answer(message)
         match message:
+            case ShowSuccession():
+                await self._following.hear(message.packed)
+                return Nothing()
             case ReadLease():
                 return Lease(self._left_ms())
             case ReadMeasurements():
@@ -248,7 +253,7 @@ class Master:
         if isinstance(message, Reshard):
             return await self._reshard(message.shard_count)
         if isinstance(message, NetworkOrder):
-            done = await self._signing.obey(message)
+            done = await self._signing.obey(message, lambda: self._following.status)
             self._following.look()
             return done
         if isinstance(message, ChangeRules):

@@ -7,21 +7,23 @@ import logging
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final
+from typing import Final, TypeVar
 
 from cluster.driver import Driver, now_ms
 from cluster.identity import Identity
 from cluster.master.rule_orders import RuleOrders
 from cluster.network.keys import KEY_FILE, read_keys
 from quarkparsec.chain.rules import RuleChange
-from quarkparsec.chain.signed import BlockSignature
+from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.network.snapshot import landmarks_page
+from quarkparsec.network.sources import PAUSE_MS_MAX, PROBE_MS
+from quarkparsec.network.tenure_exchange import pack_succession, read_succession
 from quarkparsec.network.urls import check_url
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.network.serving import SignedChain
 from quarkparsec.store import Store
-from quarkparsec.types import Epoch, Recipient
+from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire import network as wire
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Encoded, Nothing
@@ -31,6 +33,8 @@ INLINE_ROOTS_MAX: Final = 4
 
 HEAVY_READS_MAX: Final = 16
 """Reads that wait for the thread. They are for followers that catch up, and take at most a third of the time."""
+
+Result = TypeVar("Result")
 
 log = logging.getLogger("network")
 
@@ -56,6 +60,8 @@ class Signing:
         self._turn: Final = asyncio.Lock()
         self._waiting = 0
         self._rested_s = 0.0
+        self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
+        """By then, every follower of this cluster has shown its last signature."""
         self._read_at: tuple[int, int] | None = None
         """The time and the size of the file when it was read last."""
 
@@ -95,14 +101,31 @@ class Signing:
                 return await self._read(
                     lambda it: wire.Successions(it.successions(Epoch(query.after)))
                 )
+            case wire.ReadTenure():
+                known = Hash32(query.known)
+                return await self._read(
+                    lambda it: wire.TenureProof(list(map(pack_succession, it.proof_after(known))))
+                )
             case wire.ReadLandmarks():
                 pivot = query.pivot or max(head - 1, self._genesis.first_block)
                 if pivot > head:
                     raise Unavailable(f"there is no block {pivot} yet")
                 return await self._read(lambda it: Encoded(landmarks_page(it, pivot, query.first)))
 
-    async def obey(self, order: wire.NetworkOrder) -> Message:
-        """Raises InvalidInput, Rejected."""
+    async def proof_after(self, known: Hash32) -> list[SignedBlock]:
+        """A page of the highest tenure's proof. Raises Unavailable."""
+        return await self._read(lambda it: it.proof_after(known))
+
+    async def read_succession(self, packed: bytes) -> SignedBlock:
+        """Read what a stranger has shown, in the time for reads. Raises InvalidInput, Unavailable."""
+        return await self._read(lambda it: read_succession(it.genesis, packed))
+
+    async def obey(
+        self, order: wire.NetworkOrder, status: Callable[[], wire.NetworkStatus]
+    ) -> Message:
+        """Do what an operator wants. Raises InvalidInput, Rejected."""
+        if isinstance(order, wire.Appoint) and not order.is_forced:
+            await asyncio.sleep(self._followers_heard_s - time.monotonic())
         self.look()
         role, head = self._machine.role, self._machine.head
         match order:
@@ -111,6 +134,9 @@ class Signing:
                 return Nothing()
             case wire.Appoint():
                 text = role.appointment(head)
+                if not order.is_forced:
+                    claimed = max((each.head for each in status().sources), default=0)
+                    role.check_loses_nothing(head, claimed)
                 if order.signature:
                     self._request(role.appoint, head, order.signature)
                 return Encoded(text.encode())
@@ -127,8 +153,8 @@ class Signing:
         self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))
 
     async def _read(
-        self, read: Callable[[SignedChain], Message], *, is_light: bool = False
-    ) -> Message:
+        self, read: Callable[[SignedChain], Result], *, is_light: bool = False
+    ) -> Result:
         """Blocks need the same interpreter, so the thread rests for twice as long as it has worked."""
         if is_light:
             return read(SignedChain(self._genesis, self._store, self._machine.role))

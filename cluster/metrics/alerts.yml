@@ -57,6 +57,15 @@ groups:
             This follower stays at its last good block. `quarkparsec status` names the file with the evidence, which
             `quarkparsec verify` checks on any node. Tell the chain's other users. See docs/concepts/network.md.
 
+      - alert: BlocksLost
+        expr: max without (instance) (max_over_time(quarkparsec_lost_blocks[1m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A later producer has replaced this cluster's last blocks"
+          description: >-
+            The cluster shows no blocks any more. Stop it, run `quarkparsec rewind`, and follow the new producer.
+            See docs/how-to/handover.md.
+
       - alert: ProducerNotSigning
         expr: >-
           max without (instance) (quarkparsec_network_trouble) == 1
@@ -75,6 +84,7 @@ groups:
           max without (instance) (avg_over_time(quarkparsec_network_trouble[1m])) > 0.5
           and max without (instance) (quarkparsec_following) == 1
           unless max without (instance) (max_over_time(quarkparsec_producer_lied[1m])) == 1
+          unless max without (instance) (max_over_time(quarkparsec_lost_blocks[1m])) > 0
         for: 30s
         labels: {severity: critical}
         annotations:

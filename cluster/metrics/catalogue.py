@@ -53,6 +53,11 @@ class Metric(Enum):
     FOLLOWER_LAG_BLOCKS = "gauge", "", "Blocks that a follower lacks, according to its source."
     FOLLOWER_SYNCING = "gauge", "", "1 if a follower has been behind for a few seconds."
     SOURCES_USABLE = "gauge", "", "A follower's sources that answer, and not with rubbish."
+    LOST_BLOCKS = (
+        "gauge",
+        "",
+        "Blocks of this cluster that a later producer has replaced, as far as is known.",
+    )
     PRODUCER_LIED = "gauge", "", "1 if a follower has stopped with evidence against the producer."
 
     # --- epochs

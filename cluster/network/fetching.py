@@ -2,24 +2,37 @@
 
 from __future__ import annotations
 
+import asyncio
+from base64 import b64encode
+from collections.abc import Sequence
 from typing import Annotated, Final
 
 import msgspec
 
 from cluster.network.client import SourceClient
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.codec.quantities import data
+from quarkparsec.chain.signed import SignedBlock
+from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import InvalidInput, QuarkparsecError
-from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
+from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, PRUNED_HISTORY, RpcError
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
-from quarkparsec.network.batch import Batch
 from quarkparsec.network.producers import Producers
 from quarkparsec.network.sources import Answer, Request
+from quarkparsec.network.tenure_exchange import (
+    highest_of,
+    pack_succession,
+    proof_of,
+    read_succession,
+)
+from quarkparsec.root.network.tenures import Tenure
+from quarkparsec.types import Hash32, Recipient
 
 PART_BYTES_MIN: Final = 2**18
 """A part of a batch that isn't the last one. So a source can't keep a follower busy with crumbs."""
 
 Quantity = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{1,15}$")]
+_Hash = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{64}$")]
+_Successions = Annotated[list[bytes], msgspec.Meta(max_length=SUCCESSIONS_AT_ONCE)]
 
 
 class _Part(msgspec.Struct, rename="camel"):
@@ -29,6 +42,7 @@ class _Part(msgspec.Struct, rename="camel"):
     is_other: bool
     size: Quantity
     batch: bytes
+    tenure: _Hash | None = None
 
 
 class NetworkView(msgspec.Struct, rename="camel"):
@@ -70,17 +84,63 @@ async def fetch(
         part = await ask(len(packed), 0)
         packed += part.batch
     hops = None if first.hops is None else int(first.hops, 16)
-    return Answer(int(first.head, 16), hops, bytes(packed), first.is_other)
+    tenure = None if first.tenure is None else Hash32(parse_data(first.tenure))
+    return Answer(int(first.head, 16), hops, bytes(packed), first.is_other, tenure)
 
 
-async def learn_producers(client: SourceClient, producers: Producers) -> list[Batch]:
+class SourcePeer:
+    """A source as the other side in an exchange of tenures."""
+
+    def __init__(self, client: SourceClient, genesis: Genesis) -> None:
+        self._client: Final = client
+        self._genesis: Final = genesis
+
+    async def proof_after(self, known: Hash32) -> list[SignedBlock]:
+        page = await self._client.call(_Successions, "qp_getTenure", data(known))
+        return await asyncio.to_thread(
+            lambda: [read_succession(self._genesis, each) for each in page]
+        )
+
+    async def show(self, succession: SignedBlock) -> None:
+        packed = b64encode(pack_succession(succession)).decode()
+        await self._client.call(bool, "qp_showSuccession", packed)
+
+
+async def highest_tenure(
+    clients: Sequence[SourceClient], genesis: Genesis, trusted: Recipient | None
+) -> tuple[Tenure, list[str]]:
+    """The highest tenure that any of some nodes proves, and why some of them haven't said."""
+    reasons: list[str] = []
+
+    async def proof(client: SourceClient) -> list[SignedBlock]:
+        try:
+            return await _whole_proof(client, genesis, trusted)
+        except QuarkparsecError as error:
+            reasons.append(f"{client.name} doesn't say who produces: {error}")
+            return []
+
+    proofs = await asyncio.gather(*map(proof, clients))
+    return highest_of(genesis, trusted, proofs), reasons
+
+
+async def _whole_proof(
+    client: SourceClient, genesis: Genesis, trusted: Recipient | None
+) -> list[SignedBlock]:
+    try:
+        return [each async for each in proof_of(SourcePeer(client, genesis), genesis.hash)]
+    except RpcError as error:
+        if error.code != METHOD_NOT_FOUND:
+            raise
+    # Release 0.3.0 knows only the successions of its own chain.
+    return await learn_producers(client, Producers(genesis, trusted))
+
+
+async def learn_producers(client: SourceClient, producers: Producers) -> list[SignedBlock]:
     """Tell `producers` of all changes that a source knows. Returns the signed blocks that made them."""
-    taken = []
+    taken: list[SignedBlock] = []
     while True:
         some = await client.call(list[bytes], "qp_getProducers", producers.last)
-        for batch in map(Batch.unpack, some):
-            producers.take(batch)
-            taken.append(batch)
+        taken += map(producers.take, some)
         if len(some) < SUCCESSIONS_AT_ONCE:
             return taken
 

@@ -6,6 +6,9 @@ Both kinds are messages of EIP-191, which every wallet can sign and check:
     QuarkParsec chain 0x…: block 7 is 0x…, demand 0          by the producer
     QuarkParsec chain 0x…: after block 7, 0x…, 0x… produces   by the owner, to appoint another producer
 
+From the second appointment on, its number follows: `… produces, appointment 2`. It orders the tenures
+(`root.network.tenures`), and the rules have it after the signature.
+
 The chain is named by the hash of its genesis file. The demand is the only field of a root block that its hash doesn't
 cover.
 """
@@ -18,12 +21,14 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules
+from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
-from quarkparsec.crypto.signatures import hash_message, recover_hash, sign_hash
+from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, recover_hash, sign_hash
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 _ENCODED: Final = struct.Struct(">Q32sB65s")
+_NUMBER_BYTES: Final = 4
 
 
 class BlockSignature(NamedTuple):
@@ -100,18 +105,32 @@ def is_bound(block: RootBlock) -> bool:
     return block.rules is not None and block.rules.producer is not None
 
 
-def appointment_text(genesis: Genesis, number: int, last: Hash32, producer: Recipient) -> str:
+def appointment_text(
+    genesis: Genesis, number: int, last: Hash32, producer: Recipient, appointment: int = 1
+) -> str:
     """What the owner signs to let `producer` go on from the block with this number and the hash `last`."""
     after = f"after block {number}, {data(last)}"
-    return f"QuarkParsec chain {data(genesis.hash)}: {after}, {data(producer)} produces"
+    text = f"QuarkParsec chain {data(genesis.hash)}: {after}, {data(producer)} produces"
+    return text if appointment == 1 else f"{text}, appointment {appointment}"
+
+
+def numbered(signature: bytes, appointment: int) -> bytes:
+    """An appointment as the rules have it: the owner's signature, and its number unless that is 1."""
+    return signature if appointment == 1 else signature + rlp.scalar_bytes(appointment)
+
+
+def appointment_number(rules: ChainRules) -> int:
+    """The number of the appointment with which these rules begin."""
+    return int.from_bytes(rules.appointment[SIGNATURE_BYTES:][:_NUMBER_BYTES], "big") or 1
 
 
 def appointer(genesis: Genesis, rules: ChainRules, parent_hash: Hash32) -> Recipient | None:
     """Who has signed the appointment with which these rules begin; None if it is no signature."""
-    if rules.producer is None:
+    signature, number = rules.appointment[:SIGNATURE_BYTES], appointment_number(rules)
+    if rules.producer is None or numbered(signature, number) != rules.appointment:
         return None
-    text = appointment_text(genesis, rules.since - 1, parent_hash, rules.producer)
+    text = appointment_text(genesis, rules.since - 1, parent_hash, rules.producer, number)
     try:
-        return recover_hash(hash_message(text.encode()), rules.appointment)
+        return recover_hash(hash_message(text.encode()), signature)
     except InvalidInput:
         return None

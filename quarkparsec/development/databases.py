@@ -28,13 +28,13 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.pruning import collect
-from quarkparsec.shard.blocks.rewinding import rewind_blocks
+from quarkparsec.shard.blocks.rewinding import rewind_shard
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import ShardState, is_created
 from quarkparsec.state.stored import StateHead, read_head, read_place
-from quarkparsec.state.tables import CODE, NEW_CODE, code_key
-from quarkparsec.store import Batch, Store, prefix_stop
+from quarkparsec.state.tables import CODE
+from quarkparsec.store import Batch, Store
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 
@@ -110,7 +110,7 @@ class DevDatabases:
         self._recent = Cache(RECENT_BLOCKS)
         self._recent.put(epoch, block)
         for store, state, summary in zip(self.stores, self.states, block.summaries, strict=True):
-            _rewind(store, state, summary)
+            _rewind(store, state, summary, epoch)
 
     def rearrange(self, topology: Topology) -> None:
         """Put the shards where a new topology says."""
@@ -138,7 +138,6 @@ class DevDatabases:
         for shard_id, built in sealed.shards.items():
             store = self.stores[shard_id]
             batch = built.state.batch | rows.block_batch(built)
-            batch |= _new_code_rows(store, sealed.root.number, built.state.batch)
             if len(self.states) > self._genesis.shard_count:
                 batch = collect(store) | batch | rows.born_batch(store, sealed.root.number)
             store.write(batch, sync=False)
@@ -175,7 +174,7 @@ def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> lis
         )
     states = [open_shard(store, genesis, shard_id) for shard_id, store in sorted(shards.items())]
     for state, summary in zip(states, block.summaries, strict=True):
-        _rewind(shards[state.shard_id], state, summary)
+        _rewind(shards[state.shard_id], state, summary, block.number)
     return states
 
 
@@ -205,24 +204,7 @@ def _way_back(
     return batch | dict.fromkeys(later_keys(root, epoch, amendments))
 
 
-def _rewind(store: Store, state: ShardState, summary: ShardSummary) -> None:
-    header = summary.shard_header()
-    if state.head > header.number:
-        then = StateHead(Epoch(header.number), header.state_root)
-        batch = rewind_blocks(store, then.epoch) | state.rewind(then)
-        for key, _ in store.scan(rows.epoch_key(NEW_CODE, then.epoch + 1), prefix_stop(NEW_CODE)):
-            code_hash = Hash32(key[len(NEW_CODE) + rows.EPOCH_BYTES :])
-            batch[key] = batch[code_key(code_hash)] = None
-            state.forget_code(code_hash)
+def _rewind(store: Store, state: ShardState, summary: ShardSummary, epoch: Epoch) -> None:
+    if batch := rewind_shard(store, state, summary, epoch):
         store.write(batch, sync=False)
-        state.rewound()
-
-
-def _new_code_rows(store: Store, epoch: Epoch, batch: Batch) -> Batch:
-    """Which codes a block brings into its shard. They must leave with it: a later block carries only those that its
-    shard lacks, and an audit, which never ran the reverted block, would miss them."""
-    return {
-        rows.epoch_key(NEW_CODE, epoch) + key[len(CODE) :]: b"\1"
-        for key in batch
-        if key.startswith(CODE) and store.get(key) is None
-    }
+        state.rewound(Hash32(key[len(CODE) :]) for key in batch if key.startswith(CODE))

@@ -122,7 +122,10 @@ class Service:
         together: Together,
         report_fault: ReportFault,
         counts: RequestCounts | None = None,
+        obstacle: Callable[[str], RpcError | None] = lambda _: None,
     ) -> None:
+        """`obstacle` says why the method of a name can't be used at present."""
+        self._obstacle = obstacle
         self._counts = counts or RequestCounts()
         self._node = node
         self._methods = methods
@@ -182,12 +185,10 @@ class Service:
             requests = cast("list[Request]", list(alike))
             method = self._methods.get(name)
             self._counts.methods["unknown" if method is None else method.name] += len(requests)
-            if method is None:
+            if error := (self._obstacle(name) if method else method_not_found(name)):
                 for position, each in enumerate(requests, start):
-                    prepared.append(
-                        _Refusal(position, each.id, each.is_notification, method_not_found(name))
-                    )
-            else:
+                    prepared.append(_Refusal(position, each.id, each.is_notification, error))
+            elif method is not None:
                 prepared += _calls(method, requests, start, client)
         return prepared
 

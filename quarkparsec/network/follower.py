@@ -1,7 +1,8 @@
 """A leading master's side of the network: it connects the sources with the root machine, and says how things stand.
 
 The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
-`sources.read_answer`, and reports with `take` or `fail`. After evidence, nothing more is asked or imported.
+`sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
+`begin_exchange` says so. After evidence, nothing more is asked or imported.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import SignedBlock, rules_after
 from quarkparsec.network.evidence import Evidence, invalid_block
-from quarkparsec.network.sources import Answer, Request, Sources, nearest
+from quarkparsec.network.sources import PAUSE_MS_MAX, Answer, Request, Sources, nearest
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.network.importer import QUEUED_BATCHES_MAX
 from quarkparsec.root.network.role import RESUME
@@ -22,11 +23,15 @@ from quarkparsec.root.network.serving import SignedChain
 from quarkparsec.root.states import Effect, Refuted
 from quarkparsec.root.store import RootStore
 from quarkparsec.store import Reader
-from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.types import Hash32
+from quarkparsec.wire.network import NetworkStatus, TenureStatus
 
 
 class Follower:
-    """The sources of one leading master. There are none while it produces."""
+    """The sources of one leading master.
+
+    While it produces, it only asks them for their tenures. So a deposed producer hears of its successor.
+    """
 
     def __init__(
         self, now_ms: int, genesis: Genesis, machine: RootMachine, reader: Reader
@@ -34,17 +39,21 @@ class Follower:
         self.accusation = ""
         """The lie that has stopped this follower. The caller keeps the evidence, and sets this."""
         self.urls: tuple[str, ...] = ()
+        self._follows = machine.role.follows
         self._genesis: Final = genesis
         self._machine: Final = machine
         self._reader: Final = reader
         self._sources = Sources(now_ms, (), 0)
+        self._exchange_ms: Final[dict[str, int]] = {}
+        """By source, when tenures may be exchanged again."""
 
     def update(self, now_ms: int) -> bool:
-        """Follow a change of the role. Returns whether `urls` has changed, so that all requests are void."""
+        """Follow a change of the role. Returns whether that or `urls` has changed, so that all requests are void."""
         role = self._machine.role
-        urls = role.sources if role.follows and not self.accusation else ()
-        if urls == self.urls:
+        urls = () if self.accusation else role.sources
+        if (urls, role.follows) == (self.urls, self._follows):
             return False
+        self._follows = role.follows
         self.urls, self._sources = urls, Sources(now_ms, urls, self._machine.head.number)
         return True
 
@@ -64,8 +73,37 @@ class Follower:
 
     def request(self, url: str) -> Request:
         """What to ask it."""
-        known = RootStore(self._reader).last_signature()
+        known = RootStore(self._reader).last_signature() if self._follows else None
         return self._sources.request(url, self.tip.number, known, has_room=self._has_room)
+
+    @property
+    def tenure(self) -> Hash32:
+        """The `last_hash` of the highest tenure that this cluster has seen."""
+        return self._machine.role.tenures.highest.last_hash
+
+    def begin_exchange(self, now_ms: int, url: str, answer: Answer) -> Hash32 | None:
+        """The tenure of a source, if it is time to exchange proofs with it.
+
+        There is no need while the source's own blocks are bringing its tenure.
+        """
+        machine, theirs = self._machine, answer.tenure
+        if theirs in (None, self.tenure) or now_ms < self._exchange_ms.get(url, now_ms):
+            return None
+        if answer.packed and not answer.is_other and not machine.role.tenures.ahead:
+            return None
+        if any(each.root.hash == theirs for each in machine.importer.waiting):
+            return None
+        self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
+        return theirs
+
+    @property
+    def hears_strangers(self) -> bool:
+        """Whether others than its sources may show it successions.
+
+        Not while it catches up: it would still take former producers and owners for the present ones.
+        """
+        is_level = self._machine.head.number >= self._sources.highest
+        return is_level or not self._follows or bool(self._lost_from)
 
     def take(
         self,
@@ -80,8 +118,14 @@ class Follower:
         if revision > self.revision:
             self.fail(now_ms, url, upgrade_advice(revision, self.revision))
             return []
+        machine, tenures = self._machine, self._machine.role.tenures
+        is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
+        if is_next and not machine.leads_on(blocks):
+            self.fail(now_ms, url, f"its blocks are of an earlier tenure: {tenures.highest}")
+            return []
+        if tenures.ahead and answer.tenure != self.tenure:  # it may lead to a deposed producer
+            answer = answer._replace(hops=None)
         self._sources.answered(now_ms, url, request, answer)
-        machine = self._machine
         if not blocks or self.accusation or not machine.role.follows:
             return []
         return machine.request(now_ms, machine.importer.add, machine.head, blocks, answer.head)
@@ -110,12 +154,21 @@ class Follower:
     def status(self, now_ms: int) -> NetworkStatus:
         """What gateways show."""
         role, head, sources = self._machine.role, self._machine.head, self._sources
+        highest = role.tenures.highest
+        tenure = TenureStatus(
+            highest.appointment.number,
+            highest.handovers,
+            highest.producer,
+            highest.since,
+            highest.last_hash,
+        )
         if not role.follows:
             has_producer = rules_after(self._genesis, head).producer is not None
             signed = SignedChain(self._genesis, self._reader, role)
             return NetworkStatus(
                 candidate=role.candidate,
                 trouble=signed.obstacle(head, is_next=True) if has_producer else "",
+                tenure=tenure,
             )
         is_syncing = sources.is_syncing(now_ms, head.number)
         return NetworkStatus(
@@ -125,8 +178,34 @@ class Follower:
             sources.starting,
             sources.highest,
             is_syncing,
-            self.accusation or self._trouble(),
+            self.accusation or self._tenure_trouble(is_syncing=is_syncing) or self._trouble(),
             bool(self.accusation),
+            tenure=tenure,
+            lost_from=self._lost_from,
+        )
+
+    @property
+    def _lost_from(self) -> int:
+        return self._machine.role.tenures.lost_from(self._machine.last_block)
+
+    def _tenure_trouble(self, *, is_syncing: bool) -> str:
+        """What it means for this cluster that it has seen a higher tenure than its chain has."""
+        tenures = self._machine.role.tenures
+        is_appointed = tenures.highest.appointment != tenures.own.appointment
+        news = (
+            "the owner has appointed another producer"
+            if is_appointed
+            else "the chain is handed over"
+        )
+        if self._lost_from:
+            return (
+                f"{news}: {tenures.highest}. This cluster's blocks from {self._lost_from} on are lost; "
+                "stop it, run `quarkparsec rewind`, and follow the new producer"
+            )
+        if not tenures.ahead or is_syncing:
+            return ""
+        return (
+            f"{news}: {tenures.highest}; {self._trouble() or 'no source has sent that block yet'}"
         )
 
     def _trouble(self) -> str:
@@ -137,7 +216,10 @@ class Follower:
         is_at_the_end = not machine.importer.batches and all(
             each.head <= machine.head.number for each in statuses
         )
-        if is_producer and is_at_the_end and all(each.hops != 0 for each in statuses):
+        # A source that doesn't answer may be a later producer.
+        is_heard = not statuses or not all(each.trouble for each in statuses)
+        may_resume = is_producer and is_heard and not machine.role.tenures.ahead
+        if may_resume and is_at_the_end and all(each.hops != 0 for each in statuses):
             return f"this cluster follows, but is the producer; if no later block exists anywhere, run {RESUME}"
         if not statuses:
             return "this cluster follows, but has no source; start it with --follow URL"
@@ -149,4 +231,4 @@ class Follower:
 
     @property
     def _has_room(self) -> bool:
-        return self._machine.importer.batches < QUEUED_BATCHES_MAX
+        return self._follows and self._machine.importer.batches < QUEUED_BATCHES_MAX

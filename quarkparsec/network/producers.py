@@ -2,7 +2,7 @@
 
 It begins with the producer and the owner of the genesis file. Each block that changes them must be signed by the
 producer before it, or bear the owner's appointment. A source can hide the latest of these blocks. So whoever has once
-been the producer can deceive those who ask nobody else.
+been the producer can deceive those who ask nobody else for the highest tenure.
 """
 
 from __future__ import annotations
@@ -11,10 +11,12 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.signed import appointer, is_appointed, is_succession, rules_after
+from quarkparsec.chain.signed import SignedBlock, is_appointed, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.network.batch import Batch, read_root, vouch
+from quarkparsec.network.tenure_exchange import read_succession
+from quarkparsec.root.network.tenures import Tenure
 from quarkparsec.types import Epoch, Recipient
 
 NO_PRODUCER: Final = (
@@ -35,12 +37,15 @@ class Producers:
             raise InvalidInput(
                 f"the genesis file names the producer {data(first)}; leave out --trust"
             )
-        self.last = Epoch(0)
-        """The last block that has changed the producer or the owner."""
+        self.tenure = Tenure.first(genesis, trusted)
         self._genesis: Final = genesis
-        self._owner = genesis.owner
         self._since: Final = [(0, first)]
         """Each producer's first block."""
+
+    @property
+    def last(self) -> Epoch:
+        """The last block that has changed the producer or the owner."""
+        return self.tenure.last
 
     def __contains__(self, address: Recipient) -> bool:
         return any(address == producer for _, producer in self._since)
@@ -49,18 +54,17 @@ class Producers:
         """The producer of a block."""
         return next(producer for first, producer in reversed(self._since) if first <= number)
 
-    def take(self, batch: Batch) -> None:
-        """Follow the next block that changes the producer or the owner. Raises InvalidInput."""
-        headers, _, signer = vouch(self._genesis, batch)
-        block = read_root(batch.roots[-1], headers[-1])
-        if block.rules is None or block.number <= self.last or not is_succession(block):
-            raise InvalidInput(f"block {block.number} isn't the next change of the producer")
-        is_owners = is_appointed(block) and self._owner is not None
-        is_owners &= appointer(self._genesis, block.rules, block.header.parent_hash) == self._owner
-        self._check(
-            block.number, signer, block.rules.producer if is_owners else self.of(block.number)
-        )
+    def take(self, packed: bytes) -> SignedBlock:
+        """Follow the next block that changes the producer or the owner, and return it. Raises InvalidInput."""
+        succession = read_succession(self._genesis, packed)
+        block = succession.root
+        if block.number <= self.last or not self.tenure.admits(self._genesis, succession):
+            raise InvalidInput(
+                f"block {block.number} isn't the next change of the producer, {data(self.of(block.number))}, "
+                "with its signature or the owner's"
+            )
         self.add(block)
+        return succession
 
     def add(self, block: RootBlock) -> None:
         """The same for a block that is known to be valid."""
@@ -69,7 +73,13 @@ class Producers:
             self._since.append((block.number, block.rules.producer))
         if after.producer is not None:
             self._since.append((block.number + 1, after.producer))
-        self._owner, self.last = after.owner, block.number
+        self.tenure = self.tenure.after(block)
+
+    def check_are_current(self, highest: Tenure) -> None:
+        """Raise InvalidInput if these producers lack the highest tenure, so that their blocks may be lost."""
+        ours, theirs = ((each.appointment, each.last) for each in (self.tenure, highest))
+        if ours <= theirs and self.tenure.last_hash != highest.last_hash:
+            raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {highest}")
 
     def first_of(self, batch: Batch) -> RootBlock:
         """The first root block of a batch, if its producer vouches for it. Raises InvalidInput."""
@@ -79,10 +89,8 @@ class Producers:
 
     def check(self, number: int, signer: Recipient) -> None:
         """Raise InvalidInput unless `signer` is the producer of a block."""
-        self._check(number, signer, self.of(number))
-
-    def _check(self, number: int, signer: Recipient, producer: Recipient | None) -> None:
+        producer = self.of(number)
         if signer != producer:
             raise InvalidInput(
-                f"block {number} is signed by {data(signer)}, but its producer is {data(producer or b'')}"
+                f"block {number} is signed by {data(signer)}, but its producer is {data(producer)}"
             )

@@ -14,7 +14,7 @@ from quarkparsec.queries.network import ReadBodies
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.network import NetworkQuery, ReadSignedRoots, SignedRoots
+from quarkparsec.wire.network import NetworkQuery, ReadSignedRoots, ShowSuccession, SignedRoots
 
 BATCH_BODY_BYTES_MAX: Final = FRAME_BYTES_MAX
 """Larger batches are halved, as long as a signature allows that."""
@@ -23,7 +23,7 @@ BATCH_BODY_BYTES_MAX: Final = FRAME_BYTES_MAX
 class Serving(Protocol):
     """What that needs of a cluster."""
 
-    async def ask_master(self, query: NetworkQuery) -> Message:
+    async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
         """Raises PrunedHistory, Unavailable."""
 
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:

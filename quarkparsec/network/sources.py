@@ -23,7 +23,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BATCH_BLOCKS_MAX
 from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max
 from quarkparsec.network.evidence import Evidence, two_histories
-from quarkparsec.types import Recipient
+from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.network import SourceStatus
 
 FETCH_WAIT_MS: Final = 2_000
@@ -83,6 +83,8 @@ class Answer(NamedTuple):
     """A batch, if it has the first block."""
     is_other: bool = False
     """Whether the batch begins with the source's own block in place of the known one."""
+    tenure: Hash32 | None = None
+    """The `last_hash` of the highest tenure that it has seen. Release 0.3.0 names none."""
 
 
 def read_answer(

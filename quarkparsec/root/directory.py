@@ -75,6 +75,8 @@ class Directory:
         """The rows to write when `block` is deleted, and `head` is the last one again."""
         last = head.to_bytes(_EPOCH_BYTES, "big")
         batch: Batch = {_HEAD: last}
+        if is_succession(block):
+            batch[_SUCCESSION + block.number.to_bytes(_EPOCH_BYTES, "big")] = None
         for summary in block.summaries:
             for recipient, _ in summary.created:
                 found = self._reader.get(_KEY + recipient)

@@ -24,12 +24,13 @@ A follower's epochs execute the blocks of another cluster: see `network`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final, get_args
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.limits import RESEND_MS
@@ -129,6 +130,11 @@ class RootMachine:
         return self._head
 
     @property
+    def last_block(self) -> RootBlock:
+        """The root block that is being written, or else the head."""
+        return self._state.block if isinstance(self._state, WritingRootBlock) else self._head
+
+    @property
     def topology(self) -> Topology:
         """The last durable topology."""
         return self._rearrangement.topology
@@ -203,6 +209,24 @@ class RootMachine:
         act(*arguments)
         return self._end_step()
 
+    def learn(self, now_ms: int, succession: SignedBlock) -> list[Effect]:
+        """Admit a succession if it leads to a higher tenure, and drop all work for a lower one."""
+        self._now_ms, has_produced = now_ms, not self.role.follows
+        if self.role.learn(succession) and (has_produced or not self.leads_on(())):
+            self._rule_changes.wanted = None
+            self.importer.clear()
+            if isinstance(self._state, InRound):
+                self._state = self._abort(self._state)
+        return self._end_step()
+
+    def leads_on(self, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks that wait to be imported, and then these, can lead to the highest tenure."""
+        if not self.role.tenures.ahead:
+            return True
+        last = self.last_block
+        waiting = [each for each in self.importer.waiting if each.root.number > last.number]
+        return self.role.tenures.leads_on(last, [*waiting, *blocks])
+
     def reshard(self, now_ms: int, shard_count: int) -> list[Effect]:
         """Split every shard in two with the next root block. Raises Rejected."""
         self.role.check_produces()
@@ -211,9 +235,8 @@ class RootMachine:
     def check_change(self, change: RuleChange) -> Outlook:
         """What a change of rules would do if it were asked for now. Raises Rejected."""
         now = self._state
-        last = now.block if isinstance(now, WritingRootBlock) else self._head
         is_old = isinstance(now, InRound) and now.plan.rules is None
-        return self._rule_changes.check(last, change, is_old=is_old)
+        return self._rule_changes.check(self.last_block, change, is_old=is_old)
 
     def change_rules(self, now_ms: int, change: RuleChange) -> list[Effect]:
         """Record a change of rules in the next root block that is built. Raises Rejected."""

@@ -124,7 +124,12 @@ class RuleChanges:
         self.wanted = change
 
     def record(self, parent: RootBlock, rules: ChainRules | None) -> tuple[RuleChange, ...]:
-        """The upcoming changes of the block after `parent`, which has these rules."""
+        """The upcoming changes of the block after `parent`, which has these rules.
+
+        An appointment withdraws all that the deposed producer has scheduled.
+        """
+        if self._role.appointed is not None:
+            return ()
         upcoming, wanted, self.wanted = still_upcoming(parent), self.wanted, None
         return with_change(rules, upcoming, wanted) if rules and wanted else upcoming
 

@@ -6,6 +6,7 @@
     SIGNED  epoch  → the producer's signature, if a follower got one with this block
     LAST_SIGNED    → the last of them
     ROLE           → whether the cluster produces or follows (network/role.py)
+    TENURE         → the proof of a higher tenure than the chain's (network/tenures.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -48,6 +49,7 @@ _HASH: Final = b"ro"
 _SIGNED: Final = b"rs"
 _LAST_SIGNED: Final = b"rz"
 ROLE_ROW: Final = b"rw"
+TENURE_ROW: Final = b"re"
 KEPT_ROW: Final = b"rf"
 HEAD_ROW: Final = b"rh"
 TERM_ROW: Final = b"rt"
@@ -58,7 +60,15 @@ DEVELOPMENT_ROW: Final = b"rd"
 AMENDMENT: Final = b"ra"
 _GAP: Final = b"rg"
 
-_PORTABLE: Final = (DEVELOPMENT_ROW, _TICKETS, TERM_ROW, KEPT_ROW, ROLE_ROW, _LAST_SIGNED)
+_PORTABLE: Final = (
+    DEVELOPMENT_ROW,
+    _TICKETS,
+    TERM_ROW,
+    KEPT_ROW,
+    ROLE_ROW,
+    TENURE_ROW,
+    _LAST_SIGNED,
+)
 
 _NUMBER_BYTES: Final = 8
 
@@ -281,6 +291,12 @@ def signature_batch(signature: BlockSignature | None) -> Batch:
     if signature is None:
         return {}
     return dict.fromkeys((_SIGNED + _encode(signature.number), _LAST_SIGNED), signature.encode())
+
+
+def forget_signatures_batch(reader: Reader, head: Epoch) -> Batch:
+    """The rows that delete the signatures after a block. The last signature is unknown until the next one comes."""
+    later = reader.scan(_SIGNED + _encode(head + 1), prefix_stop(_SIGNED))
+    return {key: None for key, _ in later} | {_LAST_SIGNED: reader.get(_SIGNED + _encode(head))}
 
 
 def copied_signatures(encoded: Iterable[bytes]) -> Batch:

@@ -1,5 +1,6 @@
-"""Brings a shard's state back to the end of an earlier epoch. Only development chains write the result.
-Proofs of earlier states use its trie nodes in memory.
+"""Brings a shard's state back to the end of an earlier epoch.
+
+Development chains and `quarkparsec rewind` write the result. Proofs of earlier states use its trie nodes in memory.
 
 Nothing was copied for it: the history has the old value of every row that has changed since. These values are written
 again, and the tries are updated with them in one pass. They must then have the roots of that epoch, so a row that is
@@ -8,7 +9,7 @@ missing or wrong is always noticed.
 The history lacks the storage that the sweep after a split deletes. So beyond a block that has swept anything, it
 serves only proofs of the shard's own accounts.
 
-Codes stay here. They are stored under their hashes, so no state sees one that it shouldn't have.
+Codes are left to `shard.blocks.rewinding`. They are stored under their hashes, so no state sees a wrong one.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@
     (the caller writes the batch)
     commit(sealed)      the head advances
 
-A development chain can go back to an earlier epoch in the same way: `rewind`, write, `rewound`.
+A shard can go back to an earlier epoch in the same way: `rewind`, write, `rewound`.
 
 A sealed epoch that is never committed has no effect. Its batch is written as a whole or not at all, so the database
 is always at the end of some epoch. Nothing may be sealed between the write and `commit`: the database would be one
@@ -18,7 +18,7 @@ blocks sweep them (`sweeping`).
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache, share_of_room
@@ -48,6 +48,7 @@ from quarkparsec.state.tables import (
     GARBAGE,
     GENESIS_KEY,
     HEAD_KEY,
+    NEW_CODE,
     OLDEST_KEY,
     PLACE_KEY,
     STORAGE,
@@ -222,7 +223,10 @@ class ShardState:
         codes = _deployed(changes, journal.codes)
         codes |= {code_hash: journal.codes[code_hash] for code_hash in journal.borrowed_codes}
         batch = sealing.batch
-        batch.update({code_key(code_hash): code for code_hash, code in codes.items()})
+        for code_hash, code in codes.items():
+            if self._store.get(code_key(code_hash)) is None:
+                batch[NEW_CODE + encode_epoch(epoch) + code_hash] = b"\1"
+            batch[code_key(code_hash)] = code
         batch.update(history.record(sealing.before, epoch))
         if self._history is not None and epoch > self._history:
             batch.update(history.prune(self._store, Epoch(epoch - self._history)))
@@ -253,14 +257,12 @@ class ShardState:
         """
         return rewind_state(self._store, self._nodes, self.root, then)
 
-    def rewound(self) -> None:
+    def rewound(self, deleted_codes: Iterable[Hash32] = ()) -> None:
         """Adopt the earlier epoch as the head. Those rows must have been written."""
         self.head, self.root = read_head(self._store)
         self._forget()
-
-    def forget_code(self, code_hash: Hash32) -> None:
-        """A code's row has been deleted."""
-        self._codes.pop(code_hash)
+        for code_hash in deleted_codes:
+            self._codes.pop(code_hash)
 
     def _rewrites(
         self, changes: Mapping[Recipient, EntryChange], piece: Piece

@@ -5,7 +5,7 @@
     a      recipient                    account, RLP
     s      recipient ‖ slot             storage word, big endian without leading zeros, never 0
     c      code hash                    code
-    n      epoch ‖ code hash            only on a development chain: that epoch has brought the code
+    n      epoch ‖ code hash            that epoch has brought the code, so a rewind deletes it
     t      path                         node of the account trie
     u      recipient ‖ path             node of an account's storage trie
     d      a… or s… ‖ epoch             value of that flat key before the epoch changed it

@@ -24,6 +24,16 @@ class SourceStatus(msgspec.Struct, frozen=True, array_like=True):
     """Whether blocks are fetched from it."""
 
 
+class TenureStatus(msgspec.Struct, frozen=True, array_like=True):
+    """The highest tenure that a cluster has seen (root/network/tenures.py)."""
+
+    appointments: int
+    handovers: int
+    producer: bytes | None
+    since: int
+    last_hash: bytes
+
+
 class NetworkStatus(BusMessage, frozen=True):
     """The cluster's place in the network. Sent after every change."""
 
@@ -39,6 +49,10 @@ class NetworkStatus(BusMessage, frozen=True):
     """Why a follower doesn't get on, or why a producer doesn't sign."""
     has_evidence: bool = False
     """Whether a follower has stopped because it has caught the producer in a lie."""
+    tenure: TenureStatus | None = None
+    """None from a master of release 0.3.0."""
+    lost_from: int = 0
+    """This block of the cluster and all later ones contradict that tenure; 0 if none does."""
 
 
 # --- from gateways to the master, for other clusters
@@ -84,6 +98,24 @@ class Witness(BusMessage, frozen=True):
     signature: bytes
 
 
+class ReadTenure(BusMessage, frozen=True):
+    """Read a page of the highest tenure's proof, after the succession with this hash: TenureProof."""
+
+    known: bytes
+
+
+class TenureProof(BusMessage, frozen=True):
+    """Packed successions."""
+
+    successions: list[bytes]
+
+
+class ShowSuccession(BusMessage, frozen=True):
+    """Another cluster has this packed succession, which may lead to a higher tenure: Nothing."""
+
+    packed: bytes
+
+
 # --- from operators
 
 
@@ -107,8 +139,18 @@ class Appoint(BusMessage, frozen=True):
     """
 
     signature: bytes
+    is_forced: bool = False
+    """Whether it may drop blocks that other clusters have."""
 
 
-NetworkQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness
+NetworkQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness | ReadTenure
 NetworkOrder = HandOverTo | Resume | Appoint
-NetworkMessage = NetworkQuery | NetworkOrder | NetworkStatus | SignedRoots | Successions
+NetworkMessage = (
+    NetworkQuery
+    | NetworkOrder
+    | ShowSuccession
+    | NetworkStatus
+    | SignedRoots
+    | Successions
+    | TenureProof
+)

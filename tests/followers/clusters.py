@@ -128,6 +128,13 @@ def succeeds(cluster, script, *arguments):
     return " ".join(said.split())
 
 
+def fails(cluster, script, *arguments):
+    """What a script prints that must fail, in one line."""
+    code, said = Operator(cluster).run_script(script, *arguments)
+    assert code != 0, said
+    return " ".join(said.split())
+
+
 def run_script(name, *arguments):
     """The exit status of a script that needs no cluster, and what it prints."""
     command = [sys.executable, f"scripts/{name}.py", *map(str, arguments)]

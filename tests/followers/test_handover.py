@@ -1,23 +1,28 @@
 """The chain changes hands: on purpose, after a loss, and after a restore."""
 
 import pytest
+import requests
 from eth_account import Account
 
 from cluster.network.keys import add_key
 from tests.followers.clusters import (
+    BOB,
     catch_up,
     check_kept,
     cluster_in,
     devnet_with,
+    fails,
     follower_of,
     head_of,
     network_of,
     pay_at,
     paying,
+    run_script,
     succeeds,
     wait_for_more,
 )
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
+from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.operator import Operator
 
 pytestmark = pytest.mark.processes
@@ -71,6 +76,61 @@ def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
         pay_at(other)
         catch_up(other, heir)
         assert network_of(other)["producer"] == network_of(heir)["candidate"]
+
+
+def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_rewind(tmp_path):
+    owner = Account.create()
+    (tmp_path / "owner").write_text(owner.key.to_0x_hex())
+    appoint = "handover", "--owner-key", str(tmp_path / "owner")
+    signer = add_key(tmp_path / "chain.producer.key")
+    chain = devnet_with(tmp_path, owner=owner.address, producer=f"0x{signer.hex()}")
+    with (
+        cluster_in(tmp_path, "old", *chain) as old,
+        follower_of(old, tmp_path, name="heir") as heir,
+        follower_of(old, tmp_path, "--follow", heir.url, name="ahead") as ahead,
+    ):
+        succeeds(old, "change_rules", "--gas-limit", "20000000", "--at-block", "500", "--yes")
+        common = catch_up(heir, old)
+        heir.stop()
+        pay_at(old, 2)
+        last = catch_up(ahead, old)
+        (lost,) = old.rpc("eth_getBlockByNumber", hex(last), False)["transactions"]
+        old.stop()
+        assert "would sign two histories" in fails(old, "rewind", str(common))
+        heir.start()
+        assert f"has blocks {common + 1} to {last}" in fails(heir, *appoint)
+        assert "withdrawn: for block 500" in succeeds(heir, *appoint, "--force")
+        assert heir.rpc("qp_getRules")["upcoming"] == []
+
+        old.start()
+        for each in (ahead, old):
+            wait_for(lambda each=each: network_of(each)["lostFrom"], "it isn't told")
+            assert network_of(each)["tenure"] == network_of(heir)["tenure"]
+            assert requests.get(f"{each.url}/health", timeout=PATIENCE_S).status_code == 503
+            with pytest.raises(Refused, match=f"blocks from {common + 1} on are lost"):
+                JsonRpc(each.url).request("eth_getTransactionReceipt", lost)
+        assert "gone on without this cluster" in fails(old, "handover", "--resume")
+        verify = "--genesis", chain[1], "--account", BOB, "--url"
+        assert run_script("verify", *verify, old.url, "--url", heir.url)[0] == 0
+
+        assert "in use" in fails(ahead, "rewind")
+        ahead.stop()
+        old.stop()
+        assert "Nothing was changed" in succeeds(ahead, "rewind", "--dry-run")
+        said = [succeeds(each, "rewind") for each in (ahead, old)]
+        assert [(lost in each, "it would produce as" in each) for each in said] == [
+            (True, False),
+            (True, True),
+        ]
+        ahead.start()
+        for raw in (old.data_dir / "rewound-1.txt").read_text().split():
+            heir.rpc("eth_sendRawTransaction", raw)
+        wait_for(lambda: heir.rpc("eth_getTransactionReceipt", lost), "it isn't executed again")
+        with cluster_in(tmp_path, "old", "--follow", heir.url) as old:
+            for each in (ahead, old):
+                catch_up(each, heir)
+                assert network_of(each)["lostFrom"] is None
+            succeeds(old, "audit", "--all")
 
 
 def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to(tmp_path):

@@ -51,6 +51,11 @@ _POLL_S: Final = 0.1
 @click.option("--owner-key", type=UserPath(), help="File with the owner's key, for --appoint.")
 @click.option("--signature", help="The owner's signature of the message that --appoint prints.")
 @click.option(
+    "--force",
+    is_flag=True,
+    help="With --appoint: even if other clusters have later blocks, whose receipts are lost.",
+)
+@click.option(
     "--resume",
     is_flag=True,
     help="On a cluster with the producer's key: produce and sign from its last block on.",
@@ -70,12 +75,16 @@ def main(
         raise click.UsageError("name either the URL of a follower, --appoint or --resume")
     if not url and (options["address"] or options["at_block"]):
         raise click.UsageError("--address and --at-block belong to the URL of a follower")
+    if options["force"] and not appoint:
+        raise click.UsageError("--force belongs to --appoint")
     DataDirectory(data_dir).check_is_there()
     if url:
         check_url(url)
         _hand_over(data_dir, url, options["address"], options["at_block"] or 0, yes=yes)
     elif appoint:
-        _appoint(data_dir, options["owner_key"], options["signature"], yes=yes)
+        _appoint(
+            data_dir, options["owner_key"], options["signature"], force=options["force"], yes=yes
+        )
     else:
         head = int(_ask(data_dir, "admin_status")["epoch"], 16)
         _confirm(
@@ -119,8 +128,12 @@ async def _has_taken_over(url: str) -> bool:
     return False
 
 
-def _appoint(data_dir: Path, key_file: Path | None, signature: str | None, *, yes: bool) -> None:
-    text: str = _ask(data_dir, "admin_appoint")
+def _appoint(
+    data_dir: Path, key_file: Path | None, signature: str | None, *, force: bool, yes: bool
+) -> None:
+    # A master of release 0.3.0 refuses a second argument.
+    forced = (True,) if force else ()
+    text: str = _ask(data_dir, "admin_appoint", "0x", *forced)
     if key_file is not None:
         keys = list(read_keys(key_file).values())
         if len(keys) != 1:
@@ -136,11 +149,15 @@ def _appoint(data_dir: Path, key_file: Path | None, signature: str | None, *, ye
         parse_data(signature.strip(), size=SIGNATURE_BYTES)
     except InvalidInput as error:
         raise InvalidInput(f"--signature: {error}") from error
-    head = int(_ask(data_dir, "admin_status")["epoch"], 16)
+    status = _ask(data_dir, "admin_status")
+    head = int(status["epoch"], 16)
+    if scheduled := status["rules"]["upcoming"]:
+        blocks = ", ".join(f"{int(each['atBlock'], 16):,}" for each in scheduled)
+        click.echo(f"The changes of rules that are scheduled are withdrawn: for block {blocks}.")
     _confirm(
         f"Receipts of blocks after {head:,} are lost, if the old producer has made any.", yes=yes
     )
-    _ask(data_dir, "admin_appoint", signature.strip())
+    _ask(data_dir, "admin_appoint", signature.strip(), *forced)
     click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
 
 

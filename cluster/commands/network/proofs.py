@@ -24,6 +24,7 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.network.batch import Batch
 from quarkparsec.network.producers import Producers
+from quarkparsec.root.network.tenures import Tenure
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Hash32, Recipient, Slot, home_key
@@ -71,8 +72,12 @@ class ProvenReceipt(NamedTuple):
 class LightClient:
     """Asks one node. Its methods also raise RpcError and Unavailable."""
 
-    def __init__(self, genesis: Genesis, producers: Producers, client: SourceClient) -> None:
+    def __init__(
+        self, genesis: Genesis, producers: Producers, client: SourceClient, highest: Tenure
+    ) -> None:
+        """`highest`: the tenure that the node's chain must have reached."""
         self._genesis, self._producers, self._client = genesis, producers, client
+        self._highest = highest
 
     async def block(self, number: int | None) -> RootBlock:
         """A root block that its producer vouches for; by default the node's latest."""
@@ -89,6 +94,7 @@ class LightClient:
         if packed is None:
             raise Unavailable(f"the node has no signature for block {number}")
         await learn_producers(self._client, self._producers)
+        self._producers.check_are_current(self._highest)
         block = self._producers.first_of(Batch.unpack(packed))
         if block.number != number:
             raise InvalidInput(f"it sent block {block.number} in place of {number}")

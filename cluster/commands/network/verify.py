@@ -22,6 +22,7 @@ from cluster.identity import load_identity
 from cluster.local.joining.chain import begun_chain
 from cluster.local.layout import DataDirectory
 from cluster.network.client import SourceClient
+from cluster.network.fetching import highest_tenure
 from cluster.options import Account, GenesisPath, Url, UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.accusations import Accusations
@@ -52,7 +53,12 @@ from quarkparsec.types import Hash32, Recipient, ShardId
 )
 @click.option("--receipt", metavar="HASH", help="Prove the receipt of this transaction.")
 @click.option(
-    "--url", type=Url(), default="http://127.0.0.1:8545", help="The node to ask for the proofs."
+    "--url",
+    type=Url(),
+    multiple=True,
+    default=["http://127.0.0.1:8545"],
+    help="The node to ask for the proofs. Can be repeated: all are asked who produces now, "
+    "and the last one for the proofs.",
 )
 @click.option(
     "--genesis", type=GenesisPath(), default="devnet", help="Genesis file, or the name devnet."
@@ -87,7 +93,8 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     if evidence is not None:
         click.echo(f"The evidence holds: {_judge(evidence, data_dir, options['trust'])}")
         return
-    check_url(options["url"])
+    for url in options["url"]:
+        check_url(url)
     slots = [_read("--slot", read_number, each) for each in options["slot"]]
     wanted = options["receipt"] and Hash32(
         _read("--receipt", lambda it: parse_data(it, size=32), options["receipt"])
@@ -141,9 +148,13 @@ async def _prove(
     slots: list[int],
     options: dict[str, Any],
 ) -> list[str]:
-    client = SourceClient(options["url"])
-    light = LightClient(genesis, producers, client)
+    clients = list(map(SourceClient, options["url"]))
+    client = clients[-1]
     try:
+        highest, reasons = await highest_tenure(clients, genesis, options["trust"])
+        for reason in reasons if len(clients) > 1 else ():
+            click.echo(f"Warning: {reason}", err=True)
+        light = LightClient(genesis, producers, client, highest)
         if transaction_hash:
             block, position, status, gas_used, logs = await light.receipt(transaction_hash)
             lines = [
@@ -168,7 +179,8 @@ async def _prove(
     except QuarkparsecError as error:
         raise Unavailable(f"{client.name} gives no proof: {error}") from error
     finally:
-        await client.close()
+        for each in clients:
+            await each.close()
     return [_proved(block, producers), *lines]
 
 

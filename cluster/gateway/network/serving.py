@@ -23,7 +23,7 @@ from quarkparsec.queries.query import Query, Result
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.network import NetworkQuery, NetworkStatus
+from quarkparsec.wire.network import NetworkQuery, NetworkStatus, ShowSuccession
 
 FOLLOWER_SEEN_MS: Final = 5_000
 """A follower counts for this long after its last request. It asks at least every two seconds."""
@@ -71,7 +71,7 @@ class BatchServer:
         since_ms = now_ms() - FOLLOWER_SEEN_MS
         return [name for name, seen_ms in self._seen_ms.items() if seen_ms >= since_ms]
 
-    async def ask_master(self, query: NetworkQuery) -> Message:
+    async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
         return await self._router.root.request(query)
 
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:

@@ -25,7 +25,7 @@ from cluster.identity import Identity
 from cluster.local.joining.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
 from cluster.network.client import SourceClient
-from cluster.network.fetching import learn_producers
+from cluster.network.fetching import highest_tenure, learn_producers
 from cluster.open_files import allow_open_files
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import DiskFull, PrunedHistory, QuarkparsecError, Unavailable
@@ -89,7 +89,7 @@ class _Download:
 
     def __init__(self, console: Console, identity: Identity, folder: Path) -> None:
         self._console, self._folder, self._genesis = console, folder, identity.genesis
-        self._producers: Final = Producers(identity.genesis, identity.config.trusted)
+        self._trusted: Final = identity.config.trusted
         self._sources: Final = [SourceClient(url) for url in identity.config.follow or ()]
 
     async def run(self) -> int:
@@ -116,12 +116,16 @@ class _Download:
 
     async def _fetch_root(self, store: LevelDBStore) -> None:
         download = RootDownload(self._genesis, store)
+        highest, _ = await highest_tenure(self._sources, self._genesis, self._trusted)
 
         async def fetch_page(source: SourceClient) -> None:
             packed = await source.call(bytes, "qp_getLandmarks", *download.place)
-            changes = await learn_producers(source, self._producers)
-            store.write(copied_signatures(each.signature for each in changes), sync=False)
-            download.take(packed, self._producers)
+            producers = Producers(self._genesis, self._trusted)
+            changes = await learn_producers(source, producers)
+            producers.check_are_current(highest)
+            signatures = (each.encode() for _, _, each in changes if each)
+            store.write(copied_signatures(signatures), sync=False)
+            download.take(packed, producers)
 
         if download.is_done:
             self._console.print(

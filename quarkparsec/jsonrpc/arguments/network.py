@@ -1,8 +1,9 @@
-"""The arguments of the methods for other clusters. They are passed on to the master and the slaves, so all are
-short."""
+"""The arguments of the methods for other clusters. They are passed on to the master and the slaves, so all but
+a signed block are short."""
 
 from __future__ import annotations
 
+from base64 import b64decode
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
@@ -28,6 +29,14 @@ def parse_short_bytes(value: object) -> bytes:
     if len(found) > SHORT_BYTES_MAX:
         raise InvalidInput(f"expected at most {SHORT_BYTES_MAX} bytes")
     return found
+
+
+def parse_base64(value: object) -> bytes:
+    """Bytes in Base64."""
+    try:
+        return b64decode(value if isinstance(value, str) else "?", validate=True)
+    except ValueError as error:
+        raise InvalidInput("expected bytes in Base64") from error
 
 
 def parse_place(value: object) -> dict[str, int]:

@@ -70,9 +70,9 @@ async def resume(operator: Operator) -> bool:
     return True
 
 
-async def appoint(operator: Operator, signature: bytes) -> str:
+async def appoint(operator: Operator, signature: bytes, is_forced: bool) -> str:
     """Let a follower produce, with the owner's signature. Returns the message to sign; without one, that is all."""
-    text = await operator.change_producer(Appoint(signature))
+    text = await operator.change_producer(Appoint(signature, is_forced))
     if not isinstance(text, Encoded):
         raise InvalidInput(f"the master answered with {type(text).__name__}")
     return text.value.decode()
@@ -162,7 +162,10 @@ _METHODS: Final = (
     ),
     Method("admin_resume", resume, (), Cost.MEMORY),
     Method(
-        "admin_appoint", appoint, (Argument("signature", parse_short_bytes, b""),), Cost.MEMORY
+        "admin_appoint",
+        appoint,
+        (Argument("signature", parse_short_bytes, b""), Argument("force", parse_bool, False)),
+        Cost.MEMORY,
     ),
     Method("admin_getLoad", get_load, (), Cost.MEMORY),
     Method("admin_removeSlave", remove_slave, (_SLAVE,), Cost.MEMORY),

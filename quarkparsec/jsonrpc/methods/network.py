@@ -12,19 +12,39 @@ from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.network import parse_number, parse_place, parse_short_bytes
+from quarkparsec.jsonrpc.arguments.network import (
+    parse_base64,
+    parse_number,
+    parse_place,
+    parse_short_bytes,
+)
 from quarkparsec.jsonrpc.limits import BATCH_PART_BYTES, SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.rpc_error import invalid_params
+from quarkparsec.jsonrpc.rpc_error import RpcError, as_rpc_error, invalid_params
 from quarkparsec.limits import BATCH_BLOCKS_MAX
 from quarkparsec.network.serving import read_roots, without_bodies
 from quarkparsec.network.snapshot import pack_rows
 from quarkparsec.network.sources import nearest, read_introduction
 from quarkparsec.queries.network import ReadStatePage
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.network import ReadLandmarks, ReadSuccessions, Successions, Witness
+from quarkparsec.wire.network import (
+    ReadLandmarks,
+    ReadSuccessions,
+    ReadTenure,
+    ShowSuccession,
+    Successions,
+    TenureProof,
+    Witness,
+)
 from quarkparsec.wire.queries import Encoded
+
+_WITHOUT_BLOCKS: Final = (
+    *("admin_", "net_", "rpc", "web3_"),
+    *("eth_blockNumber", "eth_chainId", "eth_syncing", "eth_unsubscribe"),
+    *("qp_getCluster", "qp_getSignedBlocks", "qp_getTenure", "qp_showSuccession"),
+)
+"""How the names of the methods begin that a cluster with lost blocks still answers."""
 
 
 async def get_signed_blocks(
@@ -42,6 +62,9 @@ async def get_signed_blocks(
     if name:
         node.network.meet(name)
     head, count = int(node.last_seen_head().number), min(count, BATCH_BLOCKS_MAX)
+    status = node.network.status
+    if status.lost_from:  # it can't tell which of its earlier blocks still count
+        head, count, known, revision = 0, 0, b"", None
     if count and head - first > Cost.BLOCK:
         client.pay(Cost.TRACE)
     packed = await _other_block(node, client, BlockSignature.decode(known)) if known else b""
@@ -54,7 +77,7 @@ async def get_signed_blocks(
         head = node.last_seen_head().number if packed else min(head, first - 1)
     if revision is not None and not is_other:
         await _check_knows(node, Epoch(first), revision)
-    hops = _hops(node)
+    hops, tenure = _hops(node), node.network.status.tenure
     return {
         "genesisHash": data(node.network.genesis.hash),
         "head": quantity(max(0, head)),
@@ -62,7 +85,22 @@ async def get_signed_blocks(
         "isOther": is_other,
         "size": quantity(len(packed)),
         "batch": _text(packed[offset : offset + BATCH_PART_BYTES]),
+        "tenure": tenure and data(tenure.last_hash),
     }
+
+
+async def get_tenure(node: Node, known: bytes) -> list[str]:
+    """Some of the signed root blocks that prove the highest tenure, after the one with a hash or from the first."""
+    found = await node.network.ask_master(ReadTenure(known))
+    if not isinstance(found, TenureProof):
+        raise InvalidInput(f"the master answered with {type(found).__name__}")
+    return list(map(_text, found.successions))
+
+
+async def show_succession(node: Node, packed: bytes) -> bool:
+    """Show a signed root block that changes the producer. The node stores it if it proves a higher tenure."""
+    await node.network.ask_master(ShowSuccession(packed))
+    return True
 
 
 async def get_signed_root(node: Node, number: int) -> str | None:
@@ -110,13 +148,21 @@ async def get_arrivals(node: Node, after: Mapping[str, int]) -> dict[str, Any]:
     return {"transactions": [_text(raw) for raw, _ in found.entries], "place": dict(found.place)}
 
 
+def lost_blocks_error(node: Node, method: str) -> RpcError | None:
+    """The refusal of a method that could show a lost block or its state, if this cluster has such blocks."""
+    status = node.network.status
+    if not status.lost_from or method.startswith(_WITHOUT_BLOCKS):
+        return None
+    return as_rpc_error(Rejected(status.trouble), node.first_kept)
+
+
 async def _other_block(node: Node, client: Client, known: BlockSignature) -> bytes:
-    """This node's own signed block, if the follower has another one of that number. A producer is warned of that."""
+    """This node's own signed block, if the follower has another one of that number. The master is told of that."""
     head = node.last_seen_head().number
     is_kept = max(1, node.first_kept) <= known.number <= head
     if is_kept and await node.network.hash_of(known.number) == known.block_hash:
         return b""
-    if node.upstream is None and (is_kept or known.number > head):
+    if is_kept or known.number > head:
         client.pay(Cost.EXECUTION)
         with suppress(InvalidInput):
             await node.network.ask_master(Witness(known.encode()))
@@ -136,6 +182,8 @@ def _hops(node: Node) -> int | None:
     status = node.network.status
     if not status.follows:
         return 0
+    if status.lost_from:
+        return None
     return next((each.hops + 1 for each in nearest(status.sources) if each.hops is not None), None)
 
 
@@ -164,6 +212,12 @@ METHODS: Final = (
     ),
     Method("qp_getSignedRoot", get_signed_root, (_number("block number"),), Cost.TRACE),
     Method("qp_getProducers", get_producers, (_number("block number", 0),), Cost.TRACE),
+    Method(
+        "qp_getTenure", get_tenure, (Argument("block hash", parse_short_bytes, b""),), Cost.TRACE
+    ),
+    Method(
+        "qp_showSuccession", show_succession, (Argument("signed block", parse_base64),), Cost.TRACE
+    ),
     Method(
         "qp_getLandmarks", get_landmarks, (_number("pivot"), _number("first block")), Cost.TRACE
     ),

@@ -16,7 +16,12 @@ from quarkparsec.jsonrpc.arguments.lists import (
     parse_storage_slots,
 )
 from quarkparsec.jsonrpc.arguments.log_query import parse_log_query
-from quarkparsec.jsonrpc.arguments.network import parse_number, parse_place, parse_short_bytes
+from quarkparsec.jsonrpc.arguments.network import (
+    parse_base64,
+    parse_number,
+    parse_place,
+    parse_short_bytes,
+)
 from quarkparsec.jsonrpc.arguments.overrides import (
     parse_block_overrides,
     parse_state_overrides,
@@ -177,6 +182,7 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
         parse_number: _COUNT,
         parse_place: map_of(INTEGER),
         parse_short_bytes: DATA,
+        parse_base64: TEXT,
         parse_bytes: DATA,
         parse_recipient: RECIPIENT,
         parse_address: ADDRESS,

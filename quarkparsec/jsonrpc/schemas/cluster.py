@@ -81,6 +81,10 @@ _NETWORK: Final = record(
         "syncing": BOOLEAN,
         "trouble": or_null(TEXT),
         "evidence": BOOLEAN,
+        "tenure": or_null(
+            record({"number": TEXT, "producer": or_null(RECIPIENT), "since": QUANTITY})
+        ),
+        "lostFrom": or_null(QUANTITY),
     }
 )
 
@@ -92,6 +96,7 @@ SIGNED_BLOCKS: Final = record(
         "isOther": BOOLEAN,
         "size": QUANTITY,
         "batch": TEXT,
+        "tenure": or_null(HASH),
     }
 )
 

@@ -175,6 +175,8 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "qp_getSignedBlocks": SIGNED_BLOCKS,
         "qp_getSignedRoot": or_null(TEXT),
         "qp_getProducers": list_of(TEXT),
+        "qp_getTenure": list_of(TEXT),
+        "qp_showSuccession": BOOLEAN,
         "qp_getLandmarks": TEXT,
         "qp_getState": record({"rows": TEXT, "next": DATA}),
         "qp_getArrivals": record({"transactions": list_of(TEXT), "place": map_of(INTEGER)}),

@@ -9,6 +9,7 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import ClusterView
 from quarkparsec.network.urls import shown_url
+from quarkparsec.wire.network import TenureStatus
 
 
 def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules) -> dict[str, Any]:
@@ -34,4 +35,14 @@ def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules)
         "syncing": status.is_syncing,
         "trouble": status.trouble or None,
         "evidence": status.has_evidence,
+        "tenure": status.tenure and _tenure_view(status.tenure),
+        "lostFrom": quantity(status.lost_from) if status.lost_from else None,
+    }
+
+
+def _tenure_view(tenure: TenureStatus) -> dict[str, Any]:
+    return {
+        "number": f"{tenure.appointments}.{tenure.handovers}",
+        "producer": tenure.producer and data(tenure.producer),
+        "since": quantity(tenure.since),
     }

@@ -64,6 +64,11 @@ class Importer:
         """How many batches wait, wholly or in part."""
         return self._batches
 
+    @property
+    def waiting(self) -> Sequence[SignedBlock]:
+        """The blocks that wait, in order."""
+        return self._queue
+
     def is_last(self, block: RootBlock) -> bool:
         """Whether no later block is known of."""
         return block.number >= max(self._highest, self.tip(block).number)

@@ -3,7 +3,8 @@
     producer ── a block names a producer whose key it lacks ──> follower
     follower ── a block names a producer whose key it has, the owner appoints it, or its operator resumes ──> producer
 
-The role is a row of the root chain, written with the block that changes it.
+The role is a row of the root chain, written with the block that changes it. A producer that is shown a higher tenure
+follows from that moment on (`tenures`).
 
 A key must never sign two histories. So a follower takes over by itself only if it was already following when the
 handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
@@ -26,15 +27,19 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.signed import (
     BlockSignature,
+    SignedBlock,
     appointer,
     appointment_text,
     is_appointed,
+    is_succession,
+    numbered,
     rules_after,
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.effects import Effects
 from quarkparsec.errors import MALFORMED, Corrupt, Rejected
 from quarkparsec.root.network.importer import Importer
+from quarkparsec.root.network.tenures import Tenures
 from quarkparsec.root.store import ROLE_ROW, RootStore
 from quarkparsec.store import Batch, Reader
 from quarkparsec.types import Epoch, Recipient
@@ -69,6 +74,11 @@ class StoredRole(msgspec.Struct, frozen=True):
     """Why it signs nothing."""
     left: tuple[str, ...] = ()
     """The configured sources when it last took over. An operator who names another one wants it to follow."""
+
+    def is_follower(self, settings: NetworkSettings) -> bool:
+        """Whether a master that starts with these settings follows."""
+        is_told = not set(settings.sources) <= set(self.left)
+        return bool(settings.sources) if self.follows is None else self.follows or is_told
 
     def batch(self) -> Batch:
         """The write that stores it."""
@@ -108,6 +118,7 @@ class Role:
         self.keys = settings.keys
         self.appointed: ChainRules | None = None
         """The rules of the next block, if the owner has just appointed this cluster."""
+        self.tenures: Final = Tenures(genesis, reader)
         self._genesis: Final = genesis
         self._chain: Final = RootStore(reader)
         self._configured: Final = settings.sources
@@ -115,13 +126,15 @@ class Role:
         self._effects: Final = effects
         self._stored = StoredRole.read(reader)
         self._has_resumed = False
-        if self._stored.follows is False and not set(settings.sources) <= set(self._stored.left):
+        self._witnessed = 0
+        """The highest block on which a follower has shown the signature of this chain's producer."""
+        if self._stored.follows is False and self._stored.is_follower(settings):
             self._stored = replace(self._stored, follows=True, since_s=0, sources=())
 
     @property
     def follows(self) -> bool:
         """Whether the next block comes from elsewhere."""
-        stored = self._stored.follows
+        stored = bool(self.tenures.ahead) or self._stored.follows
         return self.appointed is None and (bool(self._configured) if stored is None else stored)
 
     @property
@@ -148,12 +161,13 @@ class Role:
         """What to write with a new block."""
         before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
         old, followed, self.appointed = self._stored, self.follows, None
+        rows = self.tenures.follow(block)
         if followed:
             is_handed = after != before and after in self.keys and not is_appointed(block)
             is_news = (
                 0 < old.since_s <= block.header.timestamp
                 and self._importer.is_last(block)
-                and not old.doubt
+                and not (old.doubt or self.tenures.ahead)
             )
             self._stored = replace(old, follows=not (is_handed and is_news))
         elif is_appointed(block):
@@ -162,11 +176,24 @@ class Role:
             self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
         if (followed and not self.follows) or is_appointed(block):
             self._stored = replace(self._stored, left=self._configured)
-        return {} if self._stored == old else self._stored.batch()
+        if is_succession(block):
+            self._witnessed = 0
+        return rows if self._stored == old else rows | self._stored.batch()
+
+    def learn(self, succession: SignedBlock) -> bool:
+        """Admit a succession if it leads to a higher tenure, and follow from now on. Returns whether it does."""
+        is_higher = self.tenures.learn([succession])
+        if is_higher:
+            self.appointed, self._stored = None, replace(self._stored, follows=True)
+            self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
+        return is_higher
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
         """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""
-        is_ours = shown.signer(self._genesis) in self.keys
+        signer = shown.signer(self._genesis)
+        if signer == self.tenures.own.producer:
+            self._witnessed = max(self._witnessed, shown.number)
+        is_ours = signer in self.keys
         has_block = self._chain.hash_of(shown.number) == shown.block_hash
         is_known = shown.number > head.number or shown.number >= self._chain.oldest()
         if (
@@ -207,6 +234,8 @@ class Role:
         producer = rules_after(self._genesis, head).producer
         if producer is None:
             raise Rejected("this chain has no producer")
+        if self.tenures.ahead:
+            raise Rejected(f"the chain has gone on without this cluster: {self.tenures.highest}")
         if producer not in self.keys:
             raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
         if not (self.follows or self.doubt):
@@ -228,13 +257,41 @@ class Role:
             raise Rejected(
                 f"no source has sent the signature that vouches for block {head.number}"
             )
-        return appointment_text(self._genesis, head.number, head.hash, self.candidate)
+        tenures = self.tenures
+        if tenures.lost_from(head) and self.candidate == tenures.own.producer:
+            raise Rejected(
+                "this cluster's key has been deposed; `quarkparsec rewind` gives it a new one"
+            )
+        return appointment_text(
+            self._genesis, head.number, head.hash, self.candidate, self._next_appointment
+        )
+
+    def check_loses_nothing(self, head: RootBlock, claimed: int) -> None:
+        """Raise Rejected if an appointment would drop blocks that are known to exist.
+
+        `claimed`: the last block that a source says it has.
+        """
+        advice = "or add --force, which loses their receipts"
+        if self.tenures.ahead:
+            raise Rejected(
+                f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
+                f"Appoint a cluster that has them, {advice}"
+            )
+        if (last := max(claimed, self._witnessed)) > head.number:
+            first = head.number + 1
+            blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
+            who = "a source" if claimed == last else "a follower"
+            raise Rejected(
+                f"{who} of this cluster has {blocks}, which this one lacks. Fetch them with --follow "
+                f"and its URL, appoint that cluster instead, {advice}"
+            )
 
     def appoint(self, head: RootBlock, signature: bytes) -> None:
         """Produce the next block, as the owner's signature allows. Raises Rejected."""
         text, number = self.appointment(head), Epoch(head.number + 1)
         rules = head.next_rules or self._genesis.rules.made_true(number)
-        rules = rules.appointed(number, self.candidate or Recipient(b""), signature)
+        producer = self.candidate or Recipient(b"")
+        rules = rules.appointed(number, producer, numbered(signature, self._next_appointment))
         if appointer(self._genesis, rules, head.hash) != rules.owner:
             raise Rejected(
                 f"that is not the signature of the owner, {data(rules.owner or b'')}, of {text!r}"
@@ -245,6 +302,10 @@ class Role:
     def candidate(self) -> Recipient | None:
         """The address under which this cluster would produce: that of its newest key."""
         return list(self.keys)[-1] if self.keys else None
+
+    @property
+    def _next_appointment(self) -> int:
+        return self.tenures.highest.appointment.number + 1
 
     def _check_is_idle(self) -> None:
         if self._importer.batches:

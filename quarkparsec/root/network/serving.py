@@ -9,13 +9,19 @@ an older release gets all blocks that it can execute.
 from __future__ import annotations
 
 from bisect import bisect_right
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import LATEST_REVISION, revision_of
-from quarkparsec.chain.signed import BlockSignature, is_appointed, is_succession, rules_after
+from quarkparsec.chain.signed import (
+    BlockSignature,
+    SignedBlock,
+    is_appointed,
+    is_succession,
+    rules_after,
+)
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Unavailable
 from quarkparsec.limits import BATCH_BLOCKS_MAX, BATCH_UNSIGNED_MAX, SUCCESSIONS_AT_ONCE
@@ -23,7 +29,7 @@ from quarkparsec.root.directory import Directory
 from quarkparsec.root.network.role import RESUME, Role
 from quarkparsec.root.store import RootStore
 from quarkparsec.store import Reader
-from quarkparsec.types import Epoch, Recipient
+from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.network import SignedRoots
 
 BATCH_GAS: Final = 60_000_000
@@ -43,6 +49,7 @@ class SignedChain:
         self._keys: Final = role.keys
         self._doubt: Final = role.doubt
         self._follows: Final = role.follows
+        self._ahead: Final = role.tenures.ahead
 
     def roots(self, first: Epoch, count: int) -> SignedRoots:
         """About `count` blocks from `first` on; none if no signature vouches for that one yet.
@@ -88,6 +95,16 @@ class SignedChain:
                 raise Unavailable(f"this node lacks the signature of block {number}")
             found.append(SignedRoots([block.encode()], [[]], signature.encode()))
         return found
+
+    def proof_after(self, known: Hash32) -> list[SignedBlock]:
+        """A page of the highest tenure's proof: after a succession, or from the start if the proof lacks that one."""
+        numbers, ahead = list(self._directory.successions(Epoch(0))), self._ahead
+        hashes = [*map(self.chain.hash_of, numbers), *(each.root.hash for each in ahead)]
+        start = hashes.index(known) + 1 if known in hashes else 0
+        blocks = map(self.chain.require, numbers[start:])
+        own = (SignedBlock(block, (), self._signature(block)) for block in blocks)
+        proof = chain(own, ahead[max(0, start - len(numbers)) :])
+        return list(islice((each for each in proof if each.signature), SUCCESSIONS_AT_ONCE))
 
     def key_of(self, block: RootBlock) -> bytes | None:
         """The key that signs a block, if this cluster has it and may use it."""

@@ -1,14 +1,33 @@
-"""Deletes the blocks after an earlier one, because a development chain has gone back. The state has its own rows."""
+"""Takes a shard's database back to an earlier block: on a development chain, or for `quarkparsec rewind`."""
 
 from __future__ import annotations
 
+from quarkparsec.chain.block import ShardSummary
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.blocks import rows
+from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.stored import StateHead
+from quarkparsec.state.tables import HEAD_KEY, NEW_CODE, code_key
 from quarkparsec.store import Batch, Reader, prefix_stop
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Hash32
 
 
-def rewind_blocks(reader: Reader, number: Epoch) -> Batch:
+def rewind_shard(reader: Reader, state: ShardState, summary: ShardSummary, epoch: Epoch) -> Batch:
+    """The rows that bring a shard back to root block `epoch`, which has this summary of it.
+
+    There are none if it has had no block since. Raises PrunedHistory, Corrupt.
+    """
+    header = summary.shard_header()
+    if state.head <= header.number:
+        return {}
+    batch = _rewind_blocks(reader, epoch) | state.rewind(StateHead(epoch, header.state_root))
+    # A later block carries only the codes that its shard lacks. Whoever never ran these blocks would miss theirs.
+    for key, _ in reader.scan(rows.epoch_key(NEW_CODE, epoch + 1), prefix_stop(NEW_CODE)):
+        batch[key] = batch[code_key(Hash32(key[len(NEW_CODE) + rows.EPOCH_BYTES :]))] = None
+    return batch | {HEAD_KEY: StateHead(Epoch(header.number), header.state_root).encode()}
+
+
+def _rewind_blocks(reader: Reader, number: Epoch) -> Batch:
     """Delete the blocks after `number`, and the sealed one."""
     batch: Batch = {rows.SEALED: None}
     for table in (rows.ENTRY, rows.BLOOM, rows.HEADER):

@@ -3,6 +3,7 @@
 Requests and answers are lost, doubled and delayed like all other messages.
 """
 
+from contextlib import suppress
 from functools import cache, partial
 
 from quarkparsec.crypto.keccak import keccak
@@ -12,6 +13,7 @@ from quarkparsec.network.evidence import Evidence
 from quarkparsec.network.follower import Follower
 from quarkparsec.network.serving import read_batch, read_roots, without_bodies
 from quarkparsec.network.sources import Answer, read_answer
+from quarkparsec.network.tenure_exchange import exchange, pack_succession, read_succession
 from quarkparsec.queries.shard import Shard
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.machine import RootMachine
@@ -41,6 +43,29 @@ def finish(coroutine):
     except StopIteration as stop:
         return stop.value
     raise AssertionError("it waits")
+
+
+class _Distant:
+    """A source in an exchange of tenures. Each request and each answer may be lost."""
+
+    def __init__(self, stage, asker, url):
+        self._stage, self._name, self._source = stage, asker.name, stage.nodes[url]
+
+    async def proof_after(self, known):
+        self._travel()
+        return await self._source.proof_after(known)
+
+    async def show(self, succession):
+        self._travel()
+        if self._source.follower.hears_strangers:
+            await self._source.show(succession)
+        self._travel()
+
+    def _travel(self):
+        if self._source.machine is None or self._stage.network.is_lost(
+            self._name, self._source.name
+        ):
+            raise Unavailable("no answer")
 
 
 class Node:
@@ -80,6 +105,10 @@ class Node:
         """What would survive a power cut."""
         return RootStore(self.cluster.master.disk.safe)
 
+    @property
+    def status(self):
+        return self.follower.status(self._stage.now_ms)
+
     def announced(self, effect):
         if isinstance(effect, EpochCommitted):
             disk = self.cluster.master.disk
@@ -96,7 +125,12 @@ class Node:
         if self.machine is None:
             raise Unavailable("it is away")
         head, known = self.machine.head.number, request.known
-        hops = 1 if self.machine.role.follows else 0
+        hops, tenure = 1 if self.machine.role.follows else 0, self.follower.tenure
+        if self.status.lost_from:
+            return Answer(0, None, tenure=tenure)
+        return self._blocks(request, head, known, hops)._replace(tenure=tenure)
+
+    def _blocks(self, request, head, known, hops):
         if known and known.number <= head and self.chain.hash_of(known.number) != known.block_hash:
             return Answer(
                 head, hops, without_bodies(finish(read_roots(self, known.number, 1))), True
@@ -107,11 +141,21 @@ class Node:
             return Answer(min(head, request.first - 1) if count else head, hops)
         return Answer(head, hops, batch.pack())
 
+    async def proof_after(self, known):
+        proof = map(pack_succession, self._signed_chain().proof_after(known))
+        return [read_succession(self._genesis, each) for each in proof]
+
+    async def show(self, succession):
+        self.cluster.master.do(lambda it: it.learn(self._stage.now_ms, succession))
+
     async def ask_master(self, query):
+        return self._signed_chain().roots(query.first, query.count)
+
+    def _signed_chain(self):
         disk = self.cluster.master.disk.snapshot()
         if RootStore(disk).head_number() != self.machine.head.number:
             raise Unavailable("a block is being written")
-        return SignedChain(self._genesis, disk, self.machine.role).roots(query.first, query.count)
+        return SignedChain(self._genesis, disk, self.machine.role)
 
     async def request_all(self, queries):
         return [each.read(each.handle(self._shard(each))) for each in queries]
@@ -174,6 +218,9 @@ class Node:
         if isinstance(answer, Unavailable):
             follower.fail(now_ms, url, str(answer))
             return
+        if tenure := follower.begin_exchange(now_ms, url, answer):
+            with suppress(Unavailable):
+                finish(exchange(self, follower.tenure, _Distant(self._stage, self, url), tenure))
         try:
             found = read_answer(self._genesis, self._trusted, tip, request, answer)
         except InvalidInput as rubbish:

@@ -1,0 +1,79 @@
+"""After an appointment, one producer is left, whatever the deposed one does and whichever links break.
+
+QUARKPARSEC_NETWORK_SEEDS=2000 runs that many seeds instead of 8.
+"""
+
+import pytest
+
+from quarkparsec.network.follower import Follower
+from quarkparsec.root.network.role import Role
+from quarkparsec.root.network.tenures import Tenures
+from quarkparsec.shard.blocks import rewinding
+from quarkparsec.state.tables import NEW_CODE
+from tests.serializability.violation import Violation
+from tests.settings import amount
+from tests.simulation.clusters import node
+from tests.simulation.clusters.appointments import Appointments
+
+SEEDS = amount("NETWORK_SEEDS", 8, quick=1)
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_the_last_appointed_producer_is_the_only_one_and_all_get_its_blocks(seed):
+    assert Appointments(seed).play() > 0
+
+
+def _goes_on_producing(role, succession):
+    is_higher = role.tenures.learn([succession])
+    role._effects.persist(role.tenures.batch(), sync=True)
+    return is_higher
+
+
+PLANTED = {
+    "keeps the proof only in memory": (
+        [(Tenures, "batch", lambda _: {})],
+        "nobody tells",
+    ),
+    "imports from a deposed producer": (
+        [(Tenures, "leads_on", lambda *_: True)],
+        "lower tenure is committed",
+    ),
+    "goes on producing": (
+        [
+            (Role, "learn", _goes_on_producing),
+            (
+                Role,
+                "follows",
+                property(lambda it: it.appointed is None and it._stored.follows is not False),
+            ),
+        ],
+        "lower tenure",
+    ),
+    "says nothing of a higher tenure": (
+        [(Follower, "_tenure_trouble", lambda *_, **__: ""), (Follower, "_trouble", lambda _: "")],
+        "healthy",
+    ),
+    "tells its sources nothing": (
+        [(node._Distant, "show", lambda *_: _nothing())],
+        "nobody tells",
+    ),
+    "keeps the codes of lost blocks": ([(rewinding, "NEW_CODE", NEW_CODE + b"?")], "other rows"),
+}
+
+
+async def _nothing():
+    pass
+
+
+@pytest.mark.parametrize("name", PLANTED)
+def test_a_planted_bug_about_tenures_is_found(name, monkeypatch):
+    patches, words = PLANTED[name]
+    for each in patches:
+        monkeypatch.setattr(*each)
+    with pytest.raises(Violation, match=words):
+        _play_until_violation()
+
+
+def _play_until_violation():
+    for seed in range(30):
+        Appointments(seed).play()
