@@ -37,7 +37,7 @@ from quarkparsec.wire import development as wire
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import ReadMeasurements
-from quarkparsec.wire.network import NetworkOrder, NetworkQuery
+from quarkparsec.wire.network import NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import ChangeRules, Operation, Reshard, Resharded, RulesChanged
 from quarkparsec.wire.root_queries import RootCommitted, TopologyChanged, TroubleChanged, WentBack
 
@@ -180,7 +180,7 @@ class Host:
                 return queries.Written(self._filters.write(now_ms(), message))
             case ReadMeasurements():
                 return self._status.measure(name)
-        if isinstance(message, NetworkQuery | NetworkOrder):
+        if isinstance(message, NetworkQuery | NetworkOrder | ShowSuccession):
             raise Rejected("a development chain can go back, so it can't be followed")
         databases = self._chain.databases
         return read_root(databases.root, databases.chain, databases.directory, message)

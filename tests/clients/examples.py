@@ -5,8 +5,10 @@ Where clients disagree about how an argument is written, each way has an example
 
 from __future__ import annotations
 
+from base64 import b64encode
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.rpc_error import (
     INVALID_PARAMS,
@@ -14,7 +16,10 @@ from quarkparsec.jsonrpc.rpc_error import (
     REVERTED,
     SERVER_ERROR,
 )
+from quarkparsec.network.tenure_exchange import pack_succession
 from tests.clients.scene import FEES, SOMEBODY, TRANSFER, Scene
+from tests.simulation.clusters.forger import Epoch, signed
+from tests.simulation.clusters.node import address_of
 
 NOTHING: Final = "0x" + "de" * 32
 """The hash of no block and no transaction."""
@@ -32,6 +37,11 @@ class Example(NamedTuple):
 
 def _all(method: str, *each: tuple[Any, ...]) -> list[Example]:
     return [Example(method, params) for params in each]
+
+
+def _handover_of_another_chain() -> str:
+    root = Epoch(1).with_fields(upcoming=(RuleChange(2, producer=address_of("B")),))
+    return b64encode(pack_succession(signed(root, ()))).decode()
 
 
 def answered(scene: Scene) -> list[Example]:
@@ -176,6 +186,8 @@ def _cluster(scene: Scene) -> list[Example]:
         *_all("qp_getSignedBlocks", ("0x1", "0x2")),
         *_all("qp_getSignedRoot", ("0x1",)),
         *_all("qp_getProducers", (), ("0x1",)),
+        *_all("qp_getTenure", (), ("0x" + "11" * 32,)),
+        *_all("qp_showSuccession", (_handover_of_another_chain(),)),
         *_all("qp_getLandmarks", ("0x0", "0x0")),
         *_all("qp_getState", (scene.last["blockNumber"], scene.shard_id)),
         *_all("qp_getArrivals", ({},)),

@@ -35,6 +35,8 @@ class MemoryNetwork:
                 return self._signed(query.first, query.count)
             case wire.ReadSuccessions():
                 return wire.Successions([self._signed(1, 1)] if query.after < 1 else [])
+            case wire.ReadTenure():
+                return wire.TenureProof([] if query.known else [b"succession"])
             case wire.ReadLandmarks():
                 return Encoded(b"landmarks")
         return Nothing()

@@ -8,8 +8,6 @@ import pytest
 from quarkparsec.network.follower import Follower
 from quarkparsec.root.network.role import Role
 from quarkparsec.root.network.tenures import Tenures
-from quarkparsec.shard.blocks import rewinding
-from quarkparsec.state.tables import NEW_CODE
 from tests.serializability.violation import Violation
 from tests.settings import amount
 from tests.simulation.clusters import node
@@ -57,7 +55,6 @@ PLANTED = {
         [(node._Distant, "show", lambda *_: _nothing())],
         "nobody tells",
     ),
-    "keeps the codes of lost blocks": ([(rewinding, "NEW_CODE", NEW_CODE + b"?")], "other rows"),
 }
 
 

@@ -74,13 +74,14 @@ SOURCES = tuple(SourceStatus("http://a", 50, 0, words, False) for words in ("", 
             NetworkStatus(follows=True, trouble="a lie", has_evidence=True),
             {"FOLLOWING": 1, "NETWORK_TROUBLE": 1, "PRODUCER_LIED": 1},
         ),
+        (NetworkStatus(True, lost_from=5), {"FOLLOWING": 1, "LOST_BLOCKS": 3}),
     ],
 )
 def test_every_role_has_all_metrics_of_the_network(
     status: NetworkStatus, not_zero: dict[str, int]
 ) -> None:
     found = {each.metric: each.value for each in scrapes.measure_network(status, 7)}
-    assert len(found) == 6
+    assert len(found) == 7
     assert {name: value for name, value in found.items() if value} == not_zero
 
 

@@ -7,7 +7,14 @@ import pytest
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.network.batch import Batch
 from quarkparsec.network.snapshot import pack_rows
-from quarkparsec.wire.network import NetworkStatus, ReadLandmarks, SourceStatus, Witness
+from quarkparsec.wire.network import (
+    NetworkStatus,
+    ReadLandmarks,
+    ShowSuccession,
+    SourceStatus,
+    TenureStatus,
+    Witness,
+)
 from tests.jsonrpc.cluster import sign
 
 
@@ -54,6 +61,22 @@ def test_a_light_client_gets_a_signed_root_and_the_changes_of_the_producer(door,
     assert door.request("qp_getSignedRoot", 3) is None
     assert list(map(roots_in, door.request("qp_getProducers"))) == [[cluster.roots[1].encode()]]
     assert door.request("qp_getProducers", 1) == []
+
+
+def test_the_proof_of_a_tenure_goes_both_ways(door, cluster):
+    assert list(map(b64decode, door.request("qp_getTenure"))) == [b"succession"]
+    assert door.request("qp_getTenure", "0x" + "11" * 32) == []
+    assert door.request("qp_showSuccession", b64encode(b"theirs").decode()) is True
+    assert ShowSuccession(b"theirs") in cluster.network.asked
+
+
+def test_a_cluster_with_lost_blocks_gives_a_follower_only_its_tenure(door, cluster):
+    tenure = TenureStatus(1, 0, bytes(20), 2, b"\x11" * 32)
+    sources = (SourceStatus("http://source", 2, 0, "", True),)
+    cluster.network.status = NetworkStatus(True, None, sources, tenure=tenure, lost_from=2)
+    answer = door.request("qp_getSignedBlocks", 1, 9)
+    assert (answer["batch"], answer["head"], answer["hops"]) == ("", "0x0", None)
+    assert answer["tenure"] == "0x" + "11" * 32
 
 
 def test_snap_sync_gets_landmarks_and_pages_of_the_state(door, cluster):

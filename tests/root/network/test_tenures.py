@@ -1,10 +1,10 @@
 """Which successions lead to a higher tenure, and which blocks a chain loses by them."""
 
+from dataclasses import replace
 from functools import reduce
 from itertools import permutations
 
 import pytest
-from msgspec.structs import replace
 
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import appointment_text, numbered
@@ -23,7 +23,7 @@ def block(number, producer="A", owner="owner", parent=None, time=0):
     """Only its header and its rules matter."""
     root = honest_block(1).root
     parent_hash = parent.hash if parent else bytes(32)
-    header = root.header._replace(number=number, parent_hash=parent_hash, timestamp=time)
+    header = replace(root.header, number=number, parent_hash=parent_hash, timestamp=time)
     rules = root.rules._replace(producer=address_of(producer), owner=address_of(owner))
     return replace(root, header=header, rules=rules)
 
