@@ -12,4 +12,5 @@ them is computed again: hashes, roots, sums, and on request every block since ge
     auditor      all of these, for a range of epochs
     restoring    a lost shard database is made again, and checked in the same ways
     accusations  the evidence against a producer is checked on this node's own state
+    rewinding    a stopped cluster drops its last blocks, and its states are checked against the earlier roots
 """

@@ -1,4 +1,4 @@
-"""The command line of `rewind.py`. quarkparsec/network/rewinding.py decides."""
+"""The command line of `rewind.py`. quarkparsec.audit.rewinding.py decides."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ from cluster.identity import Identity, load_identity
 from cluster.local.layout import DataDirectory
 from cluster.network.keys import KEY_FILE, add_key, read_keys
 from cluster.options import data_dir_option
+from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.network.rewinding import Rewind
 from quarkparsec.root.network.role import NetworkSettings
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId

@@ -131,6 +131,8 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
     role = f"{network['role']}, {followers} follower{'s' * (followers != 1)} at this gateway"
     is_mute = network["role"] == "producer" and network["trouble"]
     yield "network", f"{role}; {network['trouble']}" if is_mute else role
+    if (tenure := network.get("tenure")) and tenure["number"] != "0.0":
+        yield "tenure", f"{tenure['number']}, from block {int(tenure['since'], 16):,} on"
     for source in network["sources"]:
         state = (
             source["trouble"]

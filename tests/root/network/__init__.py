@@ -1,0 +1,1 @@
+"""The master's part in a network of clusters."""

@@ -127,7 +127,10 @@ def test_a_chain_loses_the_blocks_that_contradict_a_succession():
 
 def test_only_the_last_appointment_says_which_blocks_may_be_imported():
     chain = reduce(lambda some, n: [*some, block(n, parent=some[-1])], (9, 10, 11), [block(8)])
-    first, second = appointment(10, "B", parent=chain[1]), appointment(12, "C", 2, parent=chain[3])
+    first, second = (
+        appointment(10, "B", parent=chain[1], time=1),
+        appointment(12, "C", 2, parent=chain[3]),
+    )
     blocks = [signed(each, ()) for each in chain[1:]]
     assert tenures_after(first).leads_on(chain[0], [blocks[0], first])
     assert not tenures_after(first).leads_on(chain[0], blocks)

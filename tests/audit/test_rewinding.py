@@ -5,9 +5,9 @@ from functools import cache
 import pytest
 from msgspec.structs import replace
 
+from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.network.rewinding import Rewind
 from quarkparsec.root.network.role import NetworkSettings
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
