@@ -15,7 +15,10 @@ import pytest
 import requests
 from aiohttp import web
 
+from cluster.commands.backups.backup import back_up
 from cluster.network.keys import add_key
+from quarkparsec.progress import untracked
+from quarkparsec.root.network.role import StoredRole
 from tests.cluster.free_port import free_port
 from tests.followers.clusters import (
     BOB,
@@ -30,7 +33,7 @@ from tests.followers.clusters import (
 )
 from tests.followers.sources import serving
 from tests.patience import PATIENCE_S, wait_for
-from tests.releases.stored import files_of
+from tests.releases.stored import files_of, rows_of
 
 pytestmark = pytest.mark.processes
 
@@ -159,3 +162,12 @@ def test_no_secret_is_in_anything_that_is_written_shown_or_sent(tmp_path, monkey
     private = {f"{name}/data/{file}" for name in ("first", "second") for file in KEY_FILES}
     assert holders == private | {"chain.producer.key", "second/data/cluster.json"}
     assert [name for name in holders if (tmp_path / name).stat().st_mode & 0o077] == []
+
+    # Release 0.3.0 wrote the URL into its backups. The search finds it there, and they still restore.
+    monkeypatch.setattr("cluster.commands.backups.backup.without_urls", lambda _, row: row)
+    old, _ = back_up(first.data_dir, tmp_path / "old.qpbackup", 0, untracked)
+    assert MARK.encode() in b"".join(inflated(old))
+    restored = cluster_in(tmp_path, "restored")
+    succeeds(restored, "restore", str(old), "--slaves", "1", "--rpc-port", str(restored.port))
+    role = StoredRole.read(rows_of(restored.data_dir / "master-0"))
+    assert (role.follows, role.sources) == (True, (marked("https", to_second),))
