@@ -16,10 +16,10 @@ from dataclasses import replace as with_fields
 
 from msgspec.structs import replace
 
+from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.signed import is_appointed
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import Rejected
-from quarkparsec.network.rewinding import Rewind
 from quarkparsec.root.network.tenures import Appointment, Tenures
 from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
