@@ -69,6 +69,10 @@ class Host:
             log.warning(
                 "a shard has lost writes, so the chain goes back from block %d to %d", stored, kept
             )
+        databases = self._chain.databases
+        for place in identity.config.places():
+            if databases.topology.slave(place.name) not in (None, place):
+                databases.rearrange(databases.topology.readdressed(place))
         self._status: Final = Status(identity, self._chain)
         self._reading: Final = Reading(self._chain, _start_timer, self._print)
         self._placing: Final = Placing(self._chain.databases)

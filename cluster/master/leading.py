@@ -24,6 +24,7 @@ from cluster.disk.free_space import shortage
 from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
+from cluster.master.addresses import SlaveAddresses
 from cluster.master.etcd_log import Deposed
 from cluster.master.following import Following
 from cluster.master.health import HealthMonitor
@@ -157,6 +158,7 @@ class Master:
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
         self._following: Final = Following(identity, machine, driver, store, self._tell_gateways)
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
+        self._addresses: Final = SlaveAddresses(machine, driver, asking)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
             machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
@@ -187,6 +189,7 @@ class Master:
         for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._gateways):
             peer.close()
         self.moves.close()
+        self._addresses.close()
         self._failover.close()
         self._health.close()
         self._following.close()
@@ -219,6 +222,8 @@ class Master:
         if isinstance(message, SlaveReport):
             self._health.hear(connection, message, self.machine.head.number)
             self._eligibility.hear(peer.name, message.condition)
+            if message.address is not None:
+                self._addresses.hear(peer.name, *message.address)
         elif isinstance(message, MoveReport):
             self.moves.hear(peer.name, message)
         elif message.shard_id in self._topology.shards_of(peer.name):
@@ -266,6 +271,7 @@ class Master:
         if self._slaves.get(name) is connection:
             del self._slaves[name]
             self._eligibility.lose(name)
+            self._addresses.lose(name)
             self._report_loss(name)
             self.moves.slave_down(name)
             for shard_id in self._topology.shards_of(name):
@@ -339,6 +345,7 @@ class Master:
             return
         connection.notify(_topology_message(self._topology))
         self._slaves[name] = connection
+        self._addresses.lose(name)  # its last connection may not have been seen to end
         self._meter.disconnects.setdefault(name, 0)
         log.info("%s connected", name)
         self.moves.slave_up(name)

@@ -72,6 +72,8 @@ class Slave:
         self.has_left: Final = asyncio.Event()
         """Set when the slave was removed from the cluster."""
         self._name: Final = name
+        config = identity.config.slave(name)
+        self._address: Final = config.host, config.port
         self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
         self._calls: Final = Calls(identity.genesis, self._ask_for_call)
@@ -201,7 +203,7 @@ class Slave:
         if condition.shortage and not self._shortage:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
         self._shortage = condition.shortage
-        self.tell_master(SlaveReport(self.registry.report(), condition))
+        self.tell_master(SlaveReport(self.registry.report(), condition, self._address))
 
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""

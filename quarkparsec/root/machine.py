@@ -224,6 +224,10 @@ class RootMachine:
         """Add a slave to the cluster. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.add_slave, slave)
 
+    def readdress(self, now_ms: int, slave: SlavePlace) -> list[Effect]:
+        """Record the new address of a slave. Raises Rejected."""
+        return self.request(now_ms, self._rearrangement.readdress, slave)
+
     def remove_slave(self, now_ms: int, name: str) -> list[Effect]:
         """Remove a slave that holds no shards. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.remove_slave, name)

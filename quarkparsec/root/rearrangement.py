@@ -67,6 +67,10 @@ class Rearrangement:
         """Add a slave to the cluster. Raises Rejected."""
         self._write(self._latest.joined(slave))
 
+    def readdress(self, slave: SlavePlace) -> None:
+        """Record the new address of a slave. Raises Rejected."""
+        self._write(self._latest.readdressed(slave))
+
     def remove_slave(self, name: str) -> None:
         """Remove a slave that holds no shards. Raises Rejected."""
         self._write(self._latest.left(name))

@@ -160,6 +160,17 @@ class Topology(Struct, frozen=True, array_like=True):
             raise Rejected(f"another slave already listens on {slave.host}:{slave.port}")
         return self._next(slaves=(*self.slaves, slave))
 
+    def readdressed(self, slave: SlavePlace) -> Topology:
+        """With another address of a slave. Raises Rejected.
+
+        Another slave may still be recorded there, because two that swap their addresses report one after the other.
+        """
+        if self.slave(slave.name) is None:
+            raise Rejected(f"there is no slave {slave.name}")
+        return self._next(
+            slaves=tuple(slave if each.name == slave.name else each for each in self.slaves)
+        )
+
     def left(self, name: str) -> Topology:
         """Without a slave that holds no shards. Raises Rejected."""
         if self.slave(name) is None:

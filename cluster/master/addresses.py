@@ -1,0 +1,96 @@
+"""Slaves whose address was changed in cluster.json.
+
+The topology has the address at which the others reach a slave, and each slave reports where it listens. They may
+differ for a good reason, such as a forwarded port. So the master records the reported address only if the slave
+answers there, and no longer at the recorded one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from ipaddress import ip_address
+from typing import Final
+
+from cluster.bus.connection import Credentials, connect
+from cluster.bus.links import PeerLink
+from cluster.driver import Driver, now_ms
+from cluster.limits import REPORT_MS
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.topology import SlavePlace
+from quarkparsec.wire.session import Peer, Role
+
+log = logging.getLogger("master")
+
+
+class SlaveAddresses:
+    """The checks of one leading master, at most one at a time for each slave."""
+
+    def __init__(self, machine: RootMachine, driver: Driver, credentials: Credentials) -> None:
+        self._machine: Final = machine
+        self._driver: Final = driver
+        self._credentials: Final = credentials
+        self._checks: Final[dict[str, asyncio.Task[None]]] = {}
+        """A check that has ended stays until its slave leaves, so that it isn't repeated."""
+
+    def hear(self, name: str, host: str, port: int) -> None:
+        """A member has reported where it listens."""
+        recorded = self._machine.topology.slave(name)
+        if recorded is None or name in self._checks:
+            return
+        reported = SlavePlace(name, recorded.host if _is_wildcard(host) else host, port)
+        if reported != recorded:
+            self._checks[name] = asyncio.create_task(self._check(recorded, reported))
+
+    def lose(self, name: str) -> None:
+        """A slave has left. It may come back anywhere."""
+        if (check := self._checks.pop(name, None)) is not None:
+            check.cancel()
+
+    def close(self) -> None:
+        """End all checks."""
+        for name in list(self._checks):
+            self.lose(name)
+
+    async def _check(self, old: SlavePlace, new: SlavePlace) -> None:
+        was_said = False
+        while not await self._answers(old):
+            if await self._answers(new):
+                # The slave may have been removed meanwhile, or this master may have stopped.
+                with contextlib.suppress(Rejected, Unavailable):
+                    self._driver.run(lambda: self._machine.readdress(now_ms(), new))
+                    log.info("%s has moved from %s to %s", new.name, _shown(old), _shown(new))
+                return
+            if not was_said:
+                was_said = True
+                log.warning(
+                    "%s answers neither at %s nor at its new address, %s; "
+                    "check its cluster.json and the firewall",
+                    new.name,
+                    _shown(old),
+                    _shown(new),
+                )
+            await asyncio.sleep(REPORT_MS / 1000)
+
+    async def _answers(self, place: SlavePlace) -> bool:
+        try:
+            link = PeerLink(place.name)
+            connection = await connect(place.host, place.port, self._credentials, link)
+        except (InvalidInput, Rejected, Unavailable):
+            return False
+        connection.close()
+        return connection.peer == Peer(Role.SLAVE, place.name)
+
+
+def _is_wildcard(host: str) -> bool:
+    """Whether a host means all addresses of a machine, so that nobody else can connect to it."""
+    try:
+        return ip_address(host).is_unspecified
+    except ValueError:
+        return not host
+
+
+def _shown(place: SlavePlace) -> str:
+    return f"{place.host}:{place.port}"
