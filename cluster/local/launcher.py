@@ -36,7 +36,7 @@ from cluster.local.banner import banner, known_keys
 from cluster.local.block_lines import Block, follow_blocks
 from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
-from cluster.local.joining.chain import Joining
+from cluster.local.joining.chain import Joining, wait_for_source
 from cluster.local.joining.followers import prepare_followers
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
@@ -273,6 +273,7 @@ def _prepare(
     if config.etcd is not None:
         check_installed()
     if directory.unfinished_sync.exists():
+        wait_for_source(config.follow or (), needs_producer=True)
         snap_sync(console, load_identity(directory.config), directory.unfinished_sync)
     return config
 
@@ -383,7 +384,9 @@ async def _announce(
                 f"or allow more time with --start-timeout-s"
             )
         await _add_slaves(admin, config, readiness.cluster)
-        balances = {key: await readiness.balance(recipient_of(key)) for key in known_keys()}
+        keys = list(known_keys())  # together, because each may wait for a shard that is missing
+        found = await asyncio.gather(*(readiness.balance(recipient_of(key)) for key in keys))
+        balances = dict(zip(keys, found, strict=True))
         for line in banner(config, directory, readiness.cluster, balances, in_memory=in_memory):
             console.print(line, soft_wrap=True, highlight=False, markup=False)
         if missing:

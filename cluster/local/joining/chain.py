@@ -1,25 +1,41 @@
-"""The chain of a new follower. Mistakes are refused before anything is written, as far as a source can show them."""
+"""The chain of a new follower. Mistakes are refused before anything is written, as far as a source can show them.
+
+A source may come up later than its follower, as under Compose. A follower that can't begin without one waits.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import click
 
 from cluster.genesis_file import DEVNET, read_genesis
 from cluster.local.chosen_chain import new_chain
-from cluster.network.client import SourceClient
+from cluster.network.client import SourceClient, printable
 from cluster.network.fetching import ClusterView, NetworkView
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.file import raw_fields
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
+from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
 from quarkparsec.network.producers import Producers
+from quarkparsec.network.urls import shown_url
 from quarkparsec.progress import Track
 from quarkparsec.types import Recipient
+
+SOURCE_RETRY_S: Final = 1.0
+"""Between two rounds of questions to sources that aren't up."""
+
+REASONS_MAX: Final = 32
+"""Different reasons that are printed while waiting. A source may put anything into its errors."""
+
+
+class _NoSource(Unavailable):
+    """A server has answered, and can't be followed. Waiting wouldn't help."""
 
 
 class Joining(NamedTuple):
@@ -40,9 +56,16 @@ def followed_chain(
     the source's. Raises InvalidInput, Unavailable."""
     if path is not None and joining.is_local:
         return begun_chain(path, shards, track)
-    name, view = asyncio.run(_first_answer(joining.urls))
-    if view is None and (path is None or joining.sync == "snap"):
-        raise Unavailable(name)
+    view: NetworkView | None
+    if path is None or joining.sync == "snap":
+        if path is not None:  # a mistake in the file is told before the wait
+            read_genesis(path)
+        name, view = wait_for_source(joining.urls)
+    else:
+        try:
+            name, view = asyncio.run(_first_answer(joining.urls))
+        except Unavailable as error:
+            name, view = str(error), None
     if view is None:
         click.echo(f"Warning: {name}. The cluster keeps trying", err=True)
     elif path is None and shards is None:
@@ -83,20 +106,49 @@ async def ask_network(url: str) -> tuple[int, NetworkView]:
     try:
         view = await client.call(ClusterView, "qp_getCluster")
     except QuarkparsecError as error:
-        raise Unavailable(f"{client.name} doesn't say which chain it has: {error}") from error
+        lacks_method = isinstance(error, RpcError) and error.code == METHOD_NOT_FOUND
+        kind = _NoSource if lacks_method else Unavailable
+        raise kind(f"{client.name} doesn't say which chain it has: {error}") from error
     finally:
         await client.close()
     if view.network is None:
-        raise Unavailable(f"{client.name} runs a release that knows no followers")
+        raise _NoSource(f"{client.name} runs a release that knows no followers")
     return int(view.epoch, 16), view.network
 
 
-async def _first_answer(urls: Sequence[str]) -> tuple[str, NetworkView | None]:
-    """The name of a source and what it says; or why the first one says nothing, if none does."""
-    reasons = []
+def wait_for_source(
+    urls: Sequence[str], *, needs_producer: bool = False
+) -> tuple[str, NetworkView]:
+    """The name of the first source that answers, and what it says. Until then, each new reason is printed.
+
+    `needs_producer`: a follower only counts once it reaches the producer. Raises Unavailable if no URL is a source's.
+    """
+    said: set[str] = set()
+    while True:
+        try:
+            return asyncio.run(_first_answer(urls, needs_producer=needs_producer))
+        except _NoSource:
+            raise
+        except Unavailable as error:
+            if str(error) not in said and len(said) < REASONS_MAX:
+                said.add(str(error))
+                click.echo(f"Waiting for a source: {error}", err=True)
+        time.sleep(SOURCE_RETRY_S)
+
+
+async def _first_answer(
+    urls: Sequence[str], *, needs_producer: bool = False
+) -> tuple[str, NetworkView]:
+    """The name of a source and what it says. Raises Unavailable, with a reason that may pass if there is one."""
+    errors: list[Unavailable] = []
     for url in urls:
         try:
-            return SourceClient(url).name, (await ask_network(url))[1]
+            name, (_, view) = shown_url(url), await ask_network(url)
         except Unavailable as error:
-            reasons.append(str(error))
-    return reasons[0], None
+            errors.append(error)
+            continue
+        if not (needs_producer and view.role == "follower" and view.trouble):
+            return name, view
+        errors.append(Unavailable(f"{name} is a follower, and says: {printable(view.trouble)}"))
+    errors.sort(key=lambda error: isinstance(error, _NoSource))
+    raise errors[0] if errors else _NoSource("this follower has no source; add --follow URL")
