@@ -62,6 +62,9 @@ ETCD_TIMEOUT_MS: Final = 2_000
 START_TIMEOUT_MS: Final = 60_000
 """From the start, or its last progress, until every slave is connected: seconds, or a replay after a power cut."""
 
+START_WAIT_MS: Final = 20_000
+"""How long a request waits for a master or a shard that is starting: two thirds of the time for one answer."""
+
 COPY_TRIES_MAX: Final = 100
 """Attempts to copy a database while compactions still change it. A busy database replaces files many times a second,
 and an attempt takes milliseconds."""

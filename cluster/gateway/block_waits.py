@@ -1,19 +1,25 @@
-"""Requests that wait until a transaction is committed.
+"""Requests that wait until a transaction is committed, or until a block arrives that they name.
 
 Most libraries look for a receipt at once, and then only every few seconds. So the answer to the first request waits
 for the block, which takes 20 ms. How many may wait is limited, and no client can take all places.
+
+A block that a request names may already exist elsewhere. A follower waits for its source to send it. The producer's
+master has every block that exists, so its gateway only makes sure that it has heard of them all.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+from collections.abc import Sequence
 from typing import Final
 
 from cluster.driver import now_ms
 from cluster.gateway.network.forwarding import Forwarder
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
-from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
+from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX, NAMED_BLOCK_WAIT_MS, NAMED_BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.quotas import Shares
 from quarkparsec.types import Hash32
 from quarkparsec.wire.connection_limiter import network_of
@@ -31,6 +37,25 @@ class BlockWaits:
         self._search: Final = search
         self._forwarder: Final = forwarder
         self._places: Final = Shares(BLOCK_WAITS_MAX)
+        self._places_for_named: Final = Shares(NAMED_BLOCK_WAITS_MAX)
+
+    async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
+        """Wait briefly until the head has reached a number, and the blocks with some hashes."""
+        root, network = self._router.root, network_of(client)
+        # A method asks the master about an unknown hash, and on the producer that settles it.
+        hashes = [each for each in hashes if root.network.follows and not root.has_seen(each)]
+        if number <= root.head().number and not hashes:
+            return
+        if not self._places_for_named.take(network, 1):
+            return
+        try:
+            with contextlib.suppress(TimeoutError, Unavailable):
+                async with asyncio.timeout(NAMED_BLOCK_WAIT_MS / 1000):
+                    await (
+                        self._imported(number, hashes) if root.network.follows else root.refresh()
+                    )
+        finally:
+            self._places_for_named.give_back(network, 1)
 
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int
@@ -46,6 +71,18 @@ class BlockWaits:
             return None
         finally:
             self._places.give_back(network, 1)
+
+    async def _imported(self, number: int, hashes: Sequence[Hash32]) -> None:
+        root, unknown = self._router.root, []
+        for each in hashes:
+            if (found := await root.by_hash(each)) is None:
+                unknown.append(each)
+            else:
+                number = max(number, found.number)
+        while root.head().number < number or (
+            unknown := [each for each in unknown if not root.has_seen(each)]
+        ):
+            await self._router.head_changed.wait()
 
     async def _look_after_every_block(self, transaction_hash: Hash32) -> FoundTransaction | None:
         asked_ms = now_ms()

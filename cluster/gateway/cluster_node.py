@@ -149,6 +149,10 @@ class ClusterNode:
         """Wait, but not for long, if the master was lost and another one will soon lead."""
         await self._router.root.until_led()
 
+    async def until_started(self) -> None:
+        """Wait, but not for long, if the cluster is starting and no master has been heard yet."""
+        await self._router.start.until_master()
+
     def head(self) -> RootBlock:
         self._router.root.check_led()
         return self.last_seen_head()
@@ -245,6 +249,9 @@ class ClusterNode:
 
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
         return await self._router.root.by_hash(block_hash)
+
+    async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
+        await self._waits.until_blocks(number, hashes, client)
 
     # --- transactions and logs
 

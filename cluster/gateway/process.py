@@ -226,10 +226,10 @@ def _public_server(
         methods = {**methods, faucet.name: faucet}
 
     def at_key(key: ShardKey) -> Handler:
-        return _answer(KeyNode(node, key), methods, node, meter)
+        return _after_start(node, _answer(KeyNode(node, key), methods, node, meter))
 
     return HttpServer(
-        _answer(node, methods, node, meter),
+        _after_start(node, _answer(node, methods, node, meter)),
         config.policy,
         at_key=at_key,
         connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
@@ -306,6 +306,16 @@ def _answer(
         finally:
             if meter is not None:
                 meter.answers.add(time.monotonic() - began_s)
+
+    return answer
+
+
+def _after_start(node: ClusterNode, handler: Handler) -> Handler:
+    """Only for the public port. Operators are told at once what is missing."""
+
+    async def answer(body: bytes, client: Client) -> bytes:
+        await node.until_started()
+        return await handler(body, client)
 
     return answer
 

@@ -154,6 +154,17 @@ class RootFollower:
         return self._head
 
     @property
+    def knows_head(self) -> bool:
+        """Whether a master that surely leads has named the latest block."""
+        return self._head is not None and self._knows_latest()
+
+    async def refresh(self) -> None:
+        """Hear of all blocks that the master has committed by now. Its answer comes after its notices."""
+        if self._connection is not None:
+            with contextlib.suppress(Unavailable):
+                await self._connection.request(ReadLease())
+
+    @property
     def is_connected(self) -> bool:
         return self._connection is not None
 
@@ -171,6 +182,11 @@ class RootFollower:
         if found is not None or number > self.head().number:
             return found
         return await self._fetch(ReadRootBlock(number, b"", or_earlier))
+
+    def has_seen(self, block_hash: Hash32) -> bool:
+        """Whether the block with this hash is a recent one, up to the head. Nobody is asked."""
+        found = self._by_hash.get(block_hash)
+        return found is not None and not self._lacks(found.number)
 
     async def by_hash(self, block_hash: Hash32) -> RootBlock | None:
         """The root block with this hash."""

@@ -20,6 +20,7 @@ from cluster.bus.links import SlaveLinks
 from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
 from cluster.gateway.root_follower import RootFollower
 from cluster.gateway.slaves import Slaves
+from cluster.gateway.start import Start
 from cluster.identity import Identity
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
@@ -65,7 +66,9 @@ class Router:
         self.root: Final = (LocalRoot if local else RootFollower)(
             masters, credentials, self._take_block, self._rearrange, self._return, self._go_back
         )
-        self.slaves: Final = Slaves(LocalLinks(local) if local else SlaveLinks(credentials))
+        self.start: Final = Start()
+        links = LocalLinks(local) if local else SlaveLinks(credentials)
+        self.slaves: Final = Slaves(links, self.start)
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()
@@ -81,9 +84,14 @@ class Router:
 
     async def run(self) -> None:
         """Stay connected to the master and all slaves until the task is cancelled."""
+        slaves = self.slaves
+        starting = asyncio.create_task(
+            self.start.watch(self.root, lambda: slaves.topology, slaves.is_connected)
+        )
         try:
             await self.root.run()
         finally:
+            starting.cancel()
             self.slaves.close()
 
     # --- accounts

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Collection
 from typing import Final, Protocol, TypeVar
 
+from cluster.gateway.start import Start
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.gateway.resubmission import with_new_leaders
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.queries import Admit, AtShard
 
 Response = TypeVar("Response")
 
@@ -34,7 +37,8 @@ class Links(Protocol):
 class Slaves:
     """The slaves of the latest topology."""
 
-    def __init__(self, links: Links) -> None:
+    def __init__(self, links: Links, start: Start) -> None:
+        self._start: Final = start
         self._links: Final = links
         self._topology: Topology | None = None
 
@@ -81,16 +85,30 @@ class Slaves:
         self, shard_id: ShardId, message: Message, kind: type[Response]
     ) -> Response:
         """Ask the leader of a shard, or another replica if the leader can't answer. Raises Unavailable."""
+        await self._start.until_shards((shard_id,))
         group = self.group(shard_id)
         others = [name for name in group.replicas if name != group.leader]
         *first, last = group.leader, *others
         for name in first:
             with contextlib.suppress(Unavailable):
-                return await self.request(name, message, kind)
-        return await self.request(last, message, kind)
+                return await self._ask(name, message, kind)
+        return await self._ask(last, message, kind)
 
     async def request(self, name: str, message: Message, kind: type[Response]) -> Response:
         """Ask a slave for an answer of this type. Raises Unavailable if the slave can't be reached."""
+        if not self._start.is_over and self._topology is not None:
+            await self._start.until_shards(self._needed(name, message))
+        return await self._ask(name, message, kind)
+
+    def _needed(self, name: str, message: Message) -> Collection[ShardId]:
+        """The shards that a slave needs for its answer."""
+        if isinstance(message, AtShard):
+            return (ShardId(message.shard_id),)
+        if isinstance(message, Admit):
+            return {ShardId(each.shard_id) for each in message.submissions}
+        return self.topology.shards_of(name)
+
+    async def _ask(self, name: str, message: Message, kind: type[Response]) -> Response:
         link = self._links.link(name)
         if link is None:
             raise Unavailable(f"there is no slave {name} any more")

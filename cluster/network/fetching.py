@@ -29,6 +29,7 @@ class _Part(msgspec.Struct, rename="camel"):
     is_other: bool
     size: Quantity
     batch: bytes
+    syncing: bool = False
 
 
 class NetworkView(msgspec.Struct, rename="camel"):
@@ -70,7 +71,7 @@ async def fetch(
         part = await ask(len(packed), 0)
         packed += part.batch
     hops = None if first.hops is None else int(first.hops, 16)
-    return Answer(int(first.head, 16), hops, bytes(packed), first.is_other)
+    return Answer(int(first.head, 16), hops, bytes(packed), first.is_other, first.syncing)
 
 
 async def learn_producers(client: SourceClient, producers: Producers) -> list[Batch]:

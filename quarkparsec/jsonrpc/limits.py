@@ -54,6 +54,12 @@ BLOCK_WAITS_MAX: Final = 256
 """Requests that wait for blocks. Each of them looks for its transaction after every block. So all together cost as
 much as a few thousand lookups a second."""
 
+NAMED_BLOCK_WAIT_MS: Final = 2_000
+"""How long a follower holds a request that names a block beyond its head. It usually lags by a tenth of that."""
+
+NAMED_BLOCK_WAITS_MAX: Final = 1_024
+"""Requests that wait for a block that they name. After every block, each only looks into the gateway's memory."""
+
 RPC_RESPONSE_BYTES_MAX: Final = 60_000_000
 """One answer: four full blocks of call data, with two digits for each byte. It fits in half of MEMORY_BUDGET_BYTES,
 which is what one client may use."""

@@ -380,6 +380,12 @@ class Node(Protocol):
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
         """The root block with that hash, or None."""
 
+    async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
+        """Wait briefly until the head has reached a number and some hashes, if other nodes may have those blocks.
+
+        `client` is the IP address that asks. If too many requests are waiting, it returns at once.
+        """
+
     # --- transactions and logs
 
     async def submit(self, raws: Sequence[bytes]) -> Sequence[Acknowledged | QuarkparsecError]:

@@ -62,10 +62,10 @@ def _trouble(node: Node) -> str:
         if (starving := view.starving(each.shard_id))
     )
     network = view.network
-    behind = (
-        f"this follower is catching up: block {head} of {network.highest}"
-        if network.is_syncing
-        else ""
-    )
+    behind = ""
+    if network.is_syncing and head < network.highest:
+        behind = f"this follower is catching up: block {head} of {network.highest}"
+    elif network.is_syncing:
+        behind = f"this follower is at block {head}, and its source is catching up"
     following = network.trouble or behind if network.follows else ""
     return view.trouble or next(shards, "") or next(starved, "") or following

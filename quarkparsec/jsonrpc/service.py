@@ -39,6 +39,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_RESPONSE_BYTES_MAX,
 )
 from quarkparsec.jsonrpc.method import Client, Method, RunMany
+from quarkparsec.jsonrpc.named_blocks import named_blocks, until_named
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.protocol import (
     Id,
@@ -75,6 +76,7 @@ _NULL: Final = Fragment(b"null")
 """The result null."""
 
 _method_of: Final = attrgetter("method")
+_arguments_of: Final = attrgetter("arguments")
 
 _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
@@ -140,6 +142,8 @@ class Service:
         if type(message) is list:
             return await self._handle_batch(message, client)
         (request,) = self._prepare([message], client)
+        if blocks := _named_by([request]):
+            await until_named(self._node, client, blocks)
         (answer,) = await self._run(request if isinstance(request, _Refusal) else [request])
         client.add_bytes(len(answer or _SILENCE))
         check_budget(client)
@@ -151,6 +155,8 @@ class Service:
         if len(messages) > RPC_BATCH_MAX:
             return self._encode_error(None, invalid_request("batch too large"))
         prepared = self._prepare(messages, client)
+        if blocks := _named_by(prepared):
+            await until_named(self._node, client, blocks)
         answers, spent_bytes = [_SILENCE] * len(prepared), 0
         waiting = deque(_units(prepared))
         while waiting:
@@ -279,6 +285,15 @@ def _calls(
             _Call(position, each.id, each.is_notification, method, arguments, method.run_many)
         )
     return calls
+
+
+def _named_by(prepared: list[_Call | _Refusal]) -> list[int | bytes]:
+    """The numbers and hashes of the blocks that some requests name."""
+    blocks: list[int | bytes] = []
+    for method, calls in groupby(prepared, _method_of):
+        if method is not None:
+            blocks += named_blocks(method, map(_arguments_of, calls))
+    return blocks
 
 
 def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:

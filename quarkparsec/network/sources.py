@@ -44,6 +44,12 @@ HOPS_MAX: Final = 8
 IN_SYNC_MS: Final = 3_000
 """A follower is in sync if it had all known blocks this long ago, or if its head is no older."""
 
+NEAR_BLOCKS_MAX: Final = 512
+"""A follower that lacks more blocks is behind at once. A busy chain makes fewer within IN_SYNC_MS."""
+
+UNHEARD: Final = "it hasn't answered yet"
+"""The trouble of a source until its first request has ended."""
+
 NAME_BYTES: Final = 8
 """A follower's random name, by which sources count their followers."""
 
@@ -83,6 +89,8 @@ class Answer(NamedTuple):
     """A batch, if it has the first block."""
     is_other: bool = False
     """Whether the batch begins with the source's own block in place of the known one."""
+    is_syncing: bool = False
+    """Whether the source is a follower that is behind itself."""
 
 
 def read_answer(
@@ -103,10 +111,11 @@ def read_answer(
 class _Source:
     head: int = 0
     hops: int | None = None
-    trouble: str = "it hasn't answered yet"
+    trouble: str = UNHEARD
     pause_ms: int = 0
     paused_until_ms: int = 0
     probed_ms: int | None = None
+    is_syncing: bool = False
 
 
 class Sources:
@@ -155,7 +164,7 @@ class Sources:
             )
             return
         source.head, source.hops, source.trouble = answer.head, answer.hops, ""
-        source.probed_ms = now_ms
+        source.probed_ms, source.is_syncing = now_ms, answer.is_syncing
         if request.blocks and not answer.packed:
             source.pause_ms = 0
         if self._sources[self._current].pause_ms and self._sources[self._current].trouble:
@@ -177,7 +186,8 @@ class Sources:
                 if self._last_highest is None
                 else min(self._last_highest, self.highest)
             )
-            if head >= goal or head_age_ms <= IN_SYNC_MS:
+            # A time in the future says nothing about how recent the head is.
+            if head >= goal or abs(head_age_ms) <= IN_SYNC_MS:
                 self._in_sync_ms, self.starting = now_ms, head
         self._last_highest = self.highest if is_heard else None
         self._was_idle |= is_idle
@@ -188,7 +198,13 @@ class Sources:
             self._judged_ms, self._goal, self._was_idle = now_ms, max(others, default=0), False
 
     def is_syncing(self, now_ms: int, head: int) -> bool:
-        """Whether the follower has been behind for a while."""
+        """Whether the follower is far behind, has been behind for a while, or only has a source that is."""
+        # Only the nearest source counts. Otherwise, two that follow each other would wait for each other.
+        ways = nearest(self.statuses())
+        if self.highest - head > NEAR_BLOCKS_MAX or (
+            ways and self._sources[ways[0].url].is_syncing
+        ):
+            return True
         is_recent = self._in_sync_ms is not None and now_ms - self._in_sync_ms <= IN_SYNC_MS
         return head < self.highest and not is_recent
 

@@ -158,6 +158,8 @@ class MemoryCluster:
         self.submitted: list[list[bytes]] = []
         self.waits: list[tuple[Hash32, str, int]] = []
         """What was asked of `committed`."""
+        self.awaited: list[tuple[int, list[Hash32]]] = []
+        """What was asked of `until_blocks`."""
         self.on_wait: Callable[[], object] = lambda: None
         """What happens while somebody waits for a block."""
         self.fault: QuarkparsecError | None = None
@@ -310,6 +312,10 @@ class MemoryCluster:
 
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
         return next((block for block in self.roots if block.hash == block_hash), None)
+
+    async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
+        self.awaited.append((number, list(hashes)))
+        self.on_wait()
 
     async def submit(self, raws: Sequence[bytes]) -> Sequence[Acknowledged | QuarkparsecError]:
         self.submitted.append(list(raws))

@@ -62,3 +62,14 @@ def test_what_is_left_in_the_pool_of_a_follower_does_not_starve(
 def test_a_cluster_without_a_known_head_is_not_healthy(cluster: MemoryCluster) -> None:
     cluster.fault = Unavailable("no master leads the chain")
     assert page(cluster, "/health", HOST) == (503, "no master leads the chain\n")
+
+
+@pytest.mark.parametrize(
+    ("highest", "words"),
+    [(9, "is catching up: block 2 of 9"), (2, "is at block 2, and its source is catching up")],
+)
+def test_a_follower_that_is_behind_is_not_healthy(
+    cluster: MemoryCluster, highest: int, words: str
+) -> None:
+    cluster.network.status = NetworkStatus(follows=True, highest=highest, is_syncing=True)
+    assert page(cluster, "/health", HOST) == (503, f"this follower {words}\n")

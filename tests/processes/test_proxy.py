@@ -58,23 +58,32 @@ class Site(NamedTuple):
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    program = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
-    if program is None:
-        pytest.skip("nginx isn't installed")
-    folder, port = tmp_path_factory.mktemp("proxy"), free_port()
+    folder = tmp_path_factory.mktemp("proxy")
     section = (ROOT / "docs/how-to/deploying.md").read_text().partition("## Behind a proxy")[2]
     command, text, *_ = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)
+    with RunningCluster(folder / "data", "--shards", "1", *command.split()[2:]) as cluster:
+        wait_for(lambda: requests.get(f"{cluster.url}/health", timeout=60).ok, "it isn't healthy")
+        with serving_site(folder, text.replace(":8545", f":{cluster.port}")) as served:
+            yield served
+
+
+@contextmanager
+def serving_site(folder: Path, text: str) -> Iterator[Site]:
+    """nginx with a site from the manual, on a free port."""
+    program, port = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin"), free_port()
+    if program is None:
+        pytest.skip("nginx isn't installed")
     made = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2"
     made += " -keyout rpc.key -out rpc.pem -subj /CN=rpc -addext subjectAltName=IP:127.0.0.1"
     subprocess.run(made.split(), cwd=folder, check=True, capture_output=True)
-    with RunningCluster(folder / "data", "--shards", "1", *command.split()[2:]) as cluster:
-        wait_for(lambda: requests.get(f"{cluster.url}/health", timeout=60).ok, "it isn't healthy")
-        text = text.replace("/etc/nginx", str(folder)).replace(":8545", f":{cluster.port}")
-        text = text.replace("listen 443", f"listen 127.0.0.1:{port}")
-        (folder / "nginx.conf").write_text(AROUND.format(site=text))
-        with running_nginx(program, folder, port):
-            trust = ssl.create_default_context(cafile=folder / "rpc.pem")
-            yield Site(f"https://127.0.0.1:{port}", trust)
+    text = text.replace("/etc/nginx", str(folder)).replace(
+        "listen 443", f"listen 127.0.0.1:{port}"
+    )
+    (folder / "nginx.conf").write_text(AROUND.format(site=text))
+    with running_nginx(program, folder, port):
+        yield Site(
+            f"https://127.0.0.1:{port}", ssl.create_default_context(cafile=folder / "rpc.pem")
+        )
 
 
 @contextmanager

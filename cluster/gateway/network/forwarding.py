@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final, Literal, TypeVar
 import msgspec
 
 from cluster.gateway.root_follower import RootFollower
+from cluster.limits import START_WAIT_MS
 from cluster.network.client import Reply, SourceClient, printable
 from cluster.network.fetching import Quantity
 from quarkparsec.chain.block import BodyEntry
@@ -23,7 +24,7 @@ from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.limits import RPC_BATCH_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.node import Acknowledged, NewArrivals, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from quarkparsec.network.sources import nearest
+from quarkparsec.network.sources import UNHEARD, nearest
 from quarkparsec.types import Epoch, Fingerprint, Hash32, Lane, Recipient, ShardId, ShardKey, Stage
 
 FORWARDED_BYTES_MAX: Final = 2**20
@@ -180,6 +181,14 @@ class Forwarder:
                 return
             await asyncio.sleep(_POLL_S)
 
+    async def _until_heard(self) -> None:
+        """After a start, wait until a source has answered the master, or all have failed."""
+        for _ in range(int(START_WAIT_MS / 1000 / _POLL_S)):
+            sources = self._root.network.sources
+            if nearest(sources) or all(each.trouble != UNHEARD for each in sources):
+                return
+            await asyncio.sleep(_POLL_S)
+
     async def _try(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result | None:
         """Without an answer, the follower shows what it knows itself."""
         try:
@@ -189,6 +198,7 @@ class Forwarder:
 
     async def _ask(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result:
         """Raises RpcError if a source refuses, and Unavailable."""
+        await self._until_heard()
         status = self._root.network
         words = status.trouble or "no source has a way to it"
         for source in nearest(status.sources):

@@ -48,6 +48,7 @@ from quarkparsec.jsonrpc.pubsub.reports import (
     course_report,
     head_report,
     incoming_views,
+    syncing_report,
 )
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
 from quarkparsec.jsonrpc.views.marks import log_count
@@ -57,8 +58,6 @@ from quarkparsec.types import Epoch
 log = logging.getLogger("pubsub")
 
 Result = TypeVar("Result")
-
-_NOT_SYNCING: Final = b"false"
 
 
 class Publisher:
@@ -88,7 +87,7 @@ class Publisher:
         since = self._node.filter_positions.at(self._node.last_seen_head().number)
         self._subscriptions.add(Subscription(subscription_id, outbox, since), kind, outbox.network)
         if isinstance(kind, Syncing):
-            outbox.tell(notifications(kind.namespace, subscription_id, [_NOT_SYNCING]))
+            self._start(kind, lambda: self._watch(kind, partial(syncing_report, self._node)))
         elif isinstance(kind, Heads):
             self._start(Heads, lambda: self._follow(Heads, since, self._tell_head))
         elif isinstance(kind, Logs):

@@ -61,6 +61,7 @@ async def get_signed_blocks(
         "hops": None if hops is None else quantity(hops),
         "isOther": is_other,
         "size": quantity(len(packed)),
+        "syncing": node.network.status.is_syncing,
         "batch": _text(packed[offset : offset + BATCH_PART_BYTES]),
     }
 

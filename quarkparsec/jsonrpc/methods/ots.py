@@ -94,7 +94,7 @@ async def search_before(
 ) -> dict[str, Any]:
     """A page of an account's transactions before a block, the newest first; with 0, its latest ones."""
     end = node.head().number + 1
-    epochs = range(1, min(number or end, end))
+    epochs = range(max(1, node.first_kept), min(number or end, end))
     found, is_complete = await AccountSearch(node, client, recipient).page(
         epochs, size, newest=True
     )
@@ -107,7 +107,7 @@ async def search_after(
     node: Node, client: Client, recipient: Recipient, number: int, size: int
 ) -> dict[str, Any]:
     """A page of an account's transactions after a block, the newest first; with 0, its earliest ones."""
-    epochs = range(number + 1, node.head().number + 1)
+    epochs = range(max(number + 1, node.first_kept), node.head().number + 1)
     found, is_complete = await AccountSearch(node, client, recipient).page(
         epochs, size, newest=False
     )

@@ -71,7 +71,7 @@ class Incoming(SubscriptionKind, frozen=True):
 
 
 class Syncing(SubscriptionKind, frozen=True):
-    """Whether the node still copies the chain. It never does, so there is only one notification."""
+    """Whether a follower is behind, and how far it is."""
 
 
 class Course(SubscriptionKind, frozen=True):

@@ -10,6 +10,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.jsonrpc.methods.eth.chain import syncing
 from quarkparsec.jsonrpc.methods.qp import get_cluster
 from quarkparsec.jsonrpc.methods.qp_transactions import get_transaction_status
 from quarkparsec.jsonrpc.node import NewArrivals, Node
@@ -62,6 +63,12 @@ async def course_report(node: Node, transaction_hash: Hash32) -> Report:
     status = await get_transaction_status(node, transaction_hash)
     is_final = status is not None and status["stage"] in _FINAL_STAGES
     return Report(orjson.dumps(status), is_final)
+
+
+async def syncing_report(node: Node) -> Report:
+    """What eth_syncing says, in the form of geth's subscription."""
+    status = await syncing(node)
+    return Report(orjson.dumps(status and {"syncing": True, "status": status}))
 
 
 async def cluster_report(node: Node) -> Report:

@@ -92,6 +92,7 @@ SIGNED_BLOCKS: Final = record(
         "isOther": BOOLEAN,
         "size": QUANTITY,
         "batch": TEXT,
+        "syncing": BOOLEAN,
     }
 )
 

@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
+import pytest
+
+from cluster.gateway import block_waits
 from cluster.gateway.cluster_node import ClusterNode
+from cluster.gateway.root_follower import RootFollower
 from quarkparsec.chain.block import BodyEntry
-from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
+from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX, NAMED_BLOCK_WAITS_MAX
 from quarkparsec.types import Hash32
+from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.root_queries import RootCommitted
+from tests.chain.blocks import root_block, summary
 from tests.cluster.gateway.test_cluster_node import ask
-from tests.cluster.one_loop import ALICE, BOB, transfer
+from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
+from tests.patience import PATIENCE_S
 
 HOME, OTHER = "192.0.2.1", "192.0.2.2"
 
@@ -59,3 +68,82 @@ def test_one_client_takes_at_most_half_of_the_places(tmp_path: Path) -> None:
             assert await node.committed(queued, OTHER, 60_000) is not None
 
     ask(tmp_path, scene)
+
+
+NEXT, LATER = root_block(1, summary(0)), root_block(2, summary(0))
+
+
+def with_still_chain(
+    folder: Path, scene: Callable[[ClusterNode, RootFollower], Awaitable[None]], *, follows: bool
+) -> None:
+    """Run a scene at block 0. The gateway is told its role, and a follower's blocks come from the scene."""
+
+    async def run() -> None:
+        identity = make_identity(folder, heartbeat_ms=0)
+        async with running(identity) as (router, admission), asyncio.timeout(PATIENCE_S):
+            router.root.hear(NetworkStatus(follows=follows))
+            await scene(ClusterNode(identity, router, admission, "test"), router.root)
+
+    asyncio.run(run())
+
+
+@pytest.fixture
+def _endless_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(block_waits, "NAMED_BLOCK_WAIT_MS", 10**9)
+
+
+@pytest.mark.usefixtures("_endless_waits")
+def test_a_follower_waits_for_a_block_that_is_named_by_number_or_by_hash(tmp_path: Path) -> None:
+    async def scene(node: ClusterNode, root: RootFollower) -> None:
+        async def head_after(number: int, *hashes: Hash32) -> int:
+            await node.until_blocks(number, hashes, HOME)
+            return node.head().number
+
+        asked = [(0, node.head().hash), (1,), (0, NEXT.hash), (2,), (1, LATER.hash)]
+        waiting = [asyncio.create_task(head_after(*each)) for each in asked]
+        for block in (NEXT, LATER):
+            for _ in range(3):  # the master has answered their questions by then
+                await root.refresh()
+            root.hear(RootCommitted(block.encode()))
+        assert await asyncio.gather(*waiting) == [0, 1, 1, 2, 2]
+
+    with_still_chain(tmp_path, scene, follows=True)
+
+
+def test_a_follower_gives_up_on_a_block_that_never_comes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(block_waits, "NAMED_BLOCK_WAIT_MS", 20)
+
+    async def scene(node: ClusterNode, _: RootFollower) -> None:
+        await node.until_blocks(1, [NEXT.hash], HOME)
+        assert node.head().number == 0
+
+    with_still_chain(tmp_path, scene, follows=True)
+
+
+@pytest.mark.usefixtures("_endless_waits")
+def test_a_producer_does_not_wait_for_a_block_that_it_has_not_made(tmp_path: Path) -> None:
+    async def scene(node: ClusterNode, _: RootFollower) -> None:
+        await node.until_blocks(1, [NEXT.hash], HOME)
+        assert node.head().number == 0
+
+    with_still_chain(tmp_path, scene, follows=False)
+
+
+@pytest.mark.usefixtures("_endless_waits")
+def test_one_client_takes_at_most_half_of_the_places_for_named_blocks(tmp_path: Path) -> None:
+    async def scene(node: ClusterNode, root: RootFollower) -> None:
+        clients = [HOME] * (NAMED_BLOCK_WAITS_MAX // 2) + [OTHER]
+        waiting = [asyncio.create_task(node.until_blocks(1, [], each)) for each in clients]
+        await root.refresh()
+        await node.until_blocks(1, [], HOME)
+        assert not any(each.done() for each in waiting)
+        root.hear(RootCommitted(NEXT.encode()))
+        await asyncio.gather(*waiting)
+        again = asyncio.create_task(node.until_blocks(2, [], HOME))
+        await root.refresh()
+        assert not again.done()
+        again.cancel()
+
+    with_still_chain(tmp_path, scene, follows=True)

@@ -20,9 +20,10 @@ async def block_number(node: Node) -> str:
 
 
 async def syncing(node: Node) -> bool | dict[str, str]:
-    """How far a follower is that has been behind for a while; otherwise false."""
+    """How far a follower is that is behind, or can't get new blocks; otherwise false."""
     status, head = node.network.status, node.last_seen_head().number
-    if not status.is_syncing:
+    is_stuck = status.follows and (status.trouble or node.cluster_view().trouble)
+    if not status.is_syncing and not is_stuck:
         return False
     return {
         "startingBlock": quantity(status.starting),

@@ -69,7 +69,7 @@ async def fee_history(
 
 async def _tip(node: Node) -> Wei:
     head = node.head().header.number
-    first = max(0, head + 1 - SUGGESTION_BLOCKS)
+    first = max(min(node.first_kept, head), head + 1 - SUGGESTION_BLOCKS)
     return suggested_tip(await node.root_blocks(list(map(Epoch, range(first, head + 1)))))
 
 

@@ -30,8 +30,6 @@ from quarkparsec.types import Epoch
 async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str, Any]]:
     """The logs that match a filter."""
     first, last = await _range(node, query)
-    if first > last:
-        return []
     check_kept(node, first)
     if last - first >= LOG_RANGE_BLOCKS_MAX and not node.is_development:
         raise RpcError(
@@ -50,7 +48,7 @@ async def find_logs(
 
 
 async def _range(node: Node, query: LogQuery) -> tuple[int, int]:
-    """The first and the last epoch. If the first one is later, there is nothing to search."""
+    """The first and the last epoch. Raises RpcError unless both exist, in that order."""
     if query.block_hash is not None:
         block = await find_block(node, query.block_hash)
         if block is None:
@@ -58,10 +56,9 @@ async def _range(node: Node, query: LogQuery) -> tuple[int, int]:
         return block.number, block.number
     head = node.head().header.number
     first, last = _number(query.first, head), _number(query.last, head)
-    # A client that polls may ask from the block after the head to the latest one. It is early, not wrong.
     if first > last and not isinstance(query.last, Tag):
         raise invalid_params("invalid block range params")
-    if last > head:
+    if max(first, last) > head:
         raise invalid_params("block range extends beyond current head block")
     return first, last
 

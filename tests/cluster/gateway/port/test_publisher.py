@@ -11,6 +11,7 @@ import pytest
 from cluster.gateway.port import log_feeds, outbox
 from quarkparsec.errors import Unavailable
 from quarkparsec.queries.query import Query
+from quarkparsec.wire.network import NetworkStatus
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
 
@@ -167,6 +168,20 @@ def test_a_subscription_is_answered_before_its_notifications() -> None:
                 await caller.send("eth_subscribe", "syncing")
                 answer, publisher = await caller.hear(), await caller.hear()
                 assert publisher["params"] == {"subscription": answer["result"], "result": False}
+
+    run(scene)
+
+
+def test_a_subscriber_is_told_when_a_follower_falls_behind_and_catches_up() -> None:
+    async def scene(cluster: LiveCluster, url: str) -> None:
+        async with calling(url) as caller:
+            await caller.send("eth_subscribe", "syncing")
+            await caller.hear()
+            progress = {"startingBlock": "0x0", "currentBlock": "0x0", "highestBlock": "0x9"}
+            for is_syncing in (False, True, False):
+                cluster.network.status = NetworkStatus(True, highest=9, is_syncing=is_syncing)
+                told = (await caller.hear())["params"]["result"]
+                assert told == (is_syncing and {"syncing": True, "status": progress})
 
     run(scene)
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from quarkparsec.wire.network import NetworkStatus
 from tests.jsonrpc.cluster import CHAIN_ID, Door, MemoryCluster
 from tests.jsonrpc.headers import COINBASE
 
@@ -16,10 +19,28 @@ def test_the_block_number_follows_the_head(door: Door, cluster: MemoryCluster) -
     assert door.request("eth_blockNumber") == "0x3"
 
 
-def test_a_node_never_syncs_and_owns_no_accounts(door: Door) -> None:
+def test_a_producer_never_syncs_and_owns_no_accounts(door: Door) -> None:
     assert door.request("eth_syncing") is False
     assert door.request("eth_accounts") == []
 
 
 def test_the_coinbase_is_that_of_the_head(door: Door) -> None:
     assert door.request("eth_coinbase") == "0x" + COINBASE.hex()
+
+
+@pytest.mark.parametrize(
+    ("status", "trouble", "highest"),
+    [
+        (NetworkStatus(follows=True, highest=3), "", None),
+        (NetworkStatus(follows=True, highest=9, is_syncing=True), "", "0x9"),
+        (NetworkStatus(follows=True, trouble="no source is usable"), "", "0x2"),
+        (NetworkStatus(follows=True), "the master can't be reached", "0x2"),
+        (NetworkStatus(trouble="it has no key to sign with"), "the disk is full", None),
+    ],
+)
+def test_a_follower_is_syncing_unless_it_keeps_up_with_the_chain(
+    door: Door, cluster: MemoryCluster, status: NetworkStatus, trouble: str, highest: str | None
+) -> None:
+    cluster.network.status, cluster.trouble = status, trouble
+    progress = {"startingBlock": "0x0", "currentBlock": "0x2", "highestBlock": highest}
+    assert door.request("eth_syncing") == (progress if highest else False)

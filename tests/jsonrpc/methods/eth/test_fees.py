@@ -85,3 +85,13 @@ def test_a_long_history_is_cut(door: Door, cluster: MemoryCluster) -> None:
 def test_a_history_beyond_the_head_is_refused(door: Door) -> None:
     error = door.refusal("eth_feeHistory", "0x1", "0x3", [])
     assert error == {"code": -32602, "message": "request beyond head block: requested 3, head 2"}
+
+
+@pytest.mark.parametrize("first_kept", [2, 3])
+def test_fees_are_suggested_without_earlier_blocks(
+    door: Door, cluster: MemoryCluster, first_kept: int
+) -> None:
+    cluster.seal({})
+    cluster.first_kept = first_kept
+    assert int(door.request("eth_maxPriorityFeePerGas"), 16) == TIP_MIN
+    assert int(door.request("eth_gasPrice"), 16) > TIP_MIN

@@ -151,3 +151,12 @@ def test_a_filter_that_ends_before_it_begins_is_refused(door: Door) -> None:
     error = door.refusal("eth_newFilter", {"fromBlock": "0x9", "toBlock": "0x8"})
     assert error == {"code": -32602, "message": "invalid block range params"}
     assert door.request("eth_newFilter", {"fromBlock": "0x9", "toBlock": "0x9"})
+
+
+def test_a_filter_that_begins_in_the_future_has_no_logs_yet(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    filter_id = door.request("eth_newFilter", {"fromBlock": "0x3"})
+    assert amounts(door, filter_id, "eth_getFilterLogs") == []
+    seal_logs(cluster, 8)
+    assert amounts(door, filter_id, "eth_getFilterLogs") == [8]

@@ -31,7 +31,6 @@ def test_without_a_range_the_latest_block_is_searched(door: Door) -> None:
         ("0x0", "0x0", []),
         ("0x1", "pending", [1, 2, 3, 4, 5]),
         ("latest", "latest", [3, 4, 5]),
-        ("0x3", "latest", []),
     ],
 )
 def test_a_range_is_searched_in_the_clusters_order(
@@ -70,9 +69,10 @@ def test_only_the_contracts_that_are_named_are_found(door: Door) -> None:
     assert amounts(door, address=["0x" + "99" * 20]) == []
 
 
-def test_a_range_beyond_the_head_is_refused(door: Door) -> None:
+@pytest.mark.parametrize(("first", "last"), [("0x0", "0x3"), ("0x3", "0x3"), ("0x3", "latest")])
+def test_a_range_beyond_the_head_is_refused(door: Door, first: str, last: str) -> None:
     error = {"code": -32602, "message": "block range extends beyond current head block"}
-    assert door.refusal("eth_getLogs", {"fromBlock": "0x0", "toBlock": "0x3"}) == error
+    assert door.refusal("eth_getLogs", {"fromBlock": first, "toBlock": last}) == error
 
 
 def test_a_range_that_is_too_wide_is_refused(door: Door, cluster: MemoryCluster) -> None:

@@ -1,0 +1,89 @@
+"""Requests that wait for the start of the cluster.
+
+A gateway listens before the master and the slaves are up, and tools send requests as soon as it does. So a request
+waits for the master, and for the shards that it needs. A shard has started once it has taken part in the epochs, or
+has said that it can't. If it fails later, its requests fail at once.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Collection
+from typing import Final
+
+from cluster.gateway.root_follower import RootFollower
+from cluster.limits import START_TIMEOUT_MS, START_WAIT_MS
+from quarkparsec.root.topology import Topology
+from quarkparsec.types import ShardId
+from quarkparsec.wire.member_status import ReplicaStage
+
+_POLL_S: Final = 0.02
+
+
+class Start:
+    """What one gateway still waits for."""
+
+    def __init__(self) -> None:
+        self.is_over = False
+        """Whether everything has started, or has had its time."""
+        self._awaited: set[ShardId] | None = None
+        """The shards that haven't started; None until the master has named them."""
+        self._looked = asyncio.Event()
+        """Set and replaced after each look."""
+
+    async def watch(
+        self,
+        root: RootFollower,
+        topology: Callable[[], Topology],
+        is_connected: Callable[[str], bool],
+    ) -> None:
+        """Look at the master and the slaves until the start is over."""
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(START_TIMEOUT_MS / 1000):
+                    while True:
+                        if root.knows_head:
+                            self._look(root, topology(), is_connected)
+                        if self._awaited == set():
+                            return
+                        await asyncio.sleep(_POLL_S)
+        finally:
+            self.is_over = True
+            self._looked.set()
+
+    async def until_master(self) -> None:
+        """Wait, for at most START_WAIT_MS, until a master has named the latest block."""
+        await self.until_shards(())
+
+    async def until_shards(self, shards: Collection[ShardId]) -> None:
+        """The same until these shards have started, too."""
+        if self.is_over:
+            return
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(START_WAIT_MS / 1000):
+                while not self.is_over and (
+                    self._awaited is None or not self._awaited.isdisjoint(shards)
+                ):
+                    await self._looked.wait()
+
+    def _look(
+        self,
+        root: RootFollower,
+        topology: Topology,
+        is_connected: Callable[[str], bool],
+    ) -> None:
+        def has_started(shard_id: ShardId) -> bool:
+            leader = topology.holder(shard_id)
+            is_stopped = any(
+                each.slave == leader and each.stage is ReplicaStage.STOPPED
+                for replicas in root.member_status.replicas[shard_id : shard_id + 1]
+                for each in replicas
+            )
+            return is_connected(leader) and (is_stopped or shard_id not in root.trouble.shards)
+
+        shards = map(ShardId, range(topology.shard_count))
+        before = shards if self._awaited is None else self._awaited
+        self._awaited = {each for each in before if not has_started(each)}
+        self._looked.set()
+        self._looked = asyncio.Event()
