@@ -73,13 +73,16 @@ class AccountSearch:
         found: list[tuple[RootBlock, MinedTransaction]] = []
         searched = 0
         for epoch in changes:
-            block, mined = await self._read(epoch)
+            searched += 1
+            try:
+                block, mined = await self._read(epoch)
+            except PrunedHistory:  # pruning has gone on since the search began
+                continue
             own = await self._select(block, mined, self._is_named) or await self._callers(
                 block, mined
             )
             part = [(block, each) for each in reversed(own)]
             found = found + part if newest else part + found
-            searched += 1
             if len(found) >= max(size, 1) or self._is_spent:
                 break
         is_complete = searched == len(changes) < CHANGES_MAX

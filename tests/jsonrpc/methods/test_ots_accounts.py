@@ -97,3 +97,17 @@ def test_a_nonce_is_unknown_if_it_is_unused_and_an_error_if_it_is_too_old(
 def test_users_and_contracts_of_the_genesis_block_have_no_creator(door: Door) -> None:
     assert door.request("ots_getContractCreator", ALICE.address) is None
     assert door.request("ots_getContractCreator", "0x" + TOKEN.hex()) is None
+
+
+@pytest.mark.parametrize("method", [BEFORE, AFTER])
+def test_a_block_that_is_pruned_during_a_search_is_passed_over(
+    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch, method: str
+) -> None:
+    read = cluster.root_blocks
+
+    async def read_after_pruning(epochs: list[Any]) -> object:
+        cluster.first_kept = 2
+        return await read(epochs)
+
+    monkeypatch.setattr(cluster, "root_blocks", read_after_pruning)
+    assert outline(door.request(method, ALICE.address, 0, 25)) == ([5, 4, 3], True, True)

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import quantity
+from quarkparsec.errors import PrunedHistory
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, parse_height
 from quarkparsec.jsonrpc.arguments.lists import parse_percentiles
@@ -60,6 +61,17 @@ async def fee_history(
     count_max = FEE_HISTORY_REWARD_BLOCKS_MAX if percentiles else FEE_HISTORY_BLOCKS_MAX
     check_kept(node, last)
     first = max(node.first_kept, last + 1 - min(count, count_max))
+    while first < last:
+        try:
+            return await _history(node, first, last, head, percentiles)
+        except PrunedHistory:  # pruning has gone on meanwhile, and an answer may have fewer blocks
+            first = (first + last + 1) // 2
+    return await _history(node, last, last, head, percentiles)
+
+
+async def _history(
+    node: Node, first: int, last: int, head: int, percentiles: tuple[float, ...]
+) -> dict[str, Any]:
     epochs = range(first, min(last + 1, head) + 1)
     blocks = list(await node.root_blocks(list(map(Epoch, epochs))))
     following = blocks.pop().header if last < head else await node.next_plan()

@@ -6,6 +6,7 @@ import pytest
 
 from quarkparsec.jsonrpc.fees import TIP_MIN
 from quarkparsec.jsonrpc.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWARD_BLOCKS_MAX
+from quarkparsec.types import Epoch
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
 from tests.jsonrpc.headers import GWEI, SHARD_GAS_LIMIT
 
@@ -95,3 +96,20 @@ def test_fees_are_suggested_without_earlier_blocks(
     cluster.first_kept = first_kept
     assert int(door.request("eth_maxPriorityFeePerGas"), 16) == TIP_MIN
     assert int(door.request("eth_gasPrice"), 16) > TIP_MIN
+
+
+def test_the_history_is_shorter_if_its_first_blocks_are_pruned_meanwhile(
+    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for _ in range(6):
+        cluster.seal({})
+    read = cluster.root_blocks
+
+    async def read_after_pruning(epochs: list[Epoch]) -> object:
+        cluster.first_kept += 1
+        return await read(epochs)
+
+    cluster.first_kept = 1
+    monkeypatch.setattr(cluster, "root_blocks", read_after_pruning)
+    history = door.request("eth_feeHistory", "0x400", "latest", [50])
+    assert (history["oldestBlock"], len(history["reward"])) == ("0x5", 4)
