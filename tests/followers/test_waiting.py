@@ -1,15 +1,20 @@
 """A new follower waits for a source that isn't up yet."""
 
+import asyncio
 import json
+from types import SimpleNamespace
 
 import pytest
 
+from cluster.gateway.network.forwarding import Forwarder
 from cluster.genesis_file import DEVNET
 from cluster.local.joining import chain
 from cluster.local.joining.chain import Joining, begun_chain, followed_chain, wait_for_source
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Unavailable
+from quarkparsec.network.sources import Sources
 from quarkparsec.progress import untracked
+from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from tests.cluster.free_port import free_port
 from tests.followers.sources import source
 
@@ -65,3 +70,19 @@ def test_snap_sync_waits_until_its_source_reaches_the_producer(capsys):
 def test_a_server_that_can_never_be_followed_is_refused_at_once(answer, words):
     with answering(answer, up()) as url, pytest.raises(Unavailable, match=words):
         wait_for_source((url,))
+
+
+def test_a_pending_nonce_waits_for_the_first_answer_of_a_source():
+    async def scene(url):
+        unheard = NetworkStatus(True, sources=Sources(0, [url], 0).statuses())
+        root = SimpleNamespace(network=unheard)
+        forwarder = Forwarder(root, 1)
+        asking = asyncio.create_task(forwarder.pending_nonce(bytes(20), None))
+        await asyncio.sleep(0)
+        root.network = NetworkStatus(True, sources=(SourceStatus(url, 1, 0, "", True),))
+        nonce = await asking
+        await forwarder.close()
+        return nonce
+
+    with answering({"result": "0x7"}) as url:
+        assert asyncio.run(scene(url)) == 7

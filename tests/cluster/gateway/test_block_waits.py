@@ -132,6 +132,16 @@ def test_a_producer_does_not_wait_for_a_block_that_it_has_not_made(tmp_path: Pat
 
 
 @pytest.mark.usefixtures("_endless_waits")
+def test_a_producers_gateway_waits_for_a_notice_that_is_on_its_way(tmp_path: Path) -> None:
+    async def scene(node: ClusterNode, root: RootFollower) -> None:
+        asyncio.get_running_loop().call_soon(root.hear, RootCommitted(NEXT.encode()))
+        await node.until_blocks(1, [], HOME)
+        assert node.head().number == 1
+
+    with_still_chain(tmp_path, scene, follows=False)
+
+
+@pytest.mark.usefixtures("_endless_waits")
 def test_one_client_takes_at_most_half_of_the_places_for_named_blocks(tmp_path: Path) -> None:
     async def scene(node: ClusterNode, root: RootFollower) -> None:
         clients = [HOME] * (NAMED_BLOCK_WAITS_MAX // 2) + [OTHER]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -12,11 +13,15 @@ from msgspec.structs import replace
 
 from cluster.bus.connection import listen
 from cluster.config import CONFIG_FILE, save_config
+from cluster.development.disks import FolderDisks
+from cluster.development.host import Host
 from cluster.identity import Identity, load_identity
+from cluster.local.layout import DataDirectory
 from cluster.master.addresses import SlaveAddresses
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.wire.session import Role
 from tests.cluster.free_port import free_port
+from tests.cluster.local.test_layout import ORDINARY
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running, settled, transfer
 from tests.patience import PATIENCE_S
 
@@ -84,3 +89,18 @@ def test_an_address_is_only_replaced_if_it_no_longer_works(
 
     asyncio.run(scene())
     assert recorded == ([SlavePlace("slave-0", HOST, new)] if moves else [])
+
+
+def test_a_development_chain_takes_the_addresses_of_the_file(tmp_path: Path) -> None:
+    async def open_chain(identity: Identity) -> tuple[SlavePlace, ...]:
+        with (
+            closing(FolderDisks(tmp_path, "master-0")) as disks,
+            closing(Host(identity, disks, print)) as host,
+        ):
+            return host.topology.slaves
+
+    DataDirectory(tmp_path).prepare(ORDINARY._replace(dev=True))
+    identity = load_identity(tmp_path / CONFIG_FILE)
+    asyncio.run(open_chain(identity))
+    moved = with_ports(identity, *(free_port() for _ in identity.config.slaves))
+    assert asyncio.run(open_chain(moved)) == moved.config.places()
