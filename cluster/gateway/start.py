@@ -42,12 +42,7 @@ class Start:
         try:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(START_TIMEOUT_MS / 1000):
-                    while True:
-                        if root.knows_head:
-                            self._look(root, topology(), is_connected)
-                        if self._awaited == set():
-                            return
-                        await asyncio.sleep(_POLL_S)
+                    await self._keep_looking(root, topology, is_connected)
         finally:
             self.is_over = True
             self._looked.set()
@@ -66,6 +61,19 @@ class Start:
                     self._awaited is None or not self._awaited.isdisjoint(shards)
                 ):
                     await self._looked.wait()
+
+    async def _keep_looking(
+        self,
+        root: RootFollower,
+        topology: Callable[[], Topology],
+        is_connected: Callable[[str], bool],
+    ) -> None:
+        while True:
+            if root.knows_head:
+                self._look(root, topology(), is_connected)
+            if self._awaited == set():
+                return
+            await asyncio.sleep(_POLL_S)
 
     def _look(
         self,

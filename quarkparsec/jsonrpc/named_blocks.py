@@ -7,7 +7,7 @@ arguments' parsers tell which of them name blocks, so a new method needs no code
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.errors import Unavailable
@@ -47,19 +47,22 @@ _ABOUT_THE_FUTURE: Final = frozenset({"eth_newFilter"})
 """Methods that don't need the blocks which they name."""
 
 
-def named_blocks(method: Method, requests: Iterable[Sequence[Any]]) -> Iterator[int | bytes]:
+def named_blocks(method: Method, requests: Iterable[Sequence[Any]]) -> list[int | bytes]:
     """The numbers and hashes of the blocks in the arguments of some requests for one method."""
     places = [
         (position, blocks_in)
         for position, argument in enumerate(method.arguments, method.sees_client)
         if (blocks_in := _finder(argument))
     ]
-    if places and method.name not in _ABOUT_THE_FUTURE:
-        for arguments in requests:
-            for position, blocks_in in places:
-                for block in blocks_in(arguments[position]):
-                    if isinstance(block, (int, bytes)):
-                        yield block
+    if not places or method.name in _ABOUT_THE_FUTURE:
+        return []
+    return [
+        block
+        for arguments in requests
+        for position, blocks_in in places
+        for block in blocks_in(arguments[position])
+        if isinstance(block, (int, bytes))
+    ]
 
 
 async def until_named(node: Node, client: Client, blocks: Sequence[int | bytes]) -> None:
