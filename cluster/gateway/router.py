@@ -85,9 +85,7 @@ class Router:
     async def run(self) -> None:
         """Stay connected to the master and all slaves until the task is cancelled."""
         slaves = self.slaves
-        starting = asyncio.create_task(
-            self.start.watch(self.root, lambda: slaves.topology, slaves.is_connected)
-        )
+        starting = self.start.begin(self.root, lambda: slaves.topology, slaves.is_connected)
         try:
             await self.root.run()
         finally:

@@ -96,7 +96,7 @@ class Slaves:
 
     async def request(self, name: str, message: Message, kind: type[Response]) -> Response:
         """Ask a slave for an answer of this type. Raises Unavailable if the slave can't be reached."""
-        if not self._start.is_over and self._topology is not None:
+        if self._start.lasts and self._topology is not None:
             await self._start.until_shards(self._needed(name, message))
         return await self._ask(name, message, kind)
 

@@ -25,27 +25,31 @@ class Start:
     """What one gateway still waits for."""
 
     def __init__(self) -> None:
-        self.is_over = False
-        """Whether everything has started, or has had its time."""
+        self.lasts = False
+        """True from `begin` until everything has started, or has had its time."""
         self._awaited: set[ShardId] | None = None
         """The shards that haven't started; None until the master has named them."""
         self._looked = asyncio.Event()
         """Set and replaced after each look."""
 
-    async def watch(
+    def begin(
         self,
         root: RootFollower,
         topology: Callable[[], Topology],
         is_connected: Callable[[str], bool],
-    ) -> None:
-        """Look at the master and the slaves until the start is over."""
-        try:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(START_TIMEOUT_MS / 1000):
-                    await self._keep_looking(root, topology, is_connected)
-        finally:
-            self.is_over = True
+    ) -> asyncio.Task[None]:
+        """The gateway begins to connect. Returns the task that looks at the others until the start is over."""
+        self.lasts = True
+        looking = asyncio.create_task(self._keep_looking(root, topology, is_connected))
+        limit = asyncio.get_running_loop().call_later(START_TIMEOUT_MS / 1000, looking.cancel)
+
+        def end(_: object) -> None:
+            limit.cancel()
+            self.lasts = False
             self._looked.set()
+
+        looking.add_done_callback(end)
+        return looking
 
     async def until_master(self) -> None:
         """Wait, for at most START_WAIT_MS, until a master has named the latest block."""
@@ -53,11 +57,11 @@ class Start:
 
     async def until_shards(self, shards: Collection[ShardId]) -> None:
         """The same until these shards have started, too."""
-        if self.is_over:
+        if not self.lasts:
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_WAIT_MS / 1000):
-                while not self.is_over and (
+                while self.lasts and (
                     self._awaited is None or not self._awaited.isdisjoint(shards)
                 ):
                     await self._looked.wait()
