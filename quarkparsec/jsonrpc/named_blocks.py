@@ -43,7 +43,7 @@ _BY_PARSER: Final[Mapping[Callable[[object], Any], _Blocks]] = {
     parse_fingerprint: lambda fingerprint: (fingerprint.epoch,),
 }
 
-_ABOUT_THE_FUTURE: Final = frozenset({"eth_newFilter"})
+_WITHOUT_WAIT: Final = frozenset({"eth_newFilter", "qp_getTenure"})
 """Methods that don't need the blocks which they name."""
 
 
@@ -54,7 +54,7 @@ def named_blocks(method: Method, requests: Iterable[Sequence[Any]]) -> list[int 
         for position, argument in enumerate(method.arguments, method.sees_client)
         if (blocks_in := _finder(argument))
     ]
-    if not places or method.name in _ABOUT_THE_FUTURE:
+    if not places or method.name in _WITHOUT_WAIT:
         return []
     return [
         block

@@ -34,6 +34,7 @@ FLAGS = re.sub(r"10\.0\.0\.\d", "127.0.0.1", COMMAND).split()[2:]
 USERS = [f"127.0.0.{number}" for number in range(2, 42)]
 
 SENDING = {"eth_sendRawTransaction", "eth_sendRawTransactionSync", "qp_sendRawTransaction"}
+NEED_A_SUCCESSION = {"qp_showSuccession"}
 NEED_A_WEBSOCKET = {"eth_subscribe", "eth_unsubscribe", "qp_subscribe", "qp_unsubscribe"}
 
 
@@ -48,7 +49,10 @@ def refusals(cluster):
     values = values_about(int(head["number"], 16), head["hash"], rich().address)
     values["transaction hash"] = (head["transactions"] or [values["transaction hash"]])[0]
     values["nonce"] = rpc.request("eth_getTransactionCount", rich().address)
-    methods = {name: METHODS[name] for name in METHODS.keys() - SENDING - NEED_A_WEBSOCKET}
+    methods = {
+        name: METHODS[name]
+        for name in METHODS.keys() - SENDING - NEED_A_WEBSOCKET - NEED_A_SUCCESSION
+    }
     asked = []
     for name, method in methods.items():
         own = values | {"filter id": rpc.request("eth_newFilter", {})}

@@ -15,7 +15,8 @@ NAMES = {"block", "block hash", "newest block", "epoch", "filter", "fingerprint"
 NAMING = [
     name
     for name, method in METHODS.items()
-    if NAMES & {each.name for each in method.arguments} and name != "eth_newFilter"
+    if NAMES & {each.name for each in method.arguments}
+    and name not in ("eth_newFilter", "qp_getTenure")
 ]
 
 
@@ -46,6 +47,7 @@ def test_a_method_answers_about_a_block_that_arrives_while_it_waits(
         call("eth_getBlockByNumber", hex(HEAD + NEAR_BLOCKS_MAX + 1), False),
         call("eth_getTransactionByHash", "0x" + "11" * 32),
         call("eth_newFilter", {"fromBlock": hex(HEAD + 1)}),
+        call("qp_getTenure", "0x" + "11" * 32),
     ],
 )
 def test_other_requests_do_not_wait(door: Door, cluster: MemoryCluster, request_: object) -> None:
