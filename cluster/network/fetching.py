@@ -43,6 +43,7 @@ class _Part(msgspec.Struct, rename="camel"):
     size: Quantity
     batch: bytes
     tenure: _Hash | None = None
+    syncing: bool = False
 
 
 class NetworkView(msgspec.Struct, rename="camel"):
@@ -85,7 +86,7 @@ async def fetch(
         packed += part.batch
     hops = None if first.hops is None else int(first.hops, 16)
     tenure = None if first.tenure is None else Hash32(parse_data(first.tenure))
-    return Answer(int(first.head, 16), hops, bytes(packed), first.is_other, tenure)
+    return Answer(int(first.head, 16), hops, bytes(packed), first.is_other, tenure, first.syncing)
 
 
 class SourcePeer:

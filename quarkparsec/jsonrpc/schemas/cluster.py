@@ -97,6 +97,7 @@ SIGNED_BLOCKS: Final = record(
         "size": QUANTITY,
         "batch": TEXT,
         "tenure": or_null(HASH),
+        "syncing": BOOLEAN,
     }
 )
 
