@@ -27,6 +27,7 @@ SUBCOMMANDS: Final = {
     "run-slave": "cluster.commands.operating.run_slave:main",
     "reshard": "cluster.commands.operating.reshard:main",
     "change-rules": "cluster.commands.operating.change_rules:main",
+    "confirm-clock": "cluster.commands.operating.confirm_clock:main",
     "handover": "cluster.commands.network.handover:main",
     "verify": "cluster.commands.network.verify:main",
     "rebalance": "cluster.commands.operating.rebalance:main",

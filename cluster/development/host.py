@@ -38,7 +38,14 @@ from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import ReadMeasurements
 from quarkparsec.wire.network import NetworkOrder, NetworkQuery
-from quarkparsec.wire.operations import ChangeRules, Operation, Reshard, Resharded, RulesChanged
+from quarkparsec.wire.operations import (
+    ChangeRules,
+    ClockOrder,
+    Operation,
+    Reshard,
+    Resharded,
+    RulesChanged,
+)
 from quarkparsec.wire.root_queries import RootCommitted, TopologyChanged, TroubleChanged, WentBack
 
 FAILURES_KEPT: Final = 4_096
@@ -180,6 +187,10 @@ class Host:
                 return queries.Written(self._filters.write(now_ms(), message))
             case ReadMeasurements():
                 return self._status.measure(name)
+        if isinstance(message, ClockOrder):
+            raise Rejected(
+                "a development chain doubts no clock; evm_setNextBlockTimestamp sets its time"
+            )
         if isinstance(message, NetworkQuery | NetworkOrder):
             raise Rejected("a development chain can go back, so it can't be followed")
         databases = self._chain.databases

@@ -82,6 +82,8 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkOrder
 from quarkparsec.wire.operations import (
     ChangeRules,
+    ClockOrder,
+    ClockStatus,
     Moves,
     Operation,
     Reshard,
@@ -213,6 +215,7 @@ class ClusterNode:
             self.network.follower_count,
             self._genesis.hash,
             self._genesis.shard_count,
+            trouble.clock,
         )
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
@@ -317,6 +320,9 @@ class ClusterNode:
 
     async def change_producer(self, order: NetworkOrder) -> Message:
         return await self._router.root.order(order)
+
+    async def ask_clock(self, order: ClockOrder) -> ClockStatus:
+        return await self._order(order, ClockStatus)
 
     async def operate(self, operation: Operation) -> Moves:
         return await self._order(operation, Moves)

@@ -20,7 +20,9 @@ async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
     )
     if not isinstance(settings, Settings):
         raise InvalidInput(f"the master answered with {type(settings).__name__}")
-    return plan_after(parent, router.genesis.rules, int(1_000 * time.time()), settings)
+    # The chain doesn't follow a clock that is in doubt, so the parent's time is the better guess.
+    clock_ms = 0 if router.root.trouble.clock else int(1_000 * time.time())
+    return plan_after(parent, router.genesis.rules, clock_ms, settings)
 
 
 async def pending_block(router: Router) -> RootBlock | None:

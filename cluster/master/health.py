@@ -12,6 +12,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.bus.connection import Connection
 from cluster.config import ClusterConfig
 from cluster.driver import now_ms
@@ -74,8 +76,13 @@ class HealthMonitor:
         """The result of the last look."""
         return self._tracker.latest
 
-    def hear(self, connection: Connection, message: Message, head: Epoch) -> None:
-        """A process has reported, or asked to follow this master. `head` is the last root block."""
+    def hear(
+        self, connection: Connection, message: Message, head: Epoch, time_ms: int = 0
+    ) -> None:
+        """A process has reported, or asked to follow this master. `head` is the last root block.
+
+        `time_ms` is the time with which a standby is to go on.
+        """
         role, name = connection.peer
         process = ProcessId("gateway", name)
         if isinstance(message, SlaveReport) and role is Role.SLAVE:
@@ -86,7 +93,7 @@ class HealthMonitor:
             self._tracker.hear(
                 process, lag=max(0, head - message.epoch), release=connection.release
             )
-            connection.notify(self.latest)
+            connection.notify(replace(self.latest, time_ms=time_ms))
         else:
             self._tracker.hear(process, release=connection.release)
         self._reporters[process] = connection

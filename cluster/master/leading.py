@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from cluster.bus.connection import Connection, Credentials
 from cluster.disk.free_space import shortage
-from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.driver import Driver, now_ms
 from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.etcd_log import Deposed
@@ -32,6 +32,7 @@ from cluster.master.root_reads import read_root
 from cluster.master.rule_orders import RuleOrders
 from cluster.master.shard_failover import ShardFailover
 from cluster.master.signing import Signing
+from cluster.master.timekeeping import Timekeeping
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
 from cluster.network.keys import KEY_FILE, read_keys
@@ -43,7 +44,6 @@ from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.network.role import NetworkSettings
 from quarkparsec.root.states import (
-    ClockRead,
     EpochCommitted,
     Excluded,
     Held,
@@ -70,7 +70,14 @@ from quarkparsec.wire.member_status import (
 )
 from quarkparsec.wire.moves import MoveReport
 from quarkparsec.wire.network import NetworkOrder, NetworkQuery
-from quarkparsec.wire.operations import ChangeRules, MakeReady, Operation, Reshard, Resharded
+from quarkparsec.wire.operations import (
+    ChangeRules,
+    ClockOrder,
+    MakeReady,
+    Operation,
+    Reshard,
+    Resharded,
+)
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
@@ -89,14 +96,14 @@ STRANGE_SLAVES_MAX: Final = 16
 """Slaves that are connected to the master and wait to be added. Operators add one at a time."""
 
 CLOCK_READ_MS: Final = 500
-"""How often the master reads the wall clock. If the clock is set, block timestamps follow within their resolution."""
+"""How often the master reads the wall clock. After a suspension, block timestamps follow within their resolution."""
 
 MAKE_READY_MS: Final = 2_000
 """The time for the slaves to prepare for a split. Writing a few megabytes takes 0.1 seconds."""
 
 log = logging.getLogger("master")
 
-_Order = Operation | Reshard | ChangeRules | NetworkOrder
+_Order = Operation | Reshard | ChangeRules | NetworkOrder | ClockOrder
 
 _FOREVER_MS: Final = 2**31
 """For how long a single master leads: until it ends, and then it can't say so."""
@@ -156,14 +163,19 @@ class Master:
         self._rule_orders: Final = RuleOrders(config, credentials, machine, driver)
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
         self._following: Final = Following(identity, machine, driver, store, self._tell_gateways)
+        self._time: Final = Timekeeping(machine, driver, self._tell_trouble)
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
             machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
         )
 
-    def start(self) -> None:
-        """Bring the directory up to the root chain's head, then start the machine."""
+    def start(self, time_offset: int | None = None) -> None:
+        """Bring the directory up to the root chain's head, then start the machine.
+
+        `time_offset`: the time of the master that led before, minus `awake_or_asleep_ms`.
+        """
+        self._time.inherited = time_offset
         for block in self._directory.missing(self._chain):
             self._store.write(self._directory.take(block), sync=False)
         self._meter.begin_term()
@@ -207,7 +219,8 @@ class Master:
     def notice(self, connection: Connection, message: Message) -> None:
         peer = connection.peer
         if peer.role is Role.MASTER and isinstance(message, StandbyReport):
-            self._health.hear(connection, message, self.machine.head.number)
+            time_ms = self.machine.clock.trusted_ms(now_ms())
+            self._health.hear(connection, message, self.machine.head.number, time_ms)
             return
         if (
             not isinstance(message, FromShard | MoveReport | SlaveReport)
@@ -247,6 +260,8 @@ class Master:
         """Do what an operator wants. Raises Rejected."""
         if isinstance(message, Reshard):
             return await self._reshard(message.shard_count)
+        if isinstance(message, ClockOrder):
+            return self._time.obey(message)
         if isinstance(message, NetworkOrder):
             done = await self._signing.obey(message)
             self._following.look()
@@ -279,7 +294,7 @@ class Master:
         If the room ends while this master leads, another one gets its turn. If none takes over, this one leads again
         (see cluster/master/standby.py), and accepts no new work.
         """
-        self.driver.step(ClockRead(clock_ahead_ms()))
+        self._time.look()
         if not self._folder.exists():
             self.driver.fail(Corrupt(f"{self._folder} was moved or deleted"))
             return
@@ -312,7 +327,7 @@ class Master:
 
     def _trouble_message(self) -> TroubleChanged:
         away = {one.shard_id: one.absence for one in self.machine.members if not one.joined}
-        return TroubleChanged(self._trouble, away)
+        return TroubleChanged(self._trouble, away, self._time.warning)
 
     @property
     def _topology(self) -> Topology:
@@ -453,7 +468,7 @@ class Master:
 
     async def _measure(self, asker: Connection) -> Measurements:
         busy = sum(one.joined and one.work is Work.READY for one in self.machine.members)
-        own = [Metric.SHARDS_WITH_WORK.at(busy), *self._meter.measure()]
+        own = [Metric.SHARDS_WITH_WORK.at(busy), *self._time.measure(), *self._meter.measure()]
         return Measurements(own + await self._health.measure_others(asker))
 
     def _is_applied(self) -> bool:

@@ -130,7 +130,8 @@ async def _take_turns(
         etcd = Etcd(access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:
-            await _lead(identity, name, store, meter, begun, leadership, health)
+            offset = standby.link.time_offset
+            await _lead(identity, name, store, meter, begun, leadership, health, offset)
         except Deposed as deposed:
             log.warning(
                 "%s doesn't lead any more: %s; if no other master takes over, check etcd",
@@ -150,6 +151,7 @@ async def _lead(
     begun: asyncio.Event,
     leadership: Leadership | None = None,
     health: HealthMonitor | None = None,
+    time_offset: int | None = None,
 ) -> None:
     """Run a master until it fails or loses its leadership. Raises the error that stopped it."""
     config, credentials = identity.config.master(name), identity.credentials(Role.MASTER, name)
@@ -162,7 +164,7 @@ async def _lead(
     bus: Listener | None = None
     try:
         bus = await listen(config.host, config.port, credentials, master)
-        master.start()
+        master.start(time_offset)
         begun.set()
         done, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         for end in done:

@@ -1,7 +1,7 @@
 """A standby's connection to the leading master. It shows that the standby is there, and how much of the chain it has.
 
-In return, the standby hears who else is there. If it leads next, it continues from that. It can also read what its
-own chain lacks.
+In return, the standby hears who else is there. If it leads next, it continues from that, and with the
+leading master's time. It can also read what its own chain lacks.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Final
 
 from cluster.bus.connection import Connection
 from cluster.bus.masters import LeadingMaster
+from cluster.driver import awake_or_asleep_ms
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.metrics.master_meter import MasterMeter
@@ -37,6 +38,10 @@ class StandbyLink:
         """`head` is the number of the last root block here."""
         self.heard = NOBODY
         """What the leading master said last about everybody."""
+        self.time_offset: int | None = None
+        """Its time minus `awake_or_asleep_ms`, if it has told that."""
+        self._asked_ms: int | None = None
+        """When the first report without an answer was sent."""
         self._masters: Final = [one for one in identity.config.masters if one.name != name]
         self._credentials: Final = identity.credentials(Role.MASTER, name)
         self._head: Final = head
@@ -77,12 +82,17 @@ class StandbyLink:
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, MemberStatus):
             self.heard = message
+            asked_ms, self._asked_ms, here_ms = self._asked_ms, None, awake_or_asleep_ms()
+            # An answer that has waited, perhaps for this process, tells a time that is past.
+            if asked_ms is not None and here_ms - asked_ms <= REPORT_MS:
+                self.time_offset = message.time_ms - here_ms if message.time_ms else None
 
     def lost(self, master: Connection) -> None:
-        self._master = None
+        self._master = self._asked_ms = None
 
     # --- within
 
     def _report(self) -> None:
         if self._master is not None:
+            self._asked_ms = self._asked_ms or awake_or_asleep_ms()
             self._master.notify(StandbyReport(self._head()))

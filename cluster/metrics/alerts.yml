@@ -47,6 +47,16 @@ groups:
             `quarkparsec status` names it, and any shard that is away. Otherwise check the load of the hosts, and
             spread it with `quarkparsec reshard` and `quarkparsec rebalance`. See docs/how-to/alerts.md.
 
+      - alert: ClockInDoubt
+        expr: max without (instance) (quarkparsec_clock_warning) == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "The master's clock and the chain's time disagree"
+          description: >-
+            A producer goes on with the chain's time, and a follower may wait. `quarkparsec status` says more. Set the
+            clock, or run `quarkparsec confirm-clock` if it is right. See docs/how-to/clocks.md.
+
       # It goes on firing while a master restarts.
       - alert: ProducerLied
         expr: max without (instance) (max_over_time(quarkparsec_producer_lied[1m])) == 1

@@ -45,6 +45,8 @@ class Metric(Enum):
     BLOCK_TIMESTAMP_SECONDS = "gauge", "", "Its time. An idle chain may make no blocks."
     BASE_FEE_WEI = "gauge", "", "Its base fee."
     SHARDS_WITH_WORK = "gauge", "", "Shards with transactions that the next epoch can include."
+    CLOCK_WARNING = "gauge", "", "1 while the leading master's clock and the chain disagree."
+    CLOCK_AHEAD_SECONDS = "gauge", "", "That clock minus the chain's time."
 
     # --- the network
     FOLLOWING = "gauge", "", "1 if this cluster follows another one, and 0 if it produces."

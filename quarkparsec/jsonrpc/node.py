@@ -55,7 +55,7 @@ from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
-from quarkparsec.wire.operations import Moves, Operation, RulesChanged
+from quarkparsec.wire.operations import ClockOrder, ClockStatus, Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import SimpleCall, StoredFilter, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
@@ -242,6 +242,8 @@ class ClusterView(NamedTuple):
     """Other clusters that follow this gateway."""
     genesis_hash: bytes = bytes(32)
     genesis_shard_count: int = 1
+    clock_warning: str = ""
+    """What is wrong with the master's clock, and what to do about it."""
 
     def starving(self, shard_id: ShardId) -> Starving | None:
         """The transaction that has starved longest in a shard. A follower makes no blocks, so it starves none."""
@@ -468,6 +470,9 @@ class Operator(Node, Protocol):
 
     async def change_producer(self, order: NetworkOrder) -> Message:
         """Hand over, resume, or follow an appointment. Raises Rejected."""
+
+    async def ask_clock(self, order: ClockOrder) -> ClockStatus:
+        """Read or confirm the master's clock. Raises Rejected."""
 
     async def operate(self, operation: Operation) -> Moves:
         """Begin an operation on slaves or their shards, and return the current moves. Raises Rejected."""

@@ -38,13 +38,19 @@ def page(node: Node, path: str, host: str) -> Page:
     """The page at a path. `host` is where the client found this server."""
     if path == "/health":
         trouble = _trouble(node)
-        return Page(503, f"{trouble}\n") if trouble else Page(200, "ok\n")
+        return Page(503, f"{trouble}\n") if trouble else Page(200, f"ok\n{_warning(node)}")
     if path == "/":
         url = f"http://{host}/"
         return Page(
             200, _WELCOME.format(version=node.client_version, chain_id=node.chain_id, url=url)
         )
     return Page(404, "not found: try / or /health; JSON-RPC is a POST to / or /key/<shard key>\n")
+
+
+def _warning(node: Node) -> str:
+    """A line about a clock in doubt. The node works, so a balancer must keep it."""
+    words = node.cluster_view().clock_warning
+    return f"warning: {words}\n" if words else ""
 
 
 def _trouble(node: Node) -> str:

@@ -15,6 +15,7 @@ from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import SignedBlock, rules_after
 from quarkparsec.network.evidence import Evidence, invalid_block
 from quarkparsec.network.sources import Answer, Request, Sources, nearest
+from quarkparsec.root.clock.warnings import FOLLOWER_WAITS
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.network.importer import QUEUED_BATCHES_MAX
 from quarkparsec.root.network.role import RESUME
@@ -133,6 +134,8 @@ class Follower:
         machine, statuses = self._machine, self._sources.statuses()
         if machine.importer.failure:
             return machine.importer.failure
+        if machine.importer.early is not None:
+            return FOLLOWER_WAITS
         is_producer = rules_after(self._genesis, machine.head).producer in machine.role.keys
         is_at_the_end = not machine.importer.batches and all(
             each.head <= machine.head.number for each in statuses

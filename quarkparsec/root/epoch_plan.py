@@ -1,6 +1,6 @@
 """What the master decides when it opens an epoch, before any shard has answered.
 
-*Timestamp.* The wall clock's time in whole seconds, but never less than the parent's. Ethereum requires strictly
+*Timestamp.* The chain's time (clock/) in whole seconds, but never less than the parent's. Ethereum requires strictly
 rising timestamps. Epochs here take milliseconds, so with that rule a busy chain would run ahead of the clock without
 bound. Sub-second chains with Ethereum's block format (Arbitrum) do the same; contracts and clients cope.
 

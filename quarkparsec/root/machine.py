@@ -36,6 +36,7 @@ from quarkparsec.limits import RESEND_MS
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block, read_summary
+from quarkparsec.root.clock.chain_clock import ChainClock
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.membership import Member, Membership
@@ -107,6 +108,7 @@ class RootMachine:
         self._tickets: Final = TicketSupply(self._term, chain.tickets_bound(), self._effects)
         self.importer: Final = Importer(genesis, self._effects)
         self.role: Final = Role(genesis, store, network, self.importer, self._effects)
+        self.clock: Final = ChainClock(genesis, store, self.importer, self._effects)
         self._rule_changes: Final = RuleChanges(genesis, store, self.role, self._effects)
         self._head = chain.head()
         self._hashes: Final = RecentHashes(chain)
@@ -171,6 +173,7 @@ class RootMachine:
     def start(self, now_ms: int) -> list[Effect]:
         """The first step, before any event."""
         self._now_ms = now_ms
+        self._window.begin(now_ms)
         self._tickets.reserve(len(self._members))
         is_new = self._term == 1 and not self._head.number
         token = self._rule_changes.begin_term(rows.term_batch(self._term), is_new_chain=is_new)
@@ -266,7 +269,7 @@ class RootMachine:
         return now
 
     def _read_clock(self, now: State, event: ClockRead) -> State:
-        self._schedule.clock_ahead_ms = event.ahead_ms
+        self.clock.read(self._now_ms, event, self._head, follows=self.role.follows)
         self.role.note_time(self._now_ms + event.ahead_ms)
         return now
 
@@ -355,8 +358,9 @@ class RootMachine:
 
     def _open_if_due(self, between: Between) -> State:
         head, members = self._head, self._members
+        self.importer.latest_s = self.clock.latest_s(self._now_ms)
         if not self.role.follows:
-            plan = self._schedule.next_plan(self._now_ms, head)
+            plan = self._schedule.next_plan(self._now_ms, head, self.clock.time_ms(self._now_ms))
         elif not (self._schedule.has_room and members.are_caught_up(head.number)):
             return between
         elif empty := [each.root for each in self.importer.empty_blocks(head)]:
@@ -436,7 +440,8 @@ class RootMachine:
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
-        batch |= self._window.batch(block, is_whole=not self._members.away, rows=batch)
+        is_whole = not self._members.away
+        batch |= self._window.batch(self._now_ms, block, is_whole=is_whole, rows=batch)
         batch = self._rule_changes.keep_mark(batch | self.role.batch(self._head, block))
         if splits:
             return self._rearrangement.divide(batch)

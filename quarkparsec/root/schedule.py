@@ -274,8 +274,6 @@ class Schedule:
         """The number of the next attempt at the epoch after the head."""
         self.has_room = True
         """Whether the disk has room for blocks that nothing needs."""
-        self.clock_ahead_ms = 0
-        """The wall clock's time minus the machine's own."""
 
     @property
     def _is_awaited(self) -> bool:
@@ -294,8 +292,8 @@ class Schedule:
             self._members, head.number, heartbeat_ms=heartbeat_ms, is_awaited=self._is_awaited
         )
 
-    def next_plan(self, now_ms: int, head: RootBlock) -> EpochPlan | None:
-        """The attempt that begins now; None if none is due, or too few tickets are durable."""
+    def next_plan(self, now_ms: int, head: RootBlock, clock_ms: int) -> EpochPlan | None:
+        """The attempt that begins now, at the chain's `clock_ms`; None if none is due, or tickets are lacking."""
         due_ms = self.due_ms(head)
         if due_ms is None or now_ms < due_ms:
             return None
@@ -310,7 +308,7 @@ class Schedule:
         is_idle = not (head.fees_pending or any(member.is_ready for member in self._members))
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
-        clock_ms, topology = now_ms + self.clock_ahead_ms, self._rearrangement.topology
+        topology = self._rearrangement.topology
         slow = self._pace.slow_work(now_ms, self._members.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
         return plan._replace(rules=rules, turn=slow.turn, turn_gas=slow.turn_gas)

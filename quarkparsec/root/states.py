@@ -131,6 +131,10 @@ class ClockRead(NamedTuple):
 
     ahead_ms: int
     """Milliseconds since 1970, minus the machine's own time."""
+    asleep_ms: int = 0
+    """For how long the host has been suspended. The machine's own time leaves that out."""
+    inherited: int | None = None
+    """The time of the master that led before, minus the machine's own time and `asleep_ms`."""
 
 
 class RoomRead(NamedTuple):

@@ -6,6 +6,7 @@
     SIGNED  epoch  → the producer's signature, if a follower got one with this block
     LAST_SIGNED    → the last of them
     ROLE           → whether the cluster produces or follows (network/role.py)
+    CLOCK          → a jump of the wall clock that is in doubt, and the chain's lead (clock/chain_clock.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -48,6 +49,7 @@ _HASH: Final = b"ro"
 _SIGNED: Final = b"rs"
 _LAST_SIGNED: Final = b"rz"
 ROLE_ROW: Final = b"rw"
+CLOCK_ROW: Final = b"rc"
 KEPT_ROW: Final = b"rf"
 HEAD_ROW: Final = b"rh"
 TERM_ROW: Final = b"rt"
@@ -358,7 +360,7 @@ def topology_batch(topology: Topology) -> Batch:
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
     """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
-    found = {key: reader.get(key) for key in (*_PORTABLE, TOPOLOGY_ROW, HEAD_ROW)}
+    found = {key: reader.get(key) for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, HEAD_ROW)}
     if (head := found[HEAD_ROW]) is not None:
         found[_BLOCK + head] = RootStore(reader).head().encode()
     return {key: value for key, value in found.items() if value is not None}

@@ -114,6 +114,8 @@ class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
 
     processes: list[ProcessView]
     replicas: list[list[ReplicaView]]
+    time_ms: int = 0
+    """For a standby: the leading master's time, in milliseconds since 1970; 0 if it isn't sure of it."""
 
 
 class ReadMeasurements(BusMessage, frozen=True):

@@ -1,5 +1,5 @@
 """What operators ask the master through the admin port: to change the rules, the number of shards, or which slave
-has which shard.
+has which shard, and to believe its clock.
 
 A split and a change of rules are answered once a root block has them. The other operations are answered at once, with
 the moves that they begin; ReadMoves reports their progress. An operation that is answered with Rejected has changed
@@ -44,6 +44,26 @@ class RulesChanged(BusMessage, frozen=True):
     block: int
     before: bytes
     after: bytes
+
+
+class ReadClock(BusMessage, frozen=True):
+    """Report the master's clock and the chain's time: ClockStatus."""
+
+
+class ConfirmClock(BusMessage, frozen=True):
+    """Believe the master's wall clock: ClockStatus."""
+
+    seen_ms: int | None = None
+    """The time that the operator has seen there, if that is to be checked."""
+
+
+class ClockStatus(BusMessage, frozen=True):
+    """Two times, in milliseconds since 1970."""
+
+    clock_ms: int
+    chain_ms: int
+    warning: str
+    """What is wrong with them, and what to do; "" if nothing is."""
 
 
 class MakeReady(BusMessage, frozen=True):
@@ -110,4 +130,15 @@ class Moves(BusMessage, frozen=True):
 
 
 Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves
-OperationMessage = Operation | Moves | Reshard | Resharded | MakeReady | ChangeRules | RulesChanged
+ClockOrder = ReadClock | ConfirmClock
+OperationMessage = (
+    Operation
+    | Moves
+    | Reshard
+    | Resharded
+    | MakeReady
+    | ChangeRules
+    | RulesChanged
+    | ClockOrder
+    | ClockStatus
+)

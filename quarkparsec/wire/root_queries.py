@@ -63,6 +63,8 @@ class TroubleChanged(BusMessage, frozen=True):
     """Why the chain accepts no new work; "" if it does."""
     shards: dict[ShardId, str]
     """The shards that don't take part, and the reasons."""
+    clock: str = ""
+    """What is wrong with the master's clock. That stops no producer."""
 
 
 class ReadRootBlock(BusMessage, frozen=True):

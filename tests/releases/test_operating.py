@@ -20,6 +20,7 @@ pytestmark = pytest.mark.processes
 
 
 def wait_until_well(data_dir):
+    script("confirm_clock", "--data-dir", data_dir, "--yes")  # the stored chain may be very old
     status = [sys.executable, "scripts/status.py", "--data-dir", data_dir]
     wait_for(
         lambda: subprocess.run(status, cwd=ROOT, capture_output=True).returncode == 0,

@@ -24,10 +24,14 @@ class IdleChain:
         for _ in range(count):
             self.add(self.following())
 
-    def following(self):
+    def following(self, after_s=2):
         parent = self.blocks[-1]
         plan = plan_epoch(
-            parent, Round(parent.number + 1, 1, 0), (), {}, 1_000 * (parent.header.timestamp + 2)
+            parent,
+            Round(parent.number + 1, 1, 0),
+            (),
+            {},
+            1_000 * (parent.header.timestamp + after_s),
         )
         plan = plan._replace(rules=parent.next_rules or self.genesis.rules.made_true(1))
         return build_root_block(

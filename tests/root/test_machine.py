@@ -68,9 +68,9 @@ def test_no_message_is_sent_before_the_term_is_durable() -> None:
     assert {type(message) for message in again.said} == {wire.Invite}
 
 
-def test_timestamps_follow_the_wall_clock_without_delaying_epochs() -> None:
+def test_timestamps_follow_steps_of_the_wall_clock_without_delaying_epochs() -> None:
     driven, timestamps = joined(), []
-    for clock_s in (1_700_000_060, 1_700_000_000, 1_700_000_061):
+    for clock_s in (1_700_000_060, 1_700_000_040, 1_700_000_061):
         driven.give(ClockRead(clock_s * 1_000 - driven.now_ms - GENESIS.min_epoch_ms))
         (opened,) = driven.work(HOME)
         driven.lane_ended(opened)

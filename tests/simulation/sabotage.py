@@ -95,7 +95,7 @@ class FollowsTheClockBackwards(Root):
     def _open(
         self, now: root_states.AwaitingLane, shards: Iterable[ShardId]
     ) -> root_states.AwaitingLane:
-        clock_ms = self._now_ms + self._schedule.clock_ahead_ms
+        clock_ms = self.clock.status(self._now_ms).clock_ms
         plan = now.plan._replace(timestamp=clock_ms // 1_000)
         return super()._open(now._replace(plan=plan), shards)
 

@@ -1,4 +1,7 @@
-"""The master's wall clock. Half of the runs set it forwards and backwards, which may affect only timestamps."""
+"""The master's wall clock. Half of the runs set it forwards and backwards, which may affect only timestamps.
+
+It is right when a master first reads it. tests/simulation/clocks has those that are not.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from quarkparsec.root.states import ClockRead
 if TYPE_CHECKING:
     from tests.simulation.world import World
 
-YEAR_2026_MS: Final = 1_767_225_600_000
+STEP_MS: Final = 20_000
 HOUR_MS: Final = 3_600_000
 SETTINGS: Final = 20
 """How often it is set in one run."""
@@ -31,6 +34,7 @@ class WallClock:
 
     def _set(self) -> None:
         self._settings -= 1
-        ahead_ms = YEAR_2026_MS + self._random.choice((-HOUR_MS, -60_000, 0, 60_000, HOUR_MS))
+        ahead_ms = self._random.choice((-HOUR_MS, -STEP_MS, 0, STEP_MS, HOUR_MS))
+        self._world.master.step(ClockRead(0))
         self._world.master.step(ClockRead(ahead_ms))
         self.load()

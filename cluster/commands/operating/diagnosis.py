@@ -21,6 +21,7 @@ def diagnose(view: View, now_s: float) -> list[str]:
     return [
         *_standstills(view),
         *_following(view),
+        *_clock(view),
         *(_absence(view, each, now_s) for each in view["processes"] if each["awaySince"]),
         *_starvation(view),
         *_missing_replicas(view),
@@ -77,6 +78,13 @@ def _following(view: View) -> Iterator[str]:
         yield f"This follower stands still: {network['trouble']}"
     elif network["syncing"]:
         yield f"This follower is catching up, and lacks {int(network['lag'], 16):,} blocks. There is nothing to do."
+
+
+def _clock(view: View) -> Iterator[str]:
+    """A clock in doubt, unless a follower stands still for that reason. A gateway of release 0.3.0 tells none."""
+    words = view.get("clockWarning")
+    if words and words != view["network"]["trouble"]:
+        yield f"Check the time: {words}."
 
 
 def _standstills(view: View) -> Iterator[str]:

@@ -24,13 +24,21 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 )
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Operator
-from quarkparsec.jsonrpc.views.cluster import cluster_view, moves_view
+from quarkparsec.jsonrpc.views.cluster import clock_view, cluster_view, moves_view
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
-from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, RulesChanged
+from quarkparsec.wire.operations import (
+    AddSlave,
+    ConfirmClock,
+    MoveShard,
+    ReadClock,
+    ReadMoves,
+    RemoveSlave,
+    RulesChanged,
+)
 from quarkparsec.wire.queries import Encoded
 
 
@@ -76,6 +84,16 @@ async def appoint(operator: Operator, signature: bytes) -> str:
     if not isinstance(text, Encoded):
         raise InvalidInput(f"the master answered with {type(text).__name__}")
     return text.value.decode()
+
+
+async def get_clock(operator: Operator) -> dict[str, Any]:
+    """The master's clock, the chain's time, and a warning if they disagree."""
+    return clock_view(await operator.ask_clock(ReadClock()))
+
+
+async def confirm_clock(operator: Operator, seen_s: int) -> dict[str, Any]:
+    """Believe the master's clock. With a time, that is refused unless the clock shows about that time."""
+    return clock_view(await operator.ask_clock(ConfirmClock(1_000 * seen_s or None)))
 
 
 def _changed_view(done: RulesChanged) -> dict[str, Any]:
@@ -164,6 +182,8 @@ _METHODS: Final = (
     Method(
         "admin_appoint", appoint, (Argument("signature", parse_short_bytes, b""),), Cost.MEMORY
     ),
+    Method("admin_getClock", get_clock, (), Cost.MEMORY),
+    Method("admin_confirmClock", confirm_clock, (Argument("time", parse_number, 0),), Cost.MEMORY),
     Method("admin_getLoad", get_load, (), Cost.MEMORY),
     Method("admin_removeSlave", remove_slave, (_SLAVE,), Cost.MEMORY),
 )

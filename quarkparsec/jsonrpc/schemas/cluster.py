@@ -104,6 +104,7 @@ _CLUSTER: Final = record(
         "feesPending": QUANTITY,
         "sweptPercent": QUANTITY,
         "trouble": or_null(TEXT),
+        "clockWarning": or_null(TEXT),
         "master": TEXT,
         "replicaCount": QUANTITY,
         "shards": list_of(_SHARD),

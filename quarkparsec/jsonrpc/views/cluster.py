@@ -15,7 +15,7 @@ from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_vie
 from quarkparsec.jsonrpc.views.network import network_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
-from quarkparsec.wire.operations import DrainView, Moves, MoveView
+from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
 
 
 def cluster_view(
@@ -32,6 +32,7 @@ def cluster_view(
         "feesPending": quantity(head.fees_pending),
         "sweptPercent": quantity(sum(swept) // len(swept)),
         "trouble": cluster.trouble or None,
+        "clockWarning": cluster.clock_warning or None,
         "master": cluster.master,
         "replicaCount": quantity(cluster.replica_count),
         "shards": [
@@ -68,6 +69,15 @@ def shard_block_view(shard_id: ShardId, block: ShardBlock) -> dict[str, Any]:
         )
     ]
     return view
+
+
+def clock_view(status: ClockStatus) -> dict[str, Any]:
+    """The master's clock and the chain's time, in seconds since 1970."""
+    return {
+        "clock": quantity(status.clock_ms // 1_000),
+        "chainTime": quantity(status.chain_ms // 1_000),
+        "warning": status.warning or None,
+    }
 
 
 def moves_view(moves: Moves) -> dict[str, Any]:

@@ -6,6 +6,8 @@ signed one. Summaries, fees, the supply, the order and every root are right by c
 An invalid block is *refuted*: the master drops it and all after it, and stays where it is. A block that a shard
 fails to execute may be valid, so it waits until the shard is back.
 
+A block from the future of the follower's clock isn't invalid either. It waits until its time has come.
+
 Empty blocks need no shard, so many in a row are written at once.
 """
 
@@ -54,6 +56,10 @@ class Importer:
         """The last block that a source claims to have."""
         self.failure = ""
         """Why the last attempt at the next block has broken off, through no fault of that block."""
+        self.latest_s = 0
+        """The latest timestamp that may be imported now."""
+        self.early: RootBlock | None = None
+        """The next block, while it waits for that reason."""
 
     def tip(self, head: RootBlock) -> RootBlock:
         """The block that the next batch must follow."""
@@ -77,7 +83,7 @@ class Importer:
     def clear(self) -> None:
         """Forget all that waits."""
         self._queue.clear()
-        self._batches, self.failure = 0, ""
+        self._batches, self.failure, self.early = 0, "", None
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
         """The next blocks that are valid, and neither have work nor change anything else."""
@@ -87,16 +93,21 @@ class Importer:
             is_same = root.rules == parent.rules == root.next_rules is not None
             if root.participants or not is_same or root.shard_count != parent.shard_count:
                 break
+            if self._is_early(root, parent):
+                break
             if root_fault(self._genesis, root, parent) or result_fault(root, parent, {}, Wei(0)):
                 break
             found.append(given)
         return found
 
     def next_plan(self, head: RootBlock, members: Membership, round_: Round) -> EpochPlan | None:
-        """The epoch of the next block; None if there is none, it is invalid, or a shard that it needs is away."""
+        """The epoch of the next block; None if there is none, it is early or invalid, or needs an absent shard."""
         if not self._queue:
             return None
         root = self._queue[0].root
+        self.early = root if self._is_early(root, head) else None
+        if self.early is not None:
+            return None
         needed = root.participants if root.shard_count == head.shard_count else range(len(members))
         if set(needed) & set(members.away):
             return None
@@ -108,6 +119,10 @@ class Importer:
         except InvalidInput as error:
             self.refute(str(error))
             return None
+
+    def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
+        """A block with its parent's time moves nothing into the future."""
+        return block.header.timestamp > max(self.latest_s, parent.header.timestamp)
 
     def refute(self, words: str, *, is_in_root: bool = False) -> None:
         """The next block is invalid. Unless the root block alone shows that, the bodies may be to blame."""
@@ -131,7 +146,7 @@ class Importer:
 
     def committed(self, head: RootBlock) -> None:
         """The blocks up to `head` are durable."""
-        self.failure = ""
+        self.failure, self.early = "", None
         while self._queue and self._queue[0].root.number <= head.number:
             self._batches -= self._queue.popleft().signature is not None
 

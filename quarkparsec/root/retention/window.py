@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput
+from quarkparsec.root.retention.leaps import Leaps
 from quarkparsec.root.store import RootStore, kept_batch
 from quarkparsec.store import Batch, Overlay, Reader
 from quarkparsec.types import Epoch
@@ -56,23 +57,39 @@ class Retention(NamedTuple):
 
 
 class Window:
-    """Moves the first kept block along with the head."""
+    """Moves the first kept block along with the head. A window of time grows by the `leaps` within it."""
 
     def __init__(self, genesis: Genesis, reader: Reader, retention: Retention | None) -> None:
         self._reader: Final = reader
         self._retention: Final = retention
         self._first_block: Final = genesis.first_block
+        self._heartbeat_ms: Final = genesis.heartbeat_ms
+        self._leaps: Leaps | None = None
 
-    def batch(self, head: RootBlock, *, is_whole: bool, rows: Batch | None = None) -> Batch:
+    def begin(self, now_ms: int) -> None:
+        """The master starts. Raises Corrupt."""
+        if self._retention is not None and self._retention.seconds:
+            chain = RootStore(self._reader)
+            self._leaps = Leaps(self._retention.seconds, self._heartbeat_ms, chain, now_ms)
+
+    def batch(
+        self, now_ms: int, head: RootBlock, *, is_whole: bool, rows: Batch | None = None
+    ) -> Batch:
         """What to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
 
         `is_whole`: no shard is away. One that is may have to be repaired from a backup and all blocks since, so the
         window waits for it. It also waits for true blocks: older releases know nothing of pruning.
         """
-        if self._retention is None or head.rules is None or not is_whole:
+        retention = self._retention
+        if retention is None:
             return {}
         chain = RootStore(Overlay(self._reader, rows or {}))
-        first = self._retention.first_kept(chain, head)
+        if self._leaps is not None:
+            self._leaps.follow(now_ms, chain, head)
+            retention = retention._replace(seconds=self._leaps.span_s())
+        if head.rules is None or not is_whole:
+            return {}
+        first = retention.first_kept(chain, head)
         has_moved = first > max(chain.first_kept(), self._first_block + 1)
         return kept_batch(first) if has_moved else {}
 

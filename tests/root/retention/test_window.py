@@ -53,8 +53,8 @@ def test_the_first_kept_block_follows_the_head_and_never_goes_back(retention, fi
 def test_the_window_waits_for_a_shard_that_is_away():
     made = IdleChain(99)
     window = Window(made.genesis, made.store, Retention(50))
-    assert window.batch(made.following(), is_whole=False) == {}
-    assert window.batch(made.following(), is_whole=True) == kept_batch(51)
+    assert window.batch(0, made.following(), is_whole=False) == {}
+    assert window.batch(0, made.following(), is_whole=True) == kept_batch(51)
 
 
 @pytest.mark.parametrize(

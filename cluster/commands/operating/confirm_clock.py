@@ -1,0 +1,57 @@
+"""The command line of `confirm_clock.py`."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import time
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from cluster.command import Command
+from cluster.local.admin_port import admin_client
+from cluster.options import data_dir_option
+
+_SHOWN_S_MAX: Final = 2**37
+"""Later times have no date that every platform can print."""
+
+
+@click.command(cls=Command)
+@click.option("--dry-run", is_flag=True, help="Only show the clock and the chain's time.")
+@click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
+@data_dir_option
+def main(dry_run: bool, yes: bool, data_dir: Path) -> None:
+    """Tell a running cluster that its master's clock is right, after a warning about it.
+
+    A producer's next block then has that time, unless the chain's is later already. A follower that waits for a block
+    from the future accepts it. The chain's time can never go back, so look at the clock first. No block is pruned
+    because of this.
+    """
+    found = _ask(data_dir, "admin_getClock")
+    click.echo(f"the master's clock  {_moment(found['clock'])}")
+    click.echo(f"the chain's time    {_moment(found['chainTime'])}")
+    if not found["warning"]:
+        click.echo("There is nothing to confirm.")
+        return
+    click.echo(f"Warning: {found['warning']}.")
+    if dry_run:
+        return
+    if sys.stdin.isatty() and not yes and not click.confirm("Is the master's clock right?"):
+        click.echo("Nothing has changed.")
+        return
+    done = _ask(data_dir, "admin_confirmClock", found["clock"])
+    click.echo(f"Confirmed. The chain's time is {_moment(done['chainTime'])}.")
+
+
+def _ask(data_dir: Path, method: str, *params: object) -> Any:
+    async def ask() -> Any:
+        async with admin_client(data_dir) as admin:
+            return await admin.call(method, *params)
+
+    return asyncio.run(ask())
+
+
+def _moment(seconds: str) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(int(seconds, 16), _SHOWN_S_MAX)))

@@ -1,0 +1,70 @@
+"""The leading master's clocks. quarkparsec/root/clock/ decides what to believe."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from cluster.driver import Driver, awake_or_asleep_ms, clock_ahead_ms, now_ms
+from cluster.metrics.catalogue import Metric
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.states import ClockRead
+from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.operations import ClockOrder, ClockStatus, ConfirmClock
+
+LOG_MS: Final = 60_000
+"""A warning whose words change is logged again at most this often."""
+
+log = logging.getLogger("master")
+
+
+class Timekeeping:
+    """Reads the clocks for the root machine, and says when they disagree."""
+
+    def __init__(self, machine: RootMachine, driver: Driver, changed: Callable[[], None]) -> None:
+        """`changed` is called when `warning` has."""
+        self.inherited: int | None = None
+        """The time of the master that led before, minus `awake_or_asleep_ms`."""
+        self.warning = ""
+        self._machine: Final = machine
+        self._driver: Final = driver
+        self._changed: Final = changed
+        self._logged_ms: int | None = None
+        """When the present warning was logged."""
+
+    def look(self) -> None:
+        """Call this a few times a second."""
+        asleep_ms = awake_or_asleep_ms() - now_ms()
+        self._driver.step(ClockRead(clock_ahead_ms(), asleep_ms, self.inherited))
+        before, self.warning = self.warning, self._status().warning
+        if self.warning == before:
+            return
+        self._changed()
+        if not self.warning:
+            self._logged_ms = None
+            log.info("the clock is no longer in doubt")
+        elif self._logged_ms is None or now_ms() >= self._logged_ms + LOG_MS:
+            self._logged_ms = now_ms()
+            log.warning("%s", self.warning)
+
+    def obey(self, order: ClockOrder) -> ClockStatus:
+        """Do what an operator wants. Raises Rejected."""
+        self.look()
+        if isinstance(order, ConfirmClock):
+            machine, at_ms = self._machine, now_ms()
+            self._driver.run(
+                lambda: machine.request(at_ms, machine.clock.confirm, at_ms, order.seen_ms)
+            )
+            log.info("an operator has confirmed the clock")
+            self.look()
+        return self._status()
+
+    def measure(self) -> Iterator[Measurement]:
+        """The metrics of the clock."""
+        status = self._status()
+        yield Metric.CLOCK_WARNING.at(bool(status.warning))
+        yield Metric.CLOCK_AHEAD_SECONDS.at(round((status.clock_ms - status.chain_ms) / 1000))
+
+    def _status(self) -> ClockStatus:
+        return self._machine.clock.status(now_ms())

@@ -1,0 +1,1 @@
+"""Masters whose clocks jump, over weeks of simulated time."""
