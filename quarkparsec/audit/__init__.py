@@ -7,7 +7,8 @@ them is computed again: hashes, roots, sums, and on request every block since ge
     bodies       the body of a shard block fits its header
     legs         the shards' blocks agree about transactions between shards, and say what each has gained
     tables       a shard's flat tables fit its state root and its part of the supply
-    replaying    a shard's blocks give the same headers when they are run again from genesis
+    importing    an epoch is valid, by the code with which a follower decides that
+    replaying    so is every epoch, when the shards' blocks are run again from genesis
     money        balances and pending fees are the supply; a shard gains what its legs say
     auditor      all of these, for a range of epochs
     restoring    a lost shard database is made again, and checked in the same ways

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from quarkparsec.audit.findings import Findings
+from quarkparsec.audit.importing import EpochImport
 from quarkparsec.audit.replaying import ClusterReplay
 from quarkparsec.audit.tables import oldest_shown
 from quarkparsec.chain.block import SWEPT, RootBlock
@@ -32,21 +33,11 @@ from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max, vouc
 from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.network.producers import Producers
 from quarkparsec.progress import Track
-from quarkparsec.root.network.importer import given_plan, lane_fault, result_fault, root_fault
-from quarkparsec.root.orders import open_order
-from quarkparsec.root.states import AwaitingLane, awaiting_seals
+from quarkparsec.root.network.importer import root_fault
 from quarkparsec.root.store import RootStore
-from quarkparsec.shard.blocks.building import BuiltBlock, with_list_parts
-from quarkparsec.shard.checks.importing import import_round, report_of
-from quarkparsec.shard.lanes.hints import Hints
-from quarkparsec.shard.lanes.open_round import begin_round
-from quarkparsec.shard.lanes.opening import open_block
-from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.shard.txpool.rules import rules_of
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Reader, Store
-from quarkparsec.types import Epoch, Lane, Recipient, ShardId
-from quarkparsec.wire.epoch import Round
+from quarkparsec.types import Epoch, Recipient, ShardId
 
 
 class Accusations:
@@ -114,30 +105,15 @@ class Accusations:
         return invalid_block(self._genesis, blocks, fault)
 
     def _execute(self, given: SignedBlock, parent: RootBlock) -> str:
-        """The epoch of a follower, without its messages. Returns why the block is invalid."""
+        """Why the block is invalid; "" if it isn't."""
         try:
-            plan = given_plan(given, parent, Round(given.root.number, 0, 0))
+            epoch = EpochImport(self._genesis, self._chain, given.root, parent, given.bodies)
         except InvalidInput as error:
             return str(error)
-        states, genesis = self._states_after(parent), self._genesis
-        lane, built = AwaitingLane(plan, Lane.IN_SHARD, {}), dict[ShardId, BuiltBlock]()
-        for shard_id in plan.participants:
-            order, state = open_order(parent, plan, shard_id), states[shard_id]
-            opening = open_block(
-                genesis, parent.summaries[shard_id].block_hash, order, self._chain.hash_of
-            )
-            open_round = begin_round(order, opening, state, Pool(rules_of(genesis)), Hints())
-            outcome = import_round(genesis, state, open_round, plan.blocks[shard_id])
-            lane.ended[shard_id] = report_of(open_round, outcome)
-            if not isinstance(outcome, str):
-                built[shard_id] = outcome
-        seals = awaiting_seals(parent, lane)
-        if fault := lane_fault(lane, seals):
-            return fault
-        for shard_id, block in built.items():
-            seals.summaries[shard_id] = block.summary
-            seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
-        return result_fault(given.root, parent, seals.summaries, seals.credited, seals.roots())
+        states = self._states_after(parent)
+        for shard_id in given.root.participants:
+            epoch.execute(states[shard_id])
+        return epoch.fault()
 
     def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
         """From the history of the shards if they show that block, and otherwise by running all blocks again."""

@@ -1,8 +1,8 @@
 """Runs the blocks of all shards again, from the first block along the root chain: each must reproduce its header.
 
 Everything that a block depends on comes from the root chain. Each state is built in a store of its own, so only the
-bodies are taken from the shard's database. On the way, `shard.checks.loans` checks what the shards have lent to each
-other.
+bodies are taken from the shard's database. Each epoch is checked as a follower checks it (`importing`). If one of
+its bodies can't be read, the others are only executed, so that their shards can go on.
 
 Where the root chain splits a shard, its replay divides, too: the other half's blocks continue on a copy of the state,
 and both halves are swept as their blocks say.
@@ -18,18 +18,19 @@ from typing import Final
 
 from quarkparsec.audit.bodies import read_block
 from quarkparsec.audit.findings import Findings
+from quarkparsec.audit.importing import EpochImport
 from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, ExecutionFault, InvalidInput, ReportFinding
+from quarkparsec.errors import Corrupt, ExecutionFault, InvalidBlock, InvalidInput, ReportFinding
 from quarkparsec.root.blocks import undivided
+from quarkparsec.root.network.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.blocks.replay import Watch, replay
+from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import Account
 from quarkparsec.state.first_state import copy_state, first_accounts, first_codes
@@ -44,7 +45,6 @@ def replay_block(
     chain: RootStore,
     state: ShardState,
     block: ShardBlock,
-    watch: Watch | None = None,
 ) -> BuiltBlock:
     """Build `block` again on `state`. Raises Corrupt if its header differs."""
     header = block.header
@@ -53,7 +53,7 @@ def replay_block(
         return chain.hash_of(number) if 0 <= number < header.number else None
 
     opening = open_block_again(genesis, header.parent_hash, block, state.shard_count, block_hash)
-    return replay(state, block, opening, watch)
+    return replay(state, block, opening)
 
 
 def begin_state(
@@ -107,7 +107,6 @@ class ShardReplay:
         """
         self._genesis: Final = genesis
         self._chain: Final = chain
-        self._shard_id: Final = shard_id
         self._blocks: Final = blocks
         self._store: Final = store
         self.state: Final = open_shard(store, genesis, shard_id)
@@ -115,15 +114,25 @@ class ShardReplay:
         """The sum of all own entries, as of the last root block that was followed."""
 
     def follow(
-        self, epoch: Epoch, summary: ShardSummary, loans: Loans | None, report: ReportFinding
+        self,
+        epoch: Epoch,
+        summary: ShardSummary,
+        checks: EpochImport | None,
+        report: ReportFinding,
     ) -> None:
-        """Run the shard's block of an epoch in which it took part. Raises Corrupt if the header differs.
+        """Run the shard's block of an epoch in which it took part. Raises Corrupt if it is invalid.
 
-        `summary` is what the shard reported about the block. `loans` is None if they can't be checked.
+        `summary` is what the shard reported about the block. `checks` is None if the epoch isn't whole.
         """
         block = read_block(self._blocks, epoch)
-        watch = loans.of_shard(self._shard_id, report).watch if loans else None
-        built = replay_block(self._genesis, self._chain, self.state, block, watch)
+        if checks is None:
+            built = replay_block(self._genesis, self._chain, self.state, block)
+        elif isinstance(outcome := checks.execute(self.state), str):
+            raise InvalidBlock(outcome)
+        else:
+            built = outcome
+        if built.block != block:
+            report("the replayed block isn't the stored one")
         if built.summary != summary:
             report("the replayed block has another summary than the root block")
         if built.receipts != self._blocks.receipts(epoch):
@@ -168,6 +177,8 @@ class ClusterReplay:
     ) -> None:
         """`stores` hold the blocks; `empty_store` makes a store in which a shard's blocks after `epoch` are run
         again."""
+        self._genesis: Final = genesis
+        self._chain: Final = chain
         self._stores: Final = stores
         self._empty_store: Final = empty_store
         self._findings: Final = findings
@@ -195,30 +206,37 @@ class ClusterReplay:
 
     def follow(self, root: RootBlock, parent: RootBlock) -> int:
         """Run the blocks of all shards in the epoch of `root`. Returns how many there were."""
-        summaries, loans = undivided(root, parent), self._loans(root, parent.shard_count)
-        run = sum(self._follow(root.number, summaries[each], loans) for each in root.participants)
+        summaries, checks = undivided(root, parent), self._checks(root, parent)
+        run = sum(self._follow(root.number, summaries[each], checks) for each in root.participants)
+        if checks is not None and all(self._replays[each] for each in root.participants):
+            with self._findings.at(root.number, None, "replay") as report:
+                # The check of the root chain reports a root block that is wrong by itself.
+                if not root_fault(self._genesis, root, parent) and (words := checks.fault()):
+                    report(words)
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):
                 self._split(root.number, shard_id, ShardId(shard_id + parent.shard_count))
         return run
 
-    def _loans(self, root: RootBlock, shard_count: int) -> Loans | None:
-        """What was lent in an epoch; None if a block can't be read, which its own replay reports."""
-        stores = {each: BlockStore(self._stores[each]) for each in root.participants}
+    def _checks(self, root: RootBlock, parent: RootBlock) -> EpochImport | None:
+        """None if the epoch has no blocks, or one that can't be read, which its own replay reports."""
+        stores = (BlockStore(self._stores[each]) for each in root.participants)
         try:
-            legs = {each: read_block(store, root.number).legs for each, store in stores.items()}
-            return Loans(legs, shard_count)
+            bodies = [read_block(each, root.number).body for each in stores]
+            return (
+                EpochImport(self._genesis, self._chain, root, parent, bodies) if bodies else None
+            )
         except (Corrupt, InvalidInput):
             return None
 
-    def _follow(self, epoch: Epoch, summary: ShardSummary, loans: Loans | None) -> bool:
+    def _follow(self, epoch: Epoch, summary: ShardSummary, checks: EpochImport | None) -> bool:
         replay = self._replays[summary.shard_id]
         if replay is None:
             return False
         self._replays[summary.shard_id] = None
         try:
             with self._findings.at(epoch, summary.shard_id, "replay") as report:
-                replay.follow(epoch, summary, loans, report)
+                replay.follow(epoch, summary, checks, report)
                 self._replays[summary.shard_id] = replay
         except ExecutionFault:
             if (

@@ -90,6 +90,8 @@ class _Import:
     ) -> None:
         self._state, self._draft, self._opening = state, draft, opening
         self._admission = rules_of(genesis, opening.rules)
+        self._is_development = genesis.development
+        """Its owner may set accounts, and send in anybody's name."""
         self._sent: list[Credit] = []
         """The money of lane 3."""
         self._contracts: set[Recipient] = set()
@@ -103,13 +105,15 @@ class _Import:
         block = ShardBlock(Header.decode(given.header), entries, legs[state.shard_id], fees)
         if block.in_shard_count < 0:
             _refuse("it has more calls and transfers than transactions")
-        if any(isinstance(leg, Intervention) for leg in block.legs.tickets):
+        intervenes = any(isinstance(leg, Intervention) for leg in block.legs.tickets)
+        if intervenes and not self._is_development:
             _refuse("it sets accounts, as only a development chain may")
         for leg in block.legs.tickets:
-            _check_words(leg)
+            if not isinstance(leg, Intervention):
+                _check_words(leg)
         sweep(draft, state)
         watch = partial(self._watch, loans.of_shard(state.shard_id, _refuse))
-        for due in run_lanes(draft, block, watch, recovers=True):
+        for due in run_lanes(draft, block, watch, recovers=not self._is_development):
             self._check(due)
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
         self._take_credits(block.legs)
