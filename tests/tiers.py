@@ -7,6 +7,7 @@ of the README. Properties and seeds get fewer examples in it (tests/settings.py)
 SLOW = (
     "tests/attacks",
     "tests/audit/test_auditor.py",
+    "tests/audit/test_importing.py",
     "tests/audit/test_restoring.py",
     "tests/clients",
     "tests/cluster/bus/test_connection_cuts.py",

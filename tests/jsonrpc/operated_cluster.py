@@ -18,9 +18,11 @@ from quarkparsec.types import Epoch
 from quarkparsec.wire.network import HandOverTo
 from quarkparsec.wire.operations import (
     AddSlave,
+    ClockStatus,
     Moves,
     MoveShard,
     Operation,
+    ReadClock,
     RemoveSlave,
     RulesChanged,
 )
@@ -62,6 +64,10 @@ class OperatedCluster(MemoryCluster):
         return RulesChanged(
             change.block, self.first_rules.encode(), self.first_rules.changed(change).encode()
         )
+
+    async def ask_clock(self, order):
+        self.asked.append(order)
+        return ClockStatus(9_999, 5_000, "it has jumped" if order == ReadClock() else "")
 
     async def change_producer(self, order):
         self.asked.append(order)

@@ -195,8 +195,13 @@ class ChainClock:
         earliest = head - DRIFT_MS_MAX - (stored.lead_ms if stored.is_lead_confirmed else 0)
         if inherited is not None and inherited >= earliest:
             return inherited
-        if stored.jump_ms and -_ROUNDING_MS <= self._wall - stored.jump_ms - head <= PAUSE_MS_MAX:
-            return self._wall - stored.jump_ms
+        # If the clock has been set back meanwhile, this is before the head by about the jump.
+        unjumped = self._wall - stored.jump_ms
+        if (
+            stored.jump_ms
+            and max(earliest, head - stored.jump_ms // 2) <= unjumped <= head + PAUSE_MS_MAX
+        ):
+            return unjumped
         is_too_late = self._is_dated and self._wall > head + PAUSE_MS_MAX
         return None if self._wall < earliest or is_too_late else self._wall
 

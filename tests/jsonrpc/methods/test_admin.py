@@ -14,10 +14,12 @@ from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
 from quarkparsec.wire.operations import (
     AddSlave,
+    ConfirmClock,
     DrainView,
     Moves,
     MoveShard,
     MoveView,
+    ReadClock,
     ReadMoves,
     RemoveSlave,
 )
@@ -99,6 +101,14 @@ def test_the_producer_is_changed_by_three_orders(door, cluster) -> None:
     assert door.request("admin_appoint", "0x01") == "the message"
     assert door.request("admin_resume") is True
     assert cluster.asked == [HandOverTo(successor, url, 9, False), Appoint(b"\1"), Resume()]
+
+
+def test_the_clock_is_read_and_confirmed_in_seconds(door, cluster) -> None:
+    times = {"clock": "0x9", "chainTime": "0x5"}
+    assert door.request("admin_getClock") == times | {"warning": "it has jumped"}
+    assert door.request("admin_confirmClock", "0x9") == times | {"warning": None}
+    door.request("admin_confirmClock")
+    assert cluster.asked == [ReadClock(), ConfirmClock(9_000), ConfirmClock(None)]
 
 
 def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:

@@ -59,6 +59,17 @@ def test_a_start_believes_a_pause_of_half_a_year_and_an_operator_any(world, days
     assert (go_on(world), world.producer.warning) == (0, "")
 
 
+@pytest.mark.parametrize("is_set_back", [False, True])
+def test_a_restart_keeps_a_jump_in_doubt_unless_the_clock_was_set_back(world, is_set_back):
+    for error_ms in (20_000, 0, HOUR_MS):  # the head stays a little ahead
+        world.producer.host.error_ms = error_ms
+        go_on(world)
+    world.producer.host.error_ms = 0 if is_set_back else HOUR_MS
+    world.producer.start()
+    assert go_on(world, 300) == 0
+    assert bool(world.producer.warning) != is_set_back
+
+
 def test_a_confirmation_of_another_time_than_the_clocks_changes_nothing(world):
     producer = world.producer
     producer.host.error_ms = YEAR_MS
