@@ -12,6 +12,7 @@ import pytest
 import requests
 
 from tests.patience import wait_for
+from tests.processes.failover import replace_leader
 from tests.processes.operator import Operator
 from tests.processes.payers import Payers
 from tests.processes.running_cluster import RunningCluster
@@ -48,7 +49,7 @@ def set_clock(clock: Path, offset_s: int) -> None:
 
 def test_changing_the_clock_delays_no_transaction_and_moves_no_timestamp(tmp_path: Path) -> None:
     clock = tmp_path / "clock"
-    with cluster_with(clock, "--replicas", "3") as cluster:
+    with cluster_with(clock, "--replicas", "3", "--shards", "2") as cluster:
         with Payers(cluster, rich()) as payers:
             for offset_s, words in ((-HOUR_S, "60 minutes behind"), (YEAR_S, "365 days ahead")):
                 set_clock(clock, offset_s)
@@ -65,6 +66,11 @@ def test_changing_the_clock_delays_no_transaction_and_moves_no_timestamp(tmp_pat
             last = int(cluster.rpc("eth_blockNumber"), 16)
             stamps = [_timestamp(cluster, hex(each)) for each in range(max(0, last - 200), last)]
         payers.check()
+        set_clock(clock, -HOUR_S)
+        wait_for(lambda: _warning(cluster), "no warning")
+        replace_leader(cluster)
+        # A master that had only the head to go by would say that the chain is ahead.
+        wait_for(lambda: "60 minutes behind" in _warning(cluster), "the time isn't taken over")
     assert all(before <= after for before, after in pairwise(stamps))
     assert stamps[-1] < time.time() + HOUR_S
 

@@ -1,6 +1,6 @@
 """The master's wall clock. Half of the runs set it forwards and backwards, which may affect only timestamps.
 
-It is right when a master first reads it. tests/simulation/clocks has those that are not.
+These are steps, which a master follows. tests/simulation/clocks has jumps.
 """
 
 from __future__ import annotations
@@ -13,8 +13,7 @@ from quarkparsec.root.states import ClockRead
 if TYPE_CHECKING:
     from tests.simulation.world import World
 
-STEP_MS: Final = 20_000
-HOUR_MS: Final = 3_600_000
+ERRORS_MS: Final = (-14_000, -7_000, 0, 7_000, 14_000)
 SETTINGS: Final = 20
 """How often it is set in one run."""
 
@@ -34,7 +33,5 @@ class WallClock:
 
     def _set(self) -> None:
         self._settings -= 1
-        ahead_ms = self._random.choice((-HOUR_MS, -STEP_MS, 0, STEP_MS, HOUR_MS))
-        self._world.master.step(ClockRead(0))
-        self._world.master.step(ClockRead(ahead_ms))
+        self._world.master.step(ClockRead(self._random.choice(ERRORS_MS)))
         self.load()
