@@ -137,7 +137,7 @@ FOUND_BY: Final = {
     "knows contracts too early": 35,
     "prepares too early": 40,
     "ignores wounds": 11,
-    "reuses ticket numbers": 100,
+    "reuses ticket numbers": 105,
     "drops old destinations": 27,
     "debits twice": 25,
     "accepts old answers": 25,
