@@ -29,6 +29,7 @@ SUBCOMMANDS: Final = {
     "change-rules": "cluster.commands.operating.change_rules:main",
     "confirm-clock": "cluster.commands.operating.confirm_clock:main",
     "handover": "cluster.commands.network.handover:main",
+    "rewind": "cluster.commands.network.rewind:main",
     "verify": "cluster.commands.network.verify:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",

@@ -26,6 +26,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.effects import Effects
 from quarkparsec.errors import MALFORMED, Corrupt, Rejected
 from quarkparsec.root.clock import warnings
@@ -70,7 +71,7 @@ class StoredClock(msgspec.Struct, frozen=True):
     def read(cls, reader: Reader) -> StoredClock:
         """The row of a root chain. Raises Corrupt."""
         try:
-            return msgspec.json.decode(reader.get(CLOCK_ROW) or b"{}", type=cls)
+            return read_typed_json(reader.get(CLOCK_ROW) or b"{}", cls)
         except MALFORMED as error:
             raise Corrupt(f"the state of the chain's clock: {error}") from error
 
