@@ -6,6 +6,7 @@
     SIGNED  epoch  → the producer's signature, if a follower got one with this block
     LAST_SIGNED    → the last of them
     ROLE           → whether the cluster produces or follows (network/role.py)
+    CLOCK          → a jump of the wall clock that is in doubt, and the chain's lead (clock/chain_clock.py)
     TENURE         → the proof of a higher tenure than the chain's (network/tenures.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
@@ -49,6 +50,7 @@ _HASH: Final = b"ro"
 _SIGNED: Final = b"rs"
 _LAST_SIGNED: Final = b"rz"
 ROLE_ROW: Final = b"rw"
+CLOCK_ROW: Final = b"rc"
 TENURE_ROW: Final = b"re"
 KEPT_ROW: Final = b"rf"
 HEAD_ROW: Final = b"rh"
@@ -374,7 +376,7 @@ def topology_batch(topology: Topology) -> Batch:
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
     """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
-    found = {key: reader.get(key) for key in (*_PORTABLE, TOPOLOGY_ROW, HEAD_ROW)}
+    found = {key: reader.get(key) for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, HEAD_ROW)}
     if (head := found[HEAD_ROW]) is not None:
         found[_BLOCK + head] = RootStore(reader).head().encode()
     return {key: value for key, value in found.items() if value is not None}

@@ -21,6 +21,13 @@ PASSING: Final = ("isn't connected", "wait until that is done")
 """What is said of a move that may be granted in a moment."""
 
 
+def command_of(name):
+    """How a checkout runs a script, or a subcommand that has none."""
+    script = f"scripts/{name}.py"
+    words = [script] if (ROOT / script).exists() else ["scripts/quarkparsec", name]
+    return [sys.executable, *words]
+
+
 class Operator:
     """An operator with the secret from the cluster's data directory."""
 
@@ -40,8 +47,8 @@ class Operator:
         return answer["result"]
 
     def run_script(self, name: str, *arguments: str) -> tuple[int, str]:
-        """Run a script from scripts/. Returns its exit status and output."""
-        command = [sys.executable, f"scripts/{name}.py", "--data-dir", str(self._data_dir)]
+        """Run a script from scripts/, or a subcommand that has none. Returns its exit status and output."""
+        command = [*command_of(name), "--data-dir", str(self._data_dir)]
         done = subprocess.run(
             [*command, *arguments],
             cwd=ROOT,

@@ -5,7 +5,6 @@ and passes the audit.
 import json
 import re
 import subprocess
-import sys
 from itertools import groupby
 
 import pytest
@@ -17,6 +16,7 @@ from tests.conformance.blocks.readers import check_is_true
 from tests.conformance.blocks.shown import Shown
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.json_rpc import BATCH_MAX, JsonRpc
+from tests.processes.operator import command_of
 from tests.processes.payers import FEES
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.processes.wallet import rich
@@ -53,7 +53,7 @@ MUST_DIFFER = {
 
 
 def script(name, *arguments):
-    command = [sys.executable, f"scripts/{name}.py", *map(str, arguments)]
+    command = [*command_of(name), *map(str, arguments)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

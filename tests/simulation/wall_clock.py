@@ -1,4 +1,7 @@
-"""The master's wall clock. Half of the runs set it forwards and backwards, which may affect only timestamps."""
+"""The master's wall clock. Half of the runs set it forwards and backwards, which may affect only timestamps.
+
+These are steps, which a master follows. tests/simulation/clocks has jumps.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +13,7 @@ from quarkparsec.root.states import ClockRead
 if TYPE_CHECKING:
     from tests.simulation.world import World
 
-YEAR_2026_MS: Final = 1_767_225_600_000
-HOUR_MS: Final = 3_600_000
+ERRORS_MS: Final = (-14_000, -7_000, 0, 7_000, 14_000)
 SETTINGS: Final = 20
 """How often it is set in one run."""
 
@@ -31,6 +33,5 @@ class WallClock:
 
     def _set(self) -> None:
         self._settings -= 1
-        ahead_ms = YEAR_2026_MS + self._random.choice((-HOUR_MS, -60_000, 0, 60_000, HOUR_MS))
-        self._world.master.step(ClockRead(ahead_ms))
+        self._world.master.step(ClockRead(self._random.choice(ERRORS_MS)))
         self.load()

@@ -1,4 +1,4 @@
-"""The command line of `rewind.py`. quarkparsec.audit.rewinding.py decides."""
+"""The command line of `quarkparsec rewind`. quarkparsec/audit/rewinding.py decides."""
 
 from __future__ import annotations
 

@@ -141,7 +141,10 @@ def test_every_script_of_the_node_is_a_subcommand() -> None:
         for path in (ROOT / "scripts").glob("*.py")
         for module in re.findall(r"from (cluster\S+) import main", path.read_text())
     }
-    assert rpc_ports == {name: place for name, place in SUBCOMMANDS.items() if name != "log"}
+    without_script = "log", "rewind", "confirm-clock"  # scripts/quarkparsec runs these
+    assert rpc_ports == {
+        name: it for name, it in SUBCOMMANDS.items() if name not in without_script
+    }
 
 
 @pytest.mark.parametrize(
