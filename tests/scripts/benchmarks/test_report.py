@@ -66,7 +66,7 @@ MEASUREMENT = re.compile(r"\d ?(?:[nµm]?s|[kMG]i?B)\b")
 RATE = re.compile(
     r"(?<![\w-])\d[\d,.]*\+? (?:[\w-]+ )?(?:transfers|transactions|payments|swaps|reads|tx)"
     r"(?: a second| per second|/s)"
-    r"|\d ?(?:TPS|tps|committed/s)|(?:a|per) second[^|\n]*\| *\d[\d,]* *\|"
+    r"|\d ?(?:TPS|tps|committed/s)|(?:a|per) second[^|\n]*\| *\d[\d,]*(?: \([^|]*\))? *\|"
 )
 """A rate in a sentence or in a table. Limits, such as those on requests, are no measurements."""
 
