@@ -154,6 +154,6 @@ FOUND_BY: Final = {
     "doesn't judge": 5,
     "answers before commits arrive": 13,
     "executes repeated submissions": 59,
-    "tells readers no position": 110,
+    "tells readers no position": 237,
 }
 """The first seed to try for bugs that few seeds find."""
