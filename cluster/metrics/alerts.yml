@@ -101,7 +101,7 @@ groups:
           summary: "The follower has no usable source"
           description: >-
             Its answers grow old, and it can't forward transactions. `quarkparsec status` says what is wrong with
-            each source. Mend that, or add another one with --follow.
+            each source, or with a clock. Mend that, or add another source with --follow.
 
       - alert: FollowerLags
         expr: >-

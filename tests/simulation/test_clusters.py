@@ -251,6 +251,22 @@ def test_a_source_that_stays_behind_is_replaced():
     stage.run(lambda: node.chain.head_number() == 4, limit_ms=6_000)
 
 
+def test_a_follower_that_waits_for_a_block_from_the_future_can_be_appointed():
+    stage, blocks = Stage(honest().genesis), honest_blocks(3)
+    future = signed(Epoch(3).with_fields(timestamp=2**40), honest_block(3).bodies)
+    source, heir = Script(stage, "lost", blocks), Cluster(stage, "B", ["lost"])
+    stage.run(lambda: heir.has_applied(blocks[-1].root))
+    machine, head = heir.master.machine, blocks[-1].root
+    source.blocks.append(future)
+    stage.run(lambda: machine.importer.early)
+    with pytest.raises(Rejected, match="has block 3, which this one lacks"):
+        machine.role.check_loses_nothing(head, 0)
+    signature = sign_hash(hash_message(machine.role.appointment(head).encode()), key_of("owner"))
+    heir.master.do(lambda it: it.request(stage.now_ms, it.role.appoint, head, signature))
+    stage.run(lambda: heir.node.chain.head_number() == 3)
+    assert heir.node.chain.head().header.timestamp < future.root.header.timestamp
+
+
 def test_the_owner_appoints_a_follower_and_the_others_follow_that_one():
     stage, blocks = Stage(honest().genesis), honest_blocks(4)
     Script(stage, "lost", blocks)

@@ -261,7 +261,8 @@ class Role:
             raise Rejected("this chain has no owner who could appoint a producer")
         if self.candidate is None:
             raise Rejected("this cluster has no key to produce with")
-        self._check_is_idle()
+        if self._importer.early is None:  # blocks from the future may wait for years
+            self._check_is_idle()
         if head.number and self._chain.signature(head.number) is None:
             raise Rejected(
                 f"no source has sent the signature that vouches for block {head.number}"
@@ -286,6 +287,7 @@ class Role:
                 f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
                 f"Appoint a cluster that has them, {advice}"
             )
+        claimed = max(claimed, self._importer.tip(head).number)
         if (last := max(claimed, self._witnessed)) > head.number:
             first = head.number + 1
             blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
@@ -306,6 +308,7 @@ class Role:
                 f"that is not the signature of the owner, {data(rules.owner or b'')}, of {text!r}"
             )
         self.appointed = rules
+        self._importer.clear()
 
     @property
     def candidate(self) -> Recipient | None:
