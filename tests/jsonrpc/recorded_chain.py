@@ -23,7 +23,7 @@ from quarkparsec.jsonrpc.node import Accesses, Simulation
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import ROOT, epoch_key
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
-from quarkparsec.wire.root_queries import Location
+from quarkparsec.wire.root_queries import Location, TroubleChanged
 from quarkparsec.wire.simulation import SimulatedBlock
 from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with
 from tests.jsonrpc import execution_apis
@@ -73,6 +73,7 @@ class _Router:
     """As `cluster.gateway.router.Router`, for shards in memory. It is its own root chain and its own slaves."""
 
     shard_count = SHARD_COUNT
+    trouble = TroubleChanged("", {})
 
     def __init__(self, blocks: Sequence[RootBlock], genesis: Genesis) -> None:
         self.root = self.slaves = self
