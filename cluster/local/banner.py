@@ -67,8 +67,9 @@ def known_keys() -> Sequence[bytes]:
 
 def _network(network: Mapping[str, Any]) -> Iterator[str]:
     if network["role"] == "follower":
-        yield f"follows    {', '.join(each['url'] for each in network['sources'])}"
-        yield f"address    {network['candidate']}, if it is to take over"
+        yield f"follows    {', '.join(each['url'] for each in network['sources']) or 'nobody'}"
+        if network["candidate"]:
+            yield f"address    {network['candidate']}, if it is to take over"
     elif network["trouble"]:
         yield f"producer   Warning: nobody can follow the new blocks: {network['trouble']}"
     elif network["producer"]:

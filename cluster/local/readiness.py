@@ -59,6 +59,8 @@ class Readiness:
         for slave in cluster["slaves"]:
             if not slave["connected"]:
                 return f"{slave['name']} is not connected"
+        if cluster.get("network", {}).get("lostFrom"):  # it shows no balances
+            return ""
         for shard_id in range(len(cluster["shards"])):
             if await self.balance(_resident(shard_id)) is None:
                 return f"shard {shard_id} is not responding"

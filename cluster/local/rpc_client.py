@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import time
 from collections.abc import Iterable, Sequence
+from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urljoin
 
@@ -107,6 +108,11 @@ class RpcClient:
             async with self._session.post(
                 url, data=body, headers=headers, timeout=_TIMEOUT
             ) as response:
+                if response.status == HTTPStatus.UNAUTHORIZED:
+                    raise Unavailable(
+                        f"{shown_url(url)} refuses the login or the token. A cluster's token needs its "
+                        "jwt.hex, and a clock that agrees with the cluster's"
+                    )
                 answer = bytearray()
                 async for piece in response.content.iter_any():
                     answer += piece

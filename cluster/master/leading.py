@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
@@ -39,6 +39,7 @@ from cluster.metrics.master_meter import MasterMeter
 from cluster.network.keys import KEY_FILE, read_keys
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
+from quarkparsec.network.urls import may_have_secret
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
@@ -70,7 +71,7 @@ from quarkparsec.wire.member_status import (
     StandbyReport,
 )
 from quarkparsec.wire.moves import MoveReport
-from quarkparsec.wire.network import NetworkOrder, NetworkQuery, ShowSuccession
+from quarkparsec.wire.network import HandOverTo, NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import (
     ChangeRules,
     ClockOrder,
@@ -180,6 +181,7 @@ class Master:
         `time_offset`: the time of the master that led before, minus `awake_or_asleep_ms`.
         """
         self._time.inherited = time_offset
+        self._hide_secrets(self.machine.role.sources)
         for block in self._directory.missing(self._chain):
             self._store.write(self._directory.take(block), sync=False)
         self._meter.begin_term()
@@ -272,6 +274,8 @@ class Master:
             return await self._reshard(message.shard_count)
         if isinstance(message, ClockOrder):
             return self._time.obey(message)
+        if isinstance(message, HandOverTo):
+            self._hide_secrets([message.url])
         if isinstance(message, NetworkOrder):
             done = await self._signing.obey(message, lambda: self._following.status)
             self._following.look()
@@ -280,6 +284,11 @@ class Master:
             self._signing.look()
             return await self._rule_orders.change(message)
         return await self.moves.handle(message)
+
+    def _hide_secrets(self, urls: Iterable[str]) -> None:
+        """The role in the database names sources. If their URLs may hold a secret, only the owner may read it."""
+        if any(map(may_have_secret, urls)):
+            self._folder.chmod(0o700)
 
     def closed(self, connection: Connection) -> None:
         self._gateways.discard(connection)

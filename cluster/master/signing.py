@@ -135,8 +135,7 @@ class Signing:
             case wire.Appoint():
                 text = role.appointment(head)
                 if not order.is_forced:
-                    claimed = max((each.head for each in status().sources), default=0)
-                    role.check_loses_nothing(head, claimed)
+                    role.check_loses_nothing(head, status().sources)
                 if order.signature:
                     self._request(role.appoint, head, order.signature)
                 return Encoded(text.encode())

@@ -68,6 +68,11 @@ class Rewind:
         signers = {rules_after(self._genesis, each).producer for each in blocks}
         return not signers.isdisjoint(list(self._settings.keys)[-1:])
 
+    @property
+    def keeps_lost_from(self) -> int:
+        """The first of the blocks that stay although they are known to be lost; 0 if there is none."""
+        return self._tenures.lost_from(self.block)
+
     def complete_commits(self) -> None:
         """Apply the last blocks that shards have only sealed, as their next start would. Raises Corrupt."""
         for block in self._directory.missing(self._chain):
@@ -109,10 +114,13 @@ class Rewind:
             )
 
     def _last_common(self) -> int:
+        if not self._tenures.lost_from(self.head):
+            raise Rejected(
+                "no block of this cluster is known to be lost; to drop blocks all the same, "
+                "name the last block to keep"
+            )
         for block, _, _ in reversed(self._tenures.ahead):
-            if self._tenures.lost_from(self.head) and (
-                self._chain.hash_of(block.number - 1) == block.header.parent_hash
-            ):
+            if self._chain.hash_of(block.number - 1) == block.header.parent_hash:
                 return block.number - 1
         raise Rejected(
             "this cluster doesn't know from which of its blocks another producer has gone on; "

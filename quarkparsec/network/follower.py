@@ -40,7 +40,7 @@ class Follower:
         self.accusation = ""
         """The lie that has stopped this follower. The caller keeps the evidence, and sets this."""
         self.urls: tuple[str, ...] = ()
-        self._follows = machine.role.follows
+        self._follows, self._tenure = machine.role.follows, machine.role.tenures.own
         self._genesis: Final = genesis
         self._machine: Final = machine
         self._reader: Final = reader
@@ -52,9 +52,14 @@ class Follower:
         """Follow a change of the role. Returns whether that or `urls` has changed, so that all requests are void."""
         role = self._machine.role
         urls = () if self.accusation else role.sources
-        if (urls, role.follows) == (self.urls, self._follows):
+        # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
+        is_durable = self._machine.head.number >= role.tenures.own.last
+        tenure = role.tenures.own if is_durable else self._tenure
+        is_news = not role.follows and tenure != self._tenure
+        if (urls, role.follows) == (self.urls, self._follows) and not is_news:
             return False
-        self._follows = role.follows
+        self._follows, self._tenure = role.follows, tenure
+        self._exchange_ms.clear()
         self.urls, self._sources = urls, Sources(now_ms, urls, self._machine.head.number)
         return True
 
@@ -164,11 +169,12 @@ class Follower:
             highest.last_hash,
         )
         if not role.follows:
-            has_producer = rules_after(self._genesis, head).producer is not None
+            last = self._machine.last_block
+            has_producer = rules_after(self._genesis, last).producer and role.appointed is None
             signed = SignedChain(self._genesis, self._reader, role)
             return NetworkStatus(
                 candidate=role.candidate,
-                trouble=signed.obstacle(head, is_next=True) if has_producer else "",
+                trouble=signed.obstacle(last, is_next=True) if has_producer else "",
                 tenure=tenure,
             )
         is_syncing = sources.is_syncing(now_ms, head.number)

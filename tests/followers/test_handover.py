@@ -116,7 +116,7 @@ def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_r
         assert "in use" in fails(ahead, "rewind")
         ahead.stop()
         old.stop()
-        assert "Nothing was changed" in succeeds(ahead, "rewind", "--dry-run")
+        assert "keeps lost blocks" in succeeds(ahead, "rewind", str(last - 1), "--dry-run")
         said = [succeeds(each, "rewind") for each in (ahead, old)]
         assert [(lost in each, "it would produce as" in each) for each in said] == [
             (True, False),

@@ -158,6 +158,8 @@ def test_no_secret_is_in_anything_that_is_written_shown_or_sent(tmp_path, monkey
     secrets = [MARK.encode(), BASIC.encode(), *keys_of(first), *keys_of(second)]
     holders = {name for name, text in written.items() if any(each in text for each in secrets)}
     # A master must remember the URLs: whom a handover has named, and whom it has followed.
+    databases = {(tmp_path / name).parent for name in holders if "/data/master-0/" in name}
+    assert {each.stat().st_mode & 0o077 for each in databases} == {0}
     holders = {name for name in holders if "/data/master-0/" not in name}
     private = {f"{name}/data/{file}" for name in ("first", "second") for file in KEY_FILES}
     assert holders == private | {"chain.producer.key", "second/data/cluster.json"}

@@ -259,12 +259,29 @@ def test_a_follower_that_waits_for_a_block_from_the_future_can_be_appointed():
     machine, head = heir.master.machine, blocks[-1].root
     source.blocks.append(future)
     stage.run(lambda: machine.importer.early)
+    assert machine.clock.status(stage.now_ms).chain_ms == 1_000 * future.root.header.timestamp
     with pytest.raises(Rejected, match="has block 3, which this one lacks"):
-        machine.role.check_loses_nothing(head, 0)
+        machine.role.check_loses_nothing(head, ())
+    with pytest.raises(Rejected, match="the producer still answers"):
+        machine.role.check_loses_nothing(head, heir.node.status.sources)
     signature = sign_hash(hash_message(machine.role.appointment(head).encode()), key_of("owner"))
     heir.master.do(lambda it: it.request(stage.now_ms, it.role.appoint, head, signature))
+    assert heir.node.status.trouble == ""
     stage.run(lambda: heir.node.chain.head_number() == 3)
     assert heir.node.chain.head().header.timestamp < future.root.header.timestamp
+
+
+def test_an_appointed_producer_tells_the_deposed_one_as_soon_as_it_has_its_first_block():
+    stage = Stage(honest().genesis)
+    old, heir = Cluster(stage, "A", []), Cluster(stage, "B", ["A"])
+    stage.run_for(1_000)
+    machine = heir.master.machine
+    text = machine.role.appointment(machine.head)
+    signature = sign_hash(hash_message(text.encode()), key_of("owner"))
+    stage.faults = Faults(disk_ms_max=300)  # it asks its source once before the block is written
+    heir.master.do(lambda it: it.request(stage.now_ms, it.role.appoint, it.head, signature))
+    stage.run(lambda: machine.role.appointed is None)
+    stage.run(lambda: old.master.machine.role.follows, limit_ms=1_000)
 
 
 def test_the_owner_appoints_a_follower_and_the_others_follow_that_one():

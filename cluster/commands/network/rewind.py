@@ -104,6 +104,12 @@ def _show(rewind: Rewind) -> None:
     first, last = rewind.block.number + 1, rewind.head.number
     blocks = f"Block {last:,} goes" if first == last else f"Blocks {first:,} to {last:,} go"
     click.echo(f"{blocks}, with {receipts:,} receipt{'' if receipts == 1 else 's'}.")
+    if lost := rewind.keeps_lost_from:
+        click.echo(
+            f"Warning: that keeps lost blocks, from {lost:,} on; leave out BLOCK to drop them, too."
+        )
+    if rewind.needs_new_key:
+        click.echo("Its key has signed such blocks, so it needs a new one.")
 
 
 def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
@@ -117,7 +123,5 @@ def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
         click.echo(f"Their transactions are in {path}, one in each line, to be sent again.")
     if rewind.needs_new_key:
         address = add_key(directory.path / KEY_FILE)
-        click.echo(
-            f"Its key has signed such blocks, so it would produce as {data(address)} from now on."
-        )
+        click.echo(f"From now on, it would produce as {data(address)}.")
     write_file(directory.unfinished_rewind, b"%d\n" % rewind.block.number)

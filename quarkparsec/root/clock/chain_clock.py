@@ -125,6 +125,8 @@ class ChainClock:
         wall_ms = self._wall_ms(now_ms)
         is_unsure = self._trusted is None and self._follows and wall_ms > self._head_ms
         chain_ms = wall_ms if is_unsure else max(self.time_ms(now_ms), self._head_ms)
+        if (early := self._importer.early) is not None:  # what a confirmation would accept
+            chain_ms = 1_000 * early.header.timestamp
         return ClockStatus(max(0, wall_ms), chain_ms, self._warning(wall_ms - chain_ms))
 
     def _warning(self, ahead_ms: int) -> str:

@@ -16,7 +16,7 @@ A producer without the key still makes blocks, which nobody can follow. One late
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -44,6 +44,7 @@ from quarkparsec.root.network.tenures import Tenures
 from quarkparsec.root.store import ROLE_ROW, RootStore
 from quarkparsec.store import Batch, MemoryStore, Reader
 from quarkparsec.types import Epoch, Recipient
+from quarkparsec.wire.network import SourceStatus
 
 Keys = Mapping[Recipient, bytes]
 """Private keys by their addresses."""
@@ -276,18 +277,20 @@ class Role:
             self._genesis, head.number, head.hash, self.candidate, self._next_appointment
         )
 
-    def check_loses_nothing(self, head: RootBlock, claimed: int) -> None:
-        """Raise Rejected if an appointment would drop blocks that are known to exist.
-
-        `claimed`: the last block that a source says it has.
-        """
+    def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
+        """Raise Rejected if an appointment would drop blocks that are known to exist, or are still being made."""
         advice = "or add --force, which loses their receipts"
         if self.tenures.ahead:
             raise Rejected(
                 f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
                 f"Appoint a cluster that has them, {advice}"
             )
-        claimed = max(claimed, self._importer.tip(head).number)
+        if any(each.hops == 0 for each in sources):
+            raise Rejected(
+                "the producer still answers, and may be giving receipts. Stop it first, or run "
+                f"`quarkparsec handover URL` there, which loses none; {advice}"
+            )
+        claimed = max([self._importer.tip(head).number, *(each.head for each in sources)])
         if (last := max(claimed, self._witnessed)) > head.number:
             first = head.number + 1
             blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
