@@ -79,6 +79,13 @@ class FetchingLoan(Loan):
                 key = home_key(recipient)
         return super().account(recipient, found[-1] if found else shard_key)
 
+    def has_word(self, recipient: Recipient, slot: Slot) -> bool:
+        """Any word can be fetched, so a turn sends no row credits.
+
+        The transaction might read the row later. It would miss its own credit then, and a replay would not.
+        """
+        return True
+
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
         lent = self._lent[recipient]
         if slot not in lent.words:
