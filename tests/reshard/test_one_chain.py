@@ -100,3 +100,11 @@ def test_a_valid_call_that_is_dropped_is_found(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(FetchingLoan, "_fetch_at", lambda *_: False)
     dropped = Symptom(r"one shard says Ending\(status=1.* many say None")
     expect(dropped, lambda _: compare(*FAR_CALL), range(1))
+
+
+def test_a_transaction_in_a_turn_reads_the_row_that_it_has_credited():
+    credits_then_reads = b"\xefPy3_steps:\x03\x00\x00\x00"
+    caller, callee = CONTRACTS[2], CONTRACTS[0]
+    codes = dict.fromkeys(CONTRACTS, assemble("STOP"))
+    codes |= {caller: calling(callee), callee: credits_then_reads}
+    compare([Wish(RICH[0], caller)], 4, None, codes, assemble("STOP"), 0, True, set(SPREADABLE))
