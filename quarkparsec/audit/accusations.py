@@ -11,7 +11,7 @@ from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.importing import EpochImport
 from quarkparsec.audit.replaying import ClusterReplay
 from quarkparsec.audit.tables import oldest_shown
-from quarkparsec.chain.block import SWEPT, RootBlock
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import (
     BlockSignature,
@@ -33,6 +33,7 @@ from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max, vouc
 from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.network.producers import Producers
 from quarkparsec.progress import Track
+from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.network.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.shard_state import ShardState
@@ -118,9 +119,12 @@ class Accusations:
     def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
         """From the history of the shards if they show that block, and otherwise by running all blocks again."""
         chain, findings = self._chain, Findings()
-        is_swept = all(each.sweep == SWEPT for each in block.summaries)
         oldest = oldest_shown(chain, self._shards)
-        first = block.number if is_swept and oldest <= block.number else self._genesis.first_block
+        first = (
+            block.number
+            if is_swept(block) and oldest <= block.number
+            else self._genesis.first_block
+        )
         if chain.first_kept() and first != block.number:
             raise PrunedHistory(f"this node doesn't have the state after block {block.number}")
         replay = ClusterReplay(

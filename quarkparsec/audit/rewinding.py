@@ -14,12 +14,13 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from quarkparsec.audit.catching_up import catch_up
-from quarkparsec.chain.block import SWEPT, RootBlock
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected
 from quarkparsec.root import store as root_rows
+from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.network.role import NetworkSettings, StoredRole
 from quarkparsec.root.network.tenures import Tenures
@@ -134,8 +135,7 @@ class Rewind:
         if number < oldest:
             raise Rejected(f"block {number} is no longer kept; the oldest is {oldest}")
         block = self._chain.require(number)
-        is_swept = all(each.sweep == SWEPT for each in block.summaries)
-        if block.shard_count != head.shard_count or not is_swept:
+        if block.shard_count != head.shard_count or not is_swept(block):
             raise Rejected(
                 f"the shards have been split or swept since block {number}, which can't be undone; "
                 "begin in another --data-dir with --sync snap"

@@ -27,14 +27,14 @@ from quarkparsec.development.amendments import (
     flat_rows,
     read_amendments,
 )
-from quarkparsec.development.databases import DevDatabases, Disks, is_swept
+from quarkparsec.development.databases import DevDatabases, Disks
 from quarkparsec.development.pools import Pools
 from quarkparsec.development.record import Record, Snapshot, changed, read_record
 from quarkparsec.development.sequencer import Sealed, Sequencer
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.next_block import next_rules, plan_after
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CHOSEN_TIME_S_MAX, MINED_BLOCKS_MAX, SUPPLY_MAX
-from quarkparsec.root.blocks import check_split, still_upcoming
+from quarkparsec.root.blocks import check_split, is_swept, still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.gaps import Gap
 from quarkparsec.root.rule_changes import Outlook, outlook_of

@@ -15,13 +15,14 @@ from typing import Final, Protocol
 
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.cache import Cache
-from quarkparsec.chain.block import SWEPT, RootBlock, ShardSummary
+from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.amendments import later_keys
 from quarkparsec.development.record import read_record
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.root import store as root_rows
+from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
@@ -142,10 +143,6 @@ class DevDatabases:
                 batch = collect(store) | batch | rows.born_batch(store, sealed.root.number)
             store.write(batch, sync=False)
             self.states[shard_id].commit(built.state)
-
-
-def is_swept(block: RootBlock) -> bool:
-    return all(summary.sweep == SWEPT for summary in block.summaries)
 
 
 def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> list[ShardState]:

@@ -170,6 +170,11 @@ def root_header(
 # --- splits
 
 
+def is_swept(block: RootBlock) -> bool:
+    """Whether every shard has finished the sweep after its last split."""
+    return all(summary.sweep == SWEPT for summary in block.summaries)
+
+
 def check_split(head: RootBlock, shard_count: int) -> None:
     """Raise Rejected unless a block after `head` may split the shards into `shard_count`."""
     if not is_shard_count(shard_count):

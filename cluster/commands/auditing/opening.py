@@ -29,9 +29,10 @@ from cluster.local.layout import DataDirectory
 from cluster.migration.directory import check_is_current
 from quarkparsec.audit.auditor import Databases
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.development.databases import align, is_swept
+from quarkparsec.development.databases import align
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
 from quarkparsec.progress import Track, untracked
+from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_place
