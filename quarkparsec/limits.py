@@ -189,6 +189,10 @@ REPLACEMENT_BUMP_PERCENT: Final = 10
 """A replacement must raise both fee cap and tip by this much (geth's PriceBump). Otherwise replacing would be
 free."""
 
+FREE_REPLACEMENTS_MAX: Final = 16
+"""Where gas is free, the transaction with one nonce can be replaced this often without a higher price. That is enough
+to correct or cancel it, and too few to keep a pool busy."""
+
 # --- the epoch's clockwork
 
 BLOCK_TIME_MS: Final = 250

@@ -28,12 +28,22 @@ _cost: Final = attrgetter("cost")
 class AccountQueue:
     """Pending and queued transactions of one account, with the account's nonce and balance."""
 
-    __slots__ = ("balance", "nonce", "pending", "pending_cost", "queued", "version")
+    __slots__ = (
+        "balance",
+        "is_delegated",
+        "nonce",
+        "pending",
+        "pending_cost",
+        "queued",
+        "version",
+    )
 
-    def __init__(self, nonce: int, balance: int) -> None:
+    def __init__(self, nonce: int, balance: int, is_delegated: bool = False) -> None:
         self.nonce = nonce
         """The account's nonce after the last commit."""
         self.balance = balance
+        self.is_delegated = is_delegated
+        """Whether the account has a delegation (EIP-7702), so that a call of somebody else can drain it."""
         self.pending: list[Pooled] = []
         self.pending_cost = 0
         self.queued: list[Pooled] = []
@@ -47,6 +57,11 @@ class AccountQueue:
     def next_nonce(self) -> int:
         """The nonce after the pending transactions."""
         return self.nonce + len(self.pending)
+
+    @property
+    def has_unsecured(self) -> bool:
+        """Whether one call could make several pending transactions unpayable at once."""
+        return self.is_delegated and len(self.pending) > 1
 
     @property
     def tail(self) -> Pooled:

@@ -1,8 +1,9 @@
 """Which transaction a full pool drops first.
 
 1. An account with queued transactions loses one before accounts without any.
-2. Next, the account that exceeds the guaranteed number of transactions by the most.
-3. Next, the account whose last transaction has the lowest fee cap.
+2. Next, an account with a delegation that has more than one.
+3. Next, the account that exceeds its guaranteed number of transactions by the most.
+4. Next, the account whose last transaction has the lowest fee cap.
 
 The account always loses its highest nonce, so no other transaction gets stuck.
 
@@ -19,9 +20,9 @@ from quarkparsec.limits import POOL_ACCOUNT_GUARANTEED
 from quarkparsec.shard.txpool.account_queue import AccountQueue
 from quarkparsec.types import Recipient
 
-_Rank = tuple[bool, int, int, Recipient, int]
-"""Has no queued transactions, −(transactions beyond the guarantee), fee cap of the last one, account, version. The
-lowest rank is dropped first."""
+_Rank = tuple[bool, bool, int, int, Recipient, int]
+"""Has no queued transactions, has no unsecured ones, −(transactions beyond the guarantee), fee cap of the last one,
+account, version. The lowest rank is dropped first."""
 
 _STALE_ENTRIES_MAX: Final = 1_024
 """The heap is dropped when it has more outdated ranks than this, plus one for each account."""
@@ -48,7 +49,7 @@ class EvictionOrder:
             self._heap = [_rank(who, what) for who, what in self._accounts.items()]
             heapify(self._heap)
         while self._heap:
-            recipient, version = self._heap[0][3:]
+            recipient, version = self._heap[0][-2:]
             queue = self._accounts.get(recipient)
             if queue is not None and queue.version == version:
                 return recipient
@@ -57,6 +58,6 @@ class EvictionOrder:
 
 
 def _rank(recipient: Recipient, queue: AccountQueue) -> _Rank:
-    excess = max(0, len(queue) - POOL_ACCOUNT_GUARANTEED)
+    excess = max(0, len(queue) - (1 if queue.is_delegated else POOL_ACCOUNT_GUARANTEED))
     fee_cap = queue.tail.transaction.max_fee_per_gas
-    return not queue.queued, -excess, fee_cap, recipient, queue.version
+    return not queue.queued, not queue.has_unsecured, -excess, fee_cap, recipient, queue.version

@@ -12,6 +12,10 @@ new executable transaction can replace the last one of another account if
 
 Otherwise the new transaction is refused. So neither one account nor many cheap transactions can lock others out.
 
+An account with a delegation (EIP-7702) can be drained by anybody's call, and then its transactions never pay. geth
+admits only one of them. Here the further ones are *unsecured*: they may use free room, but push out no executable
+transaction of an ordinary account, and give way to each.
+
 The pool exists only in memory. A crash may lose transactions, but none that was acknowledged: that takes a receipt.
 """
 
@@ -232,7 +236,11 @@ class Pool:
         check_admissible(transaction, self.rules)
         queue = self._accounts.get(transaction.sender)
         if queue is None:
-            queue = AccountQueue(account.nonce, account.balance) if account else AccountQueue(0, 0)
+            queue = (
+                AccountQueue(account.nonce, account.balance, account.has_code)
+                if account
+                else AccountQueue(0, 0)
+            )
         item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch)
         if transaction.from_key is not None:
             check_key(transaction, account, item.cost)
@@ -277,6 +285,7 @@ class Pool:
         """
         for recipient, account in accounts.items():
             if recipient in self._accounts and account is not None:
+                self._accounts[recipient].is_delegated = account.has_code
                 self.update(recipient, account.nonce, account.balance, may_have_run)
         for refused in invalid:
             self.drop(refused.transaction_hash)
@@ -353,7 +362,8 @@ class Pool:
         check_nonce(transaction, queue.nonce)
         held = queue.find(nonce)
         if held is not None:
-            check_replacement(held.transaction, transaction)
+            replaced = check_replacement(held.transaction, transaction, self.rules, held.replaced)
+            item = replace(item, replaced=replaced)
         pending_cost = queue.cost_before(nonce) if nonce <= queue.next_nonce else 0
         check_funds(item.cost, pending_cost, queue.balance)
         if held is None:
@@ -425,7 +435,13 @@ def _check_precedence(victim: AccountQueue, queue: AccountQueue, newcomer: Trans
         return
     if victim is queue:
         raise Rejected("txpool is full")
-    if len(victim) > max(POOL_ACCOUNT_GUARANTEED, len(queue) + 1):
+    if queue.is_delegated and queue.pending:
+        if victim.has_unsecured and len(victim) > len(queue) + 1:
+            return
+        raise Rejected(
+            "txpool is full: an account with a delegation gets room for only one transaction"
+        )
+    if victim.has_unsecured or len(victim) > max(POOL_ACCOUNT_GUARANTEED, len(queue) + 1):
         return
     if newcomer.max_fee_per_gas <= victim.tail.transaction.max_fee_per_gas:
         raise Rejected("transaction underpriced")

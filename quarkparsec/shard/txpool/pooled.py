@@ -8,7 +8,7 @@ from quarkparsec.ordering.messages import TransactionCandidate
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.labels import label_of
 from quarkparsec.shard.txpool.rules import AdmissionRules
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Hash32
 
 
 class Pooled(TransactionCandidate, frozen=True, gc=False):
@@ -24,6 +24,8 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
     """The number of its arrival. It breaks every tie, so the order of a block is deterministic."""
     epoch: Epoch
     """The first epoch that can include it."""
+    replaced: tuple[Hash32, ...] = ()
+    """Earlier transactions with its nonce that were replaced without a higher price."""
 
     @classmethod
     def of(

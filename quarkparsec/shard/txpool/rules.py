@@ -7,7 +7,7 @@ pool.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import intrinsic_and_floor_gas
@@ -22,10 +22,12 @@ from quarkparsec.chain.transaction import (
     check_permitted,
 )
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import REPLACEMENT_BUMP_PERCENT
+from quarkparsec.limits import FREE_REPLACEMENTS_MAX, REPLACEMENT_BUMP_PERCENT
 from quarkparsec.state.account import Account
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
-from quarkparsec.types import Gas, Recipient
+from quarkparsec.types import Gas, Hash32, Recipient
+
+_UNDERPRICED: Final = "replacement transaction underpriced"
 
 
 class AdmissionRules(NamedTuple):
@@ -44,6 +46,7 @@ class AdmissionRules(NamedTuple):
     takes_unprotected: bool = False
     """Only true blocks do, because older releases can't read such transactions."""
     spread_contracts: bool = False
+    has_free_gas: bool = False
 
 
 def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
@@ -58,6 +61,7 @@ def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRule
         rules.permissions,
         named is not None,
         rules.spread_contracts,
+        not genesis.base_fee,
     )
 
 
@@ -151,13 +155,35 @@ def check_funds(cost: int, pending_cost: int, balance: int) -> None:
         )
 
 
-def check_replacement(held: Transaction, transaction: Transaction) -> None:
-    """Raise Rejected unless fee cap and tip are high enough to replace `held`."""
+def check_replacement(
+    held: Transaction, transaction: Transaction, rules: AdmissionRules, earlier: tuple[Hash32, ...]
+) -> tuple[Hash32, ...]:
+    """Raise Rejected unless fee cap and tip are high enough to replace `held`.
+
+    Where gas is free, the same price is enough, as in Besu: an account without ether can't offer more. `earlier` has
+    the transactions with this nonce that were replaced in that way. Returns them as they are afterwards.
+    """
+    if _is_raised(held, transaction):
+        return earlier
+    if (
+        not rules.has_free_gas
+        or transaction.max_fee_per_gas < held.max_fee_per_gas
+        or transaction.max_priority_fee_per_gas < held.max_priority_fee_per_gas
+    ):
+        raise Rejected(_UNDERPRICED)
+    if transaction.hash in earlier:  # or anybody who has seen it could undo its cancellation
+        raise Rejected(f"{_UNDERPRICED}: it has been replaced itself")
+    if len(earlier) >= FREE_REPLACEMENTS_MAX:
+        raise Rejected(
+            f"{_UNDERPRICED}: after {FREE_REPLACEMENTS_MAX} replacements, this nonce needs a higher price"
+        )
+    return (*earlier, held.hash)
+
+
+def _is_raised(held: Transaction, transaction: Transaction) -> bool:
     factor = 100 + REPLACEMENT_BUMP_PERCENT
-    raised = (
+    return (
         transaction.max_fee_per_gas * 100 >= held.max_fee_per_gas * factor
         and transaction.max_priority_fee_per_gas * 100 >= held.max_priority_fee_per_gas * factor
         and transaction.max_fee_per_gas > held.max_fee_per_gas
     )
-    if not raised:
-        raise Rejected("replacement transaction underpriced")

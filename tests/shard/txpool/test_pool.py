@@ -2,29 +2,42 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Iterable
+from contextlib import nullcontext
+
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 from msgspec.structs import replace
 
+from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import POOL_ACCOUNT_PENDING_MAX, POOL_ACCOUNT_QUEUED_MAX, POOL_LIFETIME_MS
+from quarkparsec.limits import (
+    FREE_REPLACEMENTS_MAX,
+    POOL_ACCOUNT_PENDING_MAX,
+    POOL_ACCOUNT_QUEUED_MAX,
+    POOL_LIFETIME_MS,
+)
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, MISSES_MAX, Candidate
 from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Capacity, Pool
 from quarkparsec.shard.txpool.pooled import Pooled
-from quarkparsec.shard.txpool.rules import AdmissionRules
+from quarkparsec.shard.txpool.rules import AdmissionRules, rules_of
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Gas, Hash32, Nonce, Recipient, ShardId, ShardKey, Wei
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.epoch import Work
+from tests.chain.genesis_text import text
 
 ALICE, BOB, CAROL = (Recipient(bytes((index,)) * 20) for index in (1, 2, 3))
 COINBASE = Recipient(bytes(20))
 RULES = AdmissionRules(7, "prague", Gas(1_000_000), Gas(900_000), COINBASE)
 KEY = ShardKey(5)
 RICH = Wei(10**18)
+FREE_RULES = RULES._replace(has_free_gas=True)
+DELEGATED = Account(Nonce(0), RICH, EMPTY_TRIE_ROOT, keccak(b"\xef\1\0" + CAROL), KEY)
 
 
 def signed(
@@ -194,6 +207,47 @@ def test_a_replacement_must_raise_fee_cap_and_tip_by_a_tenth(price: int, tip: in
     assert pool.candidates(Wei(1), 9)[0].candidate.transaction.value == 1
 
 
+def test_where_gas_is_free_an_account_without_ether_replaces_a_limited_number_of_times() -> None:
+    pool = Pool(FREE_RULES)
+    versions = [signed(price=0, gas_limit=21_000 + n) for n in range(FREE_REPLACEMENTS_MAX + 2)]
+    for transaction in versions[:-1]:
+        add(pool, transaction, balance=0)
+        assert [each.transaction for each in pool] == [transaction]
+    with pytest.raises(Rejected, match="underpriced: after 16 replacements"):
+        add(pool, versions[-1], balance=0)
+    pool.update(ALICE, Nonce(0), RICH)
+    add(pool, signed(price=1))
+    with pytest.raises(Rejected, match="underpriced: after 16 replacements"):
+        add(pool, signed(price=1, value=1))
+
+
+def test_sending_a_cancelled_transaction_again_does_not_undo_its_free_replacement() -> None:
+    pool, cancelled = Pool(FREE_RULES), signed(price=0, gas_limit=50_000)
+    add(pool, cancelled)
+    add(pool, signed(price=0))
+    with pytest.raises(Rejected, match="underpriced: it has been replaced itself"):
+        add(pool, cancelled)
+
+
+@pytest.mark.parametrize(
+    ("base_fee", "held", "offered", "is_taken"),
+    [
+        (0, (0, 0), (0, 0), True),
+        (0, (100, 50), (100, 50), True),
+        (0, (100, 50), (99, 50), False),
+        (0, (100, 50), (100, 49), False),
+        (7, (0, 0), (0, 0), False),
+    ],
+)
+def test_only_a_chain_with_free_gas_takes_a_replacement_at_the_same_price(
+    base_fee: int, held: tuple[int, int], offered: tuple[int, int], is_taken: bool
+) -> None:
+    pool = Pool(rules_of(parse_genesis(text(chain_id=7, base_fee=base_fee))))
+    add(pool, signed(ALICE, 0, *held))
+    with nullcontext() if is_taken else pytest.raises(Rejected, match=r"underpriced$"):
+        add(pool, signed(ALICE, 0, *offered, value=1))
+
+
 def test_an_account_must_be_able_to_pay_for_all_its_pending_transactions() -> None:
     pool = Pool(RULES)
     one = 21_000 * 100
@@ -275,6 +329,55 @@ def test_a_full_pool_of_small_accounts_only_admits_a_higher_price() -> None:
         add(pool, signed(CAROL, price=20))
     add(pool, signed(CAROL, price=21))
     assert chosen(pool) == [(BOB, 0), (CAROL, 0)]
+
+
+def add_delegated(pool: Pool, sender: Recipient, nonces: Iterable[int]) -> None:
+    for nonce in nonces:
+        pool.add(Candidate(signed(sender, nonce, price=9_999), KEY), DELEGATED, 0, Epoch(1))
+
+
+def test_an_account_with_a_delegation_uses_free_room_until_it_is_drained() -> None:
+    pool = Pool(RULES)
+    add_delegated(pool, ALICE, range(100))
+    assert len(chosen(pool)) == 100
+    pool.follow({ALICE: DELEGATED._replace(balance=Wei(0))}, ())
+    assert len(pool) == 0
+
+
+def test_an_account_with_a_delegation_pushes_out_one_transaction_whatever_it_offers() -> None:
+    pool = Pool(RULES, Capacity(transactions_max=40))
+    for nonce in range(40):
+        add(pool, signed(BOB, nonce, price=1))
+    add_delegated(pool, ALICE, [0])
+    with pytest.raises(Rejected, match="txpool is full: an account with a delegation"):
+        add_delegated(pool, ALICE, [1])
+    assert Counter(sender for sender, _ in chosen(pool)) == {ALICE: 1, BOB: 39}
+
+
+@pytest.mark.parametrize("delegates_later", [False, True])
+def test_all_but_the_first_transaction_of_a_delegated_account_give_way_to_cheaper_ones(
+    delegates_later: bool,
+) -> None:
+    pool = Pool(RULES, Capacity(transactions_max=40))
+    if delegates_later:
+        for nonce in range(10):
+            add(pool, signed(ALICE, nonce, price=9_999))
+        pool.follow({ALICE: DELEGATED}, ())
+    else:
+        add_delegated(pool, ALICE, range(10))
+    for nonce in range(39):
+        add(pool, signed(BOB, nonce, price=1))
+    add(pool, signed(CAROL, price=1))
+    assert Counter(sender for sender, _ in chosen(pool)) == {ALICE: 1, BOB: 38, CAROL: 1}
+
+
+def test_accounts_with_delegations_share_the_room_of_a_full_pool() -> None:
+    pool = Pool(RULES, Capacity(transactions_max=10))
+    add_delegated(pool, ALICE, range(10))
+    add_delegated(pool, BOB, range(5))
+    with pytest.raises(Rejected, match="txpool is full"):
+        add_delegated(pool, BOB, [5])
+    assert Counter(sender for sender, _ in chosen(pool)) == {ALICE: 5, BOB: 5}
 
 
 def test_transactions_behind_a_gap_are_evicted_first_and_refused_when_full() -> None:
