@@ -14,6 +14,7 @@ Which slave holds which shard, and which slaves have joined or left, is stored b
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,6 +22,7 @@ from typing import Final, Literal, TypeVar
 
 import msgspec
 
+from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import write_file
 from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis.values import read_checked_address
@@ -44,6 +46,7 @@ GATEWAY_PROCESSES_MAX: Final = 32
 """Behind one port. Each is sent every root block, and has a connection to every slave."""
 
 _PORTS: Final = range(1, 65_536)
+_NAME: Final = re.compile(r"[^\x00-\x1f\x7f-\x9f]+")
 _ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
 
 
@@ -63,7 +66,8 @@ class ProcessConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One process: its name, and where it listens."""
 
     name: str
-    """A name that no other process of the cluster has, such as `slave-0`."""
+    """A name that no other process of the cluster has, such as `slave-0`. It isn't empty, and has no control
+    characters."""
     host: str
     """The address on which the process listens."""
     port: int
@@ -269,6 +273,7 @@ def load_config(path: Path) -> ClusterConfig:
         text = current_config(plain_json(read_json_text(path)))
         check_format(str(path), b"%d" % read_typed_json(text, _AnyConfig, strict=False).format)
         config = read_typed_json(text, ClusterConfig, strict=False)
+        _check_names(config, path.parent)
         check_config(config, has_begun=any(path.parent.glob("master-*")))
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
@@ -309,6 +314,21 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
     if config.trust:
         read_checked_address(config.trust)
     _check_ports(config)
+
+
+def _check_names(config: ClusterConfig, folder: Path) -> None:
+    """Names go into paths, logs and metrics. One under which an older release has stored data in `folder` stays."""
+    for one in (*config.masters, *config.slaves, *config.gateways):
+        own = folder / one.name
+        if not (
+            _NAME.fullmatch(one.name)
+            or is_database(own)
+            or (own.is_dir() and any(own.glob("shard-*")))
+        ):
+            raise InvalidInput(
+                f"the process at port {one.port} is named {one.name!r}, but a name can't be empty "
+                "or have control characters"
+            )
 
 
 def _has_several_hosts(config: ClusterConfig) -> bool:

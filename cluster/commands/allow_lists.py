@@ -87,6 +87,7 @@ def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list
 
 def _read(path: Path) -> str:
     try:
-        return re.sub("#.*", "", as_utf8(path.read_bytes()).decode(errors="replace"))
+        lines = as_utf8(path.read_bytes()).decode(errors="replace").splitlines()
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
+    return "\n".join(line.partition("#")[0] for line in lines)

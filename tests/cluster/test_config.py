@@ -45,6 +45,26 @@ def test_a_misspelt_field_is_refused_by_name(tmp_path: Path) -> None:
         load_config(tmp_path / "cluster.json")
 
 
+@pytest.mark.parametrize("kind", ["masters", "slaves", "gateways"])
+@pytest.mark.parametrize("name", ["", "a\nb", "a\0", "\x1b[31m", "a\x85"])
+def test_an_empty_name_or_one_with_control_characters_is_refused(
+    tmp_path: Path, kind: str, name: str
+) -> None:
+    (tmp_path / "slave-0" / "shard-0000").mkdir(parents=True)
+    renamed = [msgspec.structs.replace(getattr(CONFIG, kind)[0], name=name)]
+    save_config(tmp_path / "cluster.json", msgspec.structs.replace(CONFIG, **{kind: renamed}))
+    with pytest.raises(InvalidInput, match="a name can't be empty or have control") as refusal:
+        load_config(tmp_path / "cluster.json")
+    assert str(refusal.value).isprintable()
+
+
+def test_a_bad_name_under_which_data_is_stored_still_opens(tmp_path: Path) -> None:
+    (tmp_path / "slave\t0" / "shard-0000").mkdir(parents=True)
+    config = msgspec.structs.replace(CONFIG, slaves=[SlaveConfig("slave\t0", "127.0.0.1", 2)])
+    save_config(tmp_path / "cluster.json", config)
+    assert load_config(tmp_path / "cluster.json") == config
+
+
 def test_a_missing_file_is_invalid_input(tmp_path: Path) -> None:
     with pytest.raises(InvalidInput, match="cannot read"):
         load_config(tmp_path / "nowhere.json")
