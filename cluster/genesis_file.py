@@ -30,6 +30,7 @@ from quarkparsec.chain.genesis.file import plain_fields, without_accounts, witho
 from quarkparsec.chain.genesis.importing import Imported, import_genesis
 from quarkparsec.codec.json_text import GENESIS_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.limits import MINED_BLOCKS_MAX, START_BLOCK_MAX
 from quarkparsec.progress import Track, untracked
 
 DEVNET: Final = GENESIS_FILES / "devnet.json"
@@ -97,10 +98,16 @@ def read_genesis(path: Path) -> bytes:
 
 
 def import_file(
-    path: Path, shards: int | None = None, template: dict[str, Any] | None = None
+    path: Path,
+    shards: int | None = None,
+    template: dict[str, Any] | None = None,
+    *,
+    dev: bool = False,
+    as_before_0_4: bool = False,
 ) -> Imported:
     """Read a file of any format for a new chain. By default, the devnet has what it doesn't say.
 
+    With `dev`, the devnet's accounts stay beside a state dump. `as_before_0_4` reads the file as older releases did.
     Raises InvalidInput.
     """
 
@@ -109,7 +116,15 @@ def import_file(
         return next((read_genesis(each) for each in places if each.is_file()), None)
 
     template = template or plain_fields(without_producer(read_genesis(DEVNET)))
-    return import_genesis(read_genesis(path), template, shards, read_named)
+    funded = parse_accounts(read_genesis(DEVNET)) if dev and not as_before_0_4 else None
+    return import_genesis(
+        read_genesis(path),
+        template,
+        shards,
+        read_named,
+        funded=funded,
+        as_before_0_4=as_before_0_4,
+    )
 
 
 def check_timestamp(genesis: Genesis, advice: str) -> None:
@@ -122,6 +137,17 @@ def check_timestamp(genesis: Genesis, advice: str) -> None:
             f"{'seems to be in milliseconds' if is_ms else 'is more than a day in the future'}, "
             f"and no block could have an earlier time. It counts seconds since 1970, now {now}; {advice}"
         )
+
+
+def start_warnings(genesis: Genesis) -> list[str]:
+    """A warning if a new chain can't go on to its `start_block`."""
+    if genesis.empty_until == genesis.start_block:
+        return []
+    return [
+        f"Warning: the accounts are from block {genesis.start_block:,}, but the chain begins at block 0, so "
+        "contracts that have stored block numbers may fail. A chain goes on to at most block "
+        f"{START_BLOCK_MAX:,}, or with --dev to {MINED_BLOCKS_MAX:,}"
+    ]
 
 
 def is_included(path: Path) -> bool:

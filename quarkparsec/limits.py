@@ -347,6 +347,10 @@ IMPERSONATED_MAX: Final = 1_000
 MINED_BLOCKS_MAX: Final = 1 << 40
 """Blocks of a development chain. Tests mine to numbers such as 2^32 to see what overflows."""
 
+START_BLOCK_MAX: Final = 10_000
+"""Empty blocks with which a chain may begin, unless it is a development chain. Each is made, signed and stored before
+the first transaction runs."""
+
 CHOSEN_TIME_S_MAX: Final = 1 << 42
 """No order moves the clock further. That is after the year 100,000, and still fits 64 bits in milliseconds."""
 

@@ -14,7 +14,7 @@ from cluster.command import Command
 from cluster.commands.allow_lists import allow_option, deployer_notes, edited, how_many
 from cluster.disk.durable import write_file
 from cluster.gateway.page.faucet import faucet_key_beside
-from cluster.genesis_file import check_timestamp, import_file, is_included
+from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
 from cluster.network.keys import add_key, key_beside
 from cluster.options import Account, GenesisPath, UserPath, check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
@@ -117,7 +117,7 @@ class _Gift(click.ParamType[Gift]):
     type=GenesisPath(),
     default="testnet",
     help="Genesis file to copy all other fields from, or the name devnet or testnet. "
-    "It may be of geth, Besu, anvil or pyquarkchain.",
+    "It may be of geth, Besu, GoQuorum, anvil, forge or pyquarkchain.",
 )
 @click.option(
     "--keep-accounts/--no-keep-accounts",
@@ -156,6 +156,8 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     if faucet:
         write_file(key_file, f"{data(key)}\n".encode(), private=True, replace=False)
     _describe(output, genesis, of_coinbase, key_file if faucet else None)
+    for warning in start_warnings(genesis):
+        click.echo(warning, err=True)
     if genesis.base_fee and not genesis.supply:
         click.echo(
             "Warning: the chain has no ether, so nobody can pay for gas. Add accounts to `alloc` before it "
@@ -184,7 +186,9 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
     keeps = options["keep_accounts"]
     if keeps or (keeps is None and (is_foreign or not (is_included(base) or options["fund"]))):
         fields["alloc"] = load_object(text)["alloc"]
-    elif keeps is None and count and not is_included(base):
+        return fields
+    fields.pop("start_block", None)  # it belongs to the accounts
+    if keeps is None and count and not is_included(base):
         click.echo(
             f"Note: the {count:,} accounts of {base} are left out; --keep-accounts keeps them"
         )

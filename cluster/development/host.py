@@ -93,6 +93,7 @@ class Host:
         self._interval_ms = 0
         self._timer: asyncio.TimerHandle | None = None
         self._chain.finish_sweep()
+        self._chain.reach_start(_clock_ms())
         self._keep_time()
 
     def close(self) -> None:
@@ -110,7 +111,8 @@ class Host:
     def is_untouched(self) -> bool:
         """Whether the accounts, the blocks and the pools are those of a new chain."""
         chain = self._chain
-        return not (chain.head.number or any(chain.amended_rows) or chain.pools)
+        has_blocks = chain.head.number != chain.genesis.empty_until
+        return not (has_blocks or any(chain.amended_rows) or chain.pools)
 
     def follow(self, follower: Follower) -> None:
         """Tell a gateway how things are, and from now on what changes."""

@@ -18,12 +18,15 @@ from cluster.genesis_file import (
     is_included,
     read_genesis,
     save_genesis,
+    start_warnings,
 )
 from cluster.options import check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.definition import SETTINGS
 from quarkparsec.chain.genesis.file import plain_fields, with_fields, without_producer
+from quarkparsec.chain.genesis.values import Fields, read_number
 from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from quarkparsec.migration.files import ADDED_CONTRACTS, EARLIER_RULES, current_genesis
 from quarkparsec.progress import Track
 
@@ -38,16 +41,19 @@ _UNUSABLE: Final = (
 def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tuple[bytes, Genesis]:
     """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput."""
     check_shards_max(shards or 1)
-    text, report, is_foreign = import_file(path, shards)
-    text = for_development(text, int(time.time())) if dev else text
+    text, report, is_foreign = import_file(path, shards, dev=dev)
+    text = for_development(text, max(int(time.time()), _time_of_accounts(text))) if dev else text
     genesis = parse_genesis(text, track=track)
     check_shards_max(genesis.shard_count)
     try:
-        check_timestamp(genesis, "`new-genesis --base FILE --timestamp SECONDS` corrects that")
+        if not dev:  # tests move the time on purpose
+            check_timestamp(genesis, "`new-genesis --base FILE --timestamp SECONDS` corrects that")
     except InvalidInput as error:  # releases have taken such files
         click.echo(f"Warning: {error}", err=True)
     for line in report:
         click.echo(line)
+    for warning in start_warnings(genesis):
+        click.echo(warning, err=True)
     if is_foreign and not any(genesis.coinbase):
         click.echo("Tips go to the zero address, whose key nobody has")
     if path.resolve() == TESTNET.resolve() and not dev:
@@ -63,13 +69,25 @@ def continue_chain(
     `shards` replaces the number of shards in that file.
     """
     held_text = read_genesis(stored)
-    text, _, is_foreign = import_file(path, shards, plain_fields(held_text))
-    text = with_fields(text, {"shard_count": held.shard_count}) if is_foreign else text
-    text = for_development(text, held.timestamp) if held.development else text
+
+    def read(*, as_before_0_4: bool) -> bytes:
+        text, _, is_foreign = import_file(
+            path,
+            shards,
+            plain_fields(held_text),
+            dev=held.development,
+            as_before_0_4=as_before_0_4,
+        )
+        text = with_fields(text, {"shard_count": held.shard_count}) if is_foreign else text
+        return for_development(text, held.timestamp) if held.development else text
+
+    text = read(as_before_0_4=False)
     if text == held_text:
         return
     wanted = parse_genesis(text, track=track)
     earlier = _earlier_versions(wanted) if is_included(path) else []
+    if wanted.digest != held.digest and (older := read(as_before_0_4=True)) != text:
+        earlier.append(parse_genesis(older, track=track))
     if all(each.digest != held.digest for each in (wanted, *earlier)):
         nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
         raise InvalidInput(
@@ -95,6 +113,14 @@ def for_development(text: bytes, now_s: int) -> bytes:
         "heartbeat_ms": 0,
     }
     return with_fields(without_producer(text), chosen)
+
+
+def _time_of_accounts(text: bytes) -> int:
+    """The time that contracts may have stored, if the accounts are from another chain's block; else 0."""
+    file = Fields(plain_fields(text))
+    if "start_block" not in file.members:
+        return 0
+    return min(file.get("timestamp", read_number), CHOSEN_TIME_S_MAX)
 
 
 def _earlier_versions(included: Genesis) -> list[Genesis]:
@@ -127,7 +153,7 @@ def _differences(held: Genesis, wanted: Genesis) -> str:
 def _rules(genesis: Genesis) -> dict[str, object]:
     """What a chain's hash covers, by the fields of the file."""
     rules = msgspec.structs.asdict(genesis)
-    for name in (*SETTINGS, "migration"):
+    for name in (*SETTINGS, "migration", "start_block"):
         del rules[name]
     well_known = genesis.well_known, rules.pop("everywhere")
     del rules["permissions"]

@@ -376,7 +376,8 @@ async def _announce(
     """
     async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
         public = RpcClient(session, config.gateways[0].url)
-        readiness = Readiness(admin, public)
+        start_block = 0 if config.follow else load_genesis(directory.genesis).empty_until
+        readiness = Readiness(admin, public, start_block)
         missing = await readiness.wait(timeout_s, lambda: progress.advanced_s)
         if readiness.cluster is None:
             raise Unavailable(

@@ -25,7 +25,11 @@ _POLL_S: Final = 0.05
 class Readiness:
     """What is known of a cluster that is starting."""
 
-    def __init__(self, admin: RpcClient, public: RpcClient) -> None:
+    def __init__(self, admin: RpcClient, public: RpcClient, start_block: int = 0) -> None:
+        """`start_block`: the block that the chain must have reached."""
+        self._start_block: Final = start_block
+        self._block, self._block_s = 0, -math.inf
+        """The latest block on the way there, and when it was seen first."""
         self._admin: Final = admin
         self._public: Final = public
         self.cluster: Mapping[str, Any] | None = None
@@ -40,7 +44,7 @@ class Readiness:
         """
         began_s = time.monotonic()
         while missing := await self._look():
-            if time.monotonic() > max(began_s, advanced_s()) + timeout_s:
+            if time.monotonic() > max(began_s, advanced_s(), self._block_s) + timeout_s:
                 return missing
             await asyncio.sleep(_POLL_S)
         return ""
@@ -61,6 +65,10 @@ class Readiness:
                 return f"{slave['name']} is not connected"
         if cluster.get("network", {}).get("lostFrom"):  # it shows no balances
             return ""
+        if self._start_block and (block := int(cluster["epoch"], 16)) < self._start_block:
+            if block > self._block:
+                self._block, self._block_s = block, time.monotonic()
+            return f"the chain is at block {block:,}, and runs no transaction before {self._start_block + 1:,}"
         for shard_id in range(len(cluster["shards"])):
             if await self.balance(_resident(shard_id)) is None:
                 return f"shard {shard_id} is not responding"

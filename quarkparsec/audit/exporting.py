@@ -2,6 +2,9 @@
 
 In our format, every account keeps its shard key. geth's has one account for each recipient. So there, what a user
 holds under other keys is added to the balance at home. In both, the coinbase gets the tips that are still pending.
+
+geth and Besu call Ethereum's system contracts in every block, and fail or log errors if those have no code. So a file
+for them gets the ones that the chain lacks.
 """
 
 from __future__ import annotations
@@ -18,6 +21,13 @@ from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.accounts import write_account
 from quarkparsec.chain.genesis.file import write_well_known
+from quarkparsec.chain.genesis.system_contracts import (
+    CONSOLIDATION_REQUESTS,
+    DEPOSIT_ADDRESS,
+    HISTORY,
+    SYSTEM_CONTRACTS,
+    WITHDRAWAL_REQUESTS,
+)
 from quarkparsec.chain.genesis.values import COMMENT, read_address
 from quarkparsec.chain.rules import USUAL_PERMISSIONS
 from quarkparsec.codec.quantities import data
@@ -92,6 +102,15 @@ class Export:
         """Well-known contracts that have their own section."""
         self._prefixes: Final[set[bytes]] = set()
         """Of the parts of spread contracts. Their storage is written with the contract."""
+        self._forks: Final = FORKS[: FORKS.index(self._rules.fork) + 1]
+        self._system: Final = {
+            each.address: each
+            for each in SYSTEM_CONTRACTS
+            if for_geth and each.since in self._forks
+        }
+        """The system contracts that the file needs."""
+        self._supplied: Final[list[str]] = []
+        """The EIPs of those whose code wasn't in the state."""
         self._supply = self._joined = self._in_lua = 0
         self._survey()
 
@@ -112,7 +131,7 @@ class Export:
                     continue
                 words = {} if is_part else self._storage_of(recipient, account, storage)
                 entry = self._entry(reader, recipient if is_main else None, account, words)
-                fields = write_account(entry)
+                fields = write_account(self._with_system_code(recipient, entry))
                 if account.spread is Spread.STORAGE and entry.code and not self._for_geth:
                     fields["spread"] = True
                 if not is_main:
@@ -121,9 +140,11 @@ class Export:
                     yield data(recipient), fields
                 else:
                     yield data(recipient), {**fields, "shard_key": hex(entry.shard_key)}
-        for recipient, wei in (+self._added).items():
+        for recipient in dict.fromkeys((*+self._added, *self._system)):
+            wei = self._added[recipient]
             self._supply, self.count = self._supply + wei, self.count + 1
-            yield data(recipient), {"balance": hex(wei)}
+            entry = GenesisEntry(home_key(recipient), 0, wei, b"", {})
+            yield data(recipient), write_account(self._with_system_code(recipient, entry))
         if self._supply != self.block.supply:
             raise Corrupt(
                 f"the accounts hold {self._supply} wei, but the block says {self.block.supply}"
@@ -135,8 +156,24 @@ class Export:
             if change.block > self.block.number + 1:
                 names = ", ".join(change.values)
                 yield f"the file lacks the change of {names} that is scheduled for block {change.block:,}"
-        if not self._for_geth:
-            return
+        if self._for_geth:
+            yield from self._notes_for_geth()
+
+    def _notes_for_geth(self) -> Iterator[str]:
+        if self.block.number:
+            yield "the new chain begins at block 0, so contracts that have stored block numbers may fail"
+        if self._supplied:
+            names = ", ".join(sorted(self._supplied))
+            empty = (
+                "; the history contract has no hashes yet" if HISTORY.eip in self._supplied else ""
+            )
+            yield f"the system contracts of {names} were added, because other nodes call them{empty}"
+        if self._prefixes:
+            yield f"the format doesn't say that {len(self._prefixes):,} contracts were spread"
+        if not base_fee_after(self.block):
+            yield "only Besu keeps gas free: geth ignores zeroBaseFee"
+        if self._rules.code_size_limit != USUAL_PERMISSIONS.code_size_limit:
+            yield "only Besu keeps the code size limit: geth ignores contractSizeLimit"
         if self._joined:
             yield f"{self._joined:,} accounts under other shard keys were added to those at home"
         if self._in_lua:
@@ -158,6 +195,7 @@ class Export:
             "fork": rules.fork,
             "shard_count": self.block.shard_count,
             "timestamp": hex(self.block.header.timestamp),
+            "start_block": self.block.number,
             "gas_limit": hex(rules.gas_limit),
             "transaction_gas_limit": hex(rules.transaction_gas_limit),
             "base_fee": hex(base_fee_after(self.block)),
@@ -197,11 +235,11 @@ class Export:
                 )
 
     def _fields_of_geth(self) -> dict[str, Any]:
-        rules, base_fee = self._rules, base_fee_after(self.block)
-        forks = FORKS[: FORKS.index(rules.fork) + 1]
+        rules, forks, base_fee = self._rules, self._forks, base_fee_after(self.block)
         config: dict[str, Any] = {
             "chainId": self._genesis.chain_id,
             **{f"{fork}Block": 0 for fork in _OLD_FORKS},
+            "ethash": {},  # Besu demands a consensus, even if the merge ends it in block 0
             "terminalTotalDifficulty": 0,
             **{f"{fork}Time": 0 for fork in ("shanghai", *forks)},
             "blobSchedule": {
@@ -211,6 +249,10 @@ class Export:
                 for fork in forks
             },
         }
+        if "prague" in forks:  # Besu has no defaults for these
+            config["depositContractAddress"] = data(DEPOSIT_ADDRESS)
+            config["withdrawalRequestContractAddress"] = data(WITHDRAWAL_REQUESTS.address)
+            config["consolidationRequestContractAddress"] = data(CONSOLIDATION_REQUESTS.address)
         if not base_fee:
             config["zeroBaseFee"] = True
         if rules.code_size_limit != USUAL_PERMISSIONS.code_size_limit:
@@ -245,6 +287,14 @@ class Export:
                 if place.owns(account.shard_key) and not self._is_main(reader, recipient, account):
                     self._added[recipient] += account.balance
                     self._joined += 1
+
+    def _with_system_code(self, recipient: Recipient, entry: GenesisEntry) -> GenesisEntry:
+        """An account as it is written. At the address of a system contract, it keeps its ether, and any code."""
+        contract = self._system.pop(recipient, None)
+        if contract is None or entry.code:
+            return entry
+        self._supplied.append(contract.eip)
+        return entry._replace(nonce=entry.nonce or 1, code=contract.code)
 
     def _storage_of(
         self, recipient: Recipient, account: Account, own: dict[Slot, int]

@@ -194,7 +194,9 @@ class DevChain:
                 then = self._record.find(order.snapshot)
                 return 0 if then is None else self._go_back(clock_ms, then)
             case wire.Restart():
-                return self._go_back(clock_ms, Snapshot(0, Epoch(0), clock_ms))
+                self._go_back(clock_ms, Snapshot(0, Epoch(0), clock_ms))
+                self.reach_start(clock_ms)
+                return 1
             case wire.ShiftTime():
                 return self._shift_time(clock_ms, order.seconds)
             case _:
@@ -213,6 +215,11 @@ class DevChain:
         self._begin(waiting)
         self.finish_sweep()
         return number
+
+    def reach_start(self, clock_ms: int) -> None:
+        """Go on to the start block of the genesis file, unless the chain is further."""
+        if self.head.number < self.genesis.empty_until:
+            self._load(clock_ms, wire.LoadState([], self.genesis.empty_until, clock_ms // 1_000))
 
     def finish_sweep(self) -> None:
         """Make blocks until nothing is left of the last split."""

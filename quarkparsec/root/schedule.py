@@ -6,7 +6,8 @@ If the genesis file sets a heartbeat, an epoch also opens at that interval, unle
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
 requested split or change of rules opens an epoch, too. None opens while a joined shard hasn't applied the head.
 
-If no shard has work and nothing else is pending, none takes part: the root block is all that is stored.
+If no shard has work and nothing else is pending, none takes part: the root block is all that is stored. A new
+chain makes such blocks without a pause until it is at the start block of its genesis file; transactions wait.
 
 The pace follows the load. An epoch costs as much as dozens of transactions, however few it has. So after a busy
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
@@ -194,7 +195,9 @@ class Pace:
         work = max([member.work for member in present], default=Work.NONE)
         soon_ms = self.opened_ms + self._interval_ms
         times_ms = []
-        if is_awaited or work == Work.READY:
+        if present and head < self._genesis.empty_until:
+            times_ms.append(self.opened_ms)
+        elif is_awaited or work == Work.READY:
             times_ms.append(soon_ms)
         elif work == Work.HEAVY:
             times_ms.append(max(soon_ms, self._light_until_ms))
@@ -305,7 +308,9 @@ class Schedule:
         epoch_round = self.next_round(head)
         rules = self._rule_changes.rules_after(head)
         taking_part = participants(self._members, coinbase_home(head))
-        is_idle = not (head.fees_pending or any(member.is_ready for member in self._members))
+        has_started = head.number >= self._genesis.empty_until
+        has_work = has_started and any(member.is_ready for member in self._members)
+        is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
         topology = self._rearrangement.topology

@@ -112,7 +112,66 @@ def test_a_dump_of_anvil(pack):
     genesis, said = imported(pack(json.dumps(ANVIL).encode()))
     assert accounts(genesis) == ACCOUNTS
     assert (genesis.chain_id, genesis.timestamp, genesis.base_fee) == (31_337, 100, 7)
+    assert genesis.start_block == 5
     assert "doesn't apply  transactions" in said
+
+
+def test_a_dump_of_this_node_has_its_number_and_time_beside_the_block():
+    genesis, said = imported(ANVIL | {"block": None, "head": {"number": 502, "timestamp": 900}})
+    assert (genesis.start_block, genesis.timestamp, "head" in said) == (502, 900, False)
+
+
+def test_the_bare_allocations_of_forge():
+    genesis, said = imported(ANVIL["accounts"])
+    assert (accounts(genesis), genesis.chain_id) == (ACCOUNTS, 31_337)
+    assert "Read a state dump of forge" in said
+
+
+@pytest.mark.parametrize(
+    ("config", "limit"),
+    [
+        ({"maxCodeSize": 35}, 35 * 1024),
+        ({"maxCodeSizeConfig": [{"block": 0, "size": 32}, {"block": 9, "size": 64}]}, 65_536),
+        ({"maxCodeSize": 35, "transitions": [{"contractSizeLimit": 64}, {"block": 5}]}, 65_536),
+        ({"maxCodeSizeConfig": [{"block": 0, "size": 128}]}, 122_880),
+        ({"transitions": {"qbft": [{"block": 5}]}}, 24_576),
+    ],
+)
+def test_the_code_size_of_goquorum_is_in_kibibytes(config, limit):
+    genesis, said = imported(GETH | {"config": config})
+    assert (genesis.permissions.code_size_limit, "maxCodeSize" in said) == (limit, False)
+
+
+@pytest.mark.parametrize(
+    ("balances", "lowered", "words"),
+    [
+        ([2**256 - 9, *[1] * 18], [2**254, *[1] * 18], "01 is lowered to 2^254 wei"),
+        ([2**256 - 1] * 4, [2**253] * 4, "01 and of 3 more is lowered to 2^253 wei"),
+        ([2**256 - 9, 8], [2**256 - 9, 8], ""),
+    ],
+)
+def test_balances_that_add_up_to_more_than_a_word_are_lowered(balances, lowered, words):
+    alloc = {f"{n:040x}": {"balance": hex(wei)} for n, wei in enumerate(balances, 1)}
+    genesis, said = imported(GETH | {"alloc": alloc})
+    assert [each.balance for each in genesis.alloc.entries.values()] == lowered
+    assert (words in said, "lowered" in said) == (True, bool(words))
+
+
+def test_the_report_names_system_contracts_that_get_no_calls():
+    alloc = {
+        "000F3df6D732807Ef1319fB7B8bB8522d0Beac02": {"code": "0x33"},
+        "00000961Ef480Eb55e80D19ad83579A64c007002": {"balance": 1},
+        "0000BBdDc7CE488642fb579F8B00f3a590007251": {"code": "0x33"},
+    }
+    said = imported(GETH | {"alloc": alloc})[1]
+    assert "contracts of EIP-4788, EIP-7251 keep their code, but get no system calls" in said
+
+
+def test_the_report_names_a_fork_that_this_node_lacks():
+    config = {"osakaTime": 0, "bpo1Time": 0, "amsterdamTime": 0, "verkleTime": None}
+    genesis, said = imported(GETH | {"config": config})
+    assert (genesis.fork, said.count("isn't applied")) == ("osaka", 1)
+    assert "the fork amsterdam isn't applied" in said
 
 
 def test_a_configuration_of_pyquarkchain():
@@ -197,6 +256,7 @@ def test_a_gas_limit_of_our_own_format_is_lowered_too():
         (GETH | {"alloc": {USER: {}, USER[2:]: {}}}, "appears twice"),
         (GETH | {"config": {"chainId": 2**60}}, "chain_id must be between"),
         (ANVIL | {"accounts": {USER: []}}, f"accounts.{USER}: expected an object"),
+        ({USER: {}, "0x12": {}}, "0x12: expected an address"),
         ({"engine": {}, "params": {}, "accounts": {}}, "none of these formats"),
         ({"jsonrpc": "2.0", "id": 1, "error": {}}, "result: this field is missing"),
         (fields(config={}), "config: unknown field"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import (
@@ -53,6 +54,13 @@ def takes_heavy(pace: Pace, now_ms: int) -> frozenset[ShardId]:
 
 def report(shard_id: int = 0, **fields) -> LaneEnded:
     return LaneEnded(shard_id, Round(HEAD, 1, 0), 3, to_amount(0), (), (), **fields)
+
+
+def test_a_chain_makes_blocks_without_a_pause_until_its_start_block() -> None:
+    made = Pace(replace(genesis_of(2, 50, 0), start_block=HEAD + 1))
+    made.opened(START_MS)
+    assert made.due_ms([member(0)], HEAD) == START_MS
+    assert made.due_ms([member(0, applied=HEAD + 1)], Epoch(HEAD + 1)) is None
 
 
 def test_epochs_with_work_keep_the_interval_of_the_genesis_file() -> None:

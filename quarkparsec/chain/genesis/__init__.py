@@ -6,6 +6,7 @@ values        numbers, addresses and bytes as people write them
 fields        what each field of our own format means
 file          our own format
 importing     the formats of other nodes: `ethereum` and `quarkchain` translate them into ours
+system_contracts    those of Ethereum, which such files have
 """
 
 from typing import Final

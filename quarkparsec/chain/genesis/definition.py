@@ -1,7 +1,7 @@
 """The beginning of a chain.
 
-`Genesis.hash` covers everything that all nodes of a chain must agree on. The pace of epochs and the length of the
-history aren't part of it.
+`Genesis.hash` covers everything that all nodes of a chain must agree on. The pace of epochs, the start block and
+the length of the history aren't part of it.
 
 A migrated chain also says which blocks were made under other rules (`Migration`).
 """
@@ -22,7 +22,7 @@ from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import BLOCK_GAS_MAX
+from quarkparsec.limits import BLOCK_GAS_MAX, MINED_BLOCKS_MAX, START_BLOCK_MAX
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import by_part
 from quarkparsec.types import (
@@ -106,6 +106,14 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Whose key can appoint another producer."""
     spread_contracts: bool = False
     """Whether transactions can create spread contracts."""
+    start_block: int = 0
+    """The block of another chain from which the accounts are. Contracts may have stored its number."""
+
+    @property
+    def empty_until(self) -> int:
+        """The block up to which a new chain makes empty ones at once: `start_block`, or 0 if that is too far."""
+        most = MINED_BLOCKS_MAX if self.development else START_BLOCK_MAX
+        return self.start_block if self.start_block <= most else 0
 
     @property
     def first_block(self) -> Epoch:

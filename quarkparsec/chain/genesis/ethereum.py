@@ -1,17 +1,25 @@
-"""Translates the genesis files of geth and Besu, and the state dumps of anvil. All functions raise InvalidInput."""
+"""Translates the genesis files of geth, Besu and GoQuorum, and the state dumps of anvil and forge.
+
+All functions raise InvalidInput.
+"""
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from typing import Final
 
 from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.genesis.accounts import Entries
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import (
     Fields,
+    named,
+    number_of,
     read_address,
     read_data,
     read_flag,
+    read_list,
     read_number,
 )
 from quarkparsec.codec.quantities import data
@@ -53,6 +61,9 @@ _EARLIER_FORKS: Final = (
 )
 """How the names of forks begin. Every fork of ours includes those before it."""
 
+_FORK_BY_TIME: Final = re.compile(r"(?!bpo\d)(\w+)time")
+"""How forks since Shanghai are scheduled. Those that are named bpo only change the number of blobs."""
+
 
 def translate_genesis(file: Fields, draft: Translation) -> None:
     """A file of geth or Besu."""
@@ -65,10 +76,13 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     else:
         draft.choose("chain_id", 1337, "chain id 1337")
     _take_fork(config, draft)
+    used = _USED_OF_CONFIG | _name_later_forks(config, draft)
     draft.take_timestamp(top, "timestamp")
     draft.take_gas_limit(top.get("gaslimit", read_number, 0))
     if limit := config.get("contractsizelimit", read_number, 0):
         draft.take_code_size_limit(limit)
+    elif not draft.as_before_0_4:
+        used |= _take_quorum_code_size(config, draft)
     is_free = config.get("zerobasefee", read_flag, False)
     has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
     usual = _FIRST_BASE_FEE if has_fees else 0
@@ -77,25 +91,50 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     draft.leave_out(
         name
         for name in written.members
-        if name.lower() not in _USED_OF_CONFIG and not name.lower().startswith(_EARLIER_FORKS)
+        if name.lower() not in used and not name.lower().startswith(_EARLIER_FORKS)
     )
     draft.leave_out(name for name in file.members if name.lower() not in _USED)
     _take_extra_data(top, draft)
     draft.take_alloc(top.inner("alloc"))
 
 
-def translate_dump(file: Fields, draft: Translation) -> None:
-    """The state that `anvil --dump-state` writes. The new chain begins with it, as its block 0."""
+def head_of_dump(dump: Fields) -> Fields:
+    """The member of a state dump that has its `number` and `timestamp`: `head` in ours, `block` in anvil's."""
+    return dump.inner("head" if "head" in dump.members else "block")
+
+
+def translate_dump(file: Fields, draft: Translation, funded: Entries | None = None) -> None:
+    """The state that `anvil --dump-state` writes. The new chain begins with it, and goes on to its block.
+
+    `funded`: accounts that are added unless the dump has them.
+    """
     block = file.inner("block")
+    head = block if draft.as_before_0_4 else head_of_dump(file)
+    _take_block(block, head, draft)
+    if "number" in head.members:
+        number = head.get("number", number_of(63), 0)
+        draft.take("start_block", number, f"the block number {number:,}")
+    others = (name for name, value in file.members.items() if value)
+    draft.leave_out(
+        name for name in others if name not in ("block", "head", "best_block_number", "accounts")
+    )
+    draft.take_alloc(file.inner("accounts"), funded)
+
+
+def translate_allocations(file: Fields, draft: Translation, funded: Entries | None = None) -> None:
+    """The accounts that forge's `vm.dumpState` writes, with nothing around them. `funded` ones are added."""
+    _take_block(Fields({}), Fields({}), draft)
+    draft.take_alloc(file, funded)
+
+
+def _take_block(block: Fields, head: Fields, draft: Translation) -> None:
+    """Take the rules from the last block of a dump, and choose the others as anvil does."""
     draft.choose("chain_id", ANVIL_CHAIN_ID, f"chain id {ANVIL_CHAIN_ID}")
     draft.chosen.append(f"the fork {draft.fields['fork']}")
-    draft.take_timestamp(block, "timestamp")
+    draft.take_timestamp(head, "timestamp")
     draft.take_gas_limit(block.get("gas_limit", read_number, 0))
     _take_base_fee(block.get("basefee", read_number, _FIRST_BASE_FEE), draft)
     _take_coinbase(block, "coinbase" if "coinbase" in block.members else "beneficiary", draft)
-    others = (name for name, value in file.members.items() if value)
-    draft.leave_out(name for name in others if name not in ("block", "accounts"))
-    draft.take_alloc(file.inner("accounts"))
 
 
 def _take_fork(config: Fields, draft: Translation) -> None:
@@ -108,6 +147,41 @@ def _take_fork(config: Fields, draft: Translation) -> None:
     fork = scheduled[-1]
     since = f", from block 0 instead of time {times[fork]}" if times[fork] else ""
     draft.take("fork", fork, f"the fork {fork}{since}")
+
+
+def _name_later_forks(config: Fields, draft: Translation) -> set[str]:
+    """Say which scheduled forks this node lacks. Returns the names of their fields."""
+    names = set()
+    for name, time in config.members.items():
+        found = _FORK_BY_TIME.fullmatch(name)
+        if found and time is not None and not name.startswith(_EARLIER_FORKS):
+            names.add(name)
+            draft.changed.append(
+                f"the fork {named(found[1])} isn't applied, because this node lacks it"
+            )
+    return names
+
+
+def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
+    """GoQuorum has three fields for the limit, all in KiB. The newest field's last value holds from the start.
+
+    Returns the names of the fields that say nothing else.
+    """
+    with suppress(InvalidInput):  # Besu's `transitions` is an object, and has no such limit
+        sizes = [config.get("maxcodesize", read_number, 0)]
+        for field, member in (("maxcodesizeconfig", "size"), ("transitions", "contractsizelimit")):
+            steps = (in_lower_case(Fields(each)) for each in config.get(field, read_list, []))
+            sizes += [step.get(member, read_number, 0) for step in steps]
+        if kib := next(filter(None, reversed(sizes)), 0):
+            draft.take_code_size_limit(1024 * kib)
+            steps = map(Fields, config.get("transitions", read_list, []))
+            draft.leave_out(
+                f"{name} of transitions"
+                for name in dict.fromkeys(name for step in steps for name in step.members)
+                if name.lower() not in ("block", "contractsizelimit")
+            )
+            return {"maxcodesize", "maxcodesizechangeblock", "maxcodesizeconfig", "transitions"}
+    return set()
 
 
 def _take_base_fee(wei: int, draft: Translation) -> None:

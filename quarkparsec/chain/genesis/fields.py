@@ -55,4 +55,7 @@ FIELDS: Final[Mapping[str, str]] = {
     "migrated": """Written by the migration of data format 2, which fixes all fields of the hash. A new chain on one
         machine ignores it.""",
     "spread_contracts": "`true` lets transactions create spread contracts. May be left out.",
+    "start_block": """A new chain makes empty blocks up to this one before it runs a transaction, so that contracts
+        from a dump or an export see no earlier block than they have stored. Beyond 10,000, only a development chain
+        does. May be left out.""",
 }

@@ -104,6 +104,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         producer=file.get("producer", read_address, None),
         owner=file.get("owner", read_address, None),
         spread_contracts=file.get("spread_contracts", read_flag, False),
+        start_block=file.get("start_block", _read_count, 0),
         alloc=known or sum_up(read_alloc(file.inner("alloc"), track), track),
     )
     _check(genesis)

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis import ethereum, quarkchain
+from quarkparsec.chain.genesis.accounts import Entries
 from quarkparsec.chain.genesis.file import (
     encode_file,
     for_new_chain,
@@ -30,6 +31,8 @@ _GZIP_IN_HEX: Final = re.compile(rb'\s*"?0x(1f8b(?:[0-9a-f]{2})*+)"?\s*')
 
 _OURS: Final = frozenset({"chain_id", "shard_count", "well_known", "universal"})
 _OF_ETHEREUM: Final = frozenset({"config", "gaslimit", "difficulty"})
+_OF_OTHERS: Final = _OF_ETHEREUM | {"genesis", "quarkchain", "accounts"}
+_ADDRESS: Final = re.compile(r"(?:0x)?[0-9a-f]{40}")
 
 
 class Imported(NamedTuple):
@@ -46,19 +49,23 @@ def import_genesis(
     template: Mapping[str, Any],
     shards: int | None = None,
     read_file: quarkchain.ReadFile = lambda _: None,
+    *,
+    funded: Entries | None = None,
+    as_before_0_4: bool = False,
 ) -> Imported:
     """Read a file of any format. What a foreign one doesn't say comes from the fields of `template`.
 
-    `shards` replaces the number of shards. Raises InvalidInput.
+    `shards` replaces the number of shards. `funded` accounts are added to a state dump that lacks them.
+    `as_before_0_4` reads the file as older releases did. Raises InvalidInput.
     """
     text, names = _opened(text)
     if "jsonrpc" in names:  # the whole answer to anvil_dumpState
         text, names = _opened(
             Fields(load_object(text)).get("result", read_text).encode(errors="replace")
         )
-    if names & _OURS or not names & {*_OF_ETHEREUM, "genesis", "quarkchain", "accounts"}:
+    if names & _OURS or not (names & _OF_OTHERS or any(map(_ADDRESS.fullmatch, names))):
         return _of_ours(text, shards)
-    file, draft = Fields(load_object(text)), Translation(template)
+    file, draft = Fields(load_object(text)), Translation(template, as_before_0_4=as_before_0_4)
     if "quarkchain" in names:
         source = "a configuration of pyquarkchain"
         quarkchain.translate_config(file, draft, read_file)
@@ -70,10 +77,13 @@ def import_genesis(
         ethereum.translate_genesis(file.inner("genesis"), draft)
     elif "accounts" in names and not names & {"engine", "params"}:
         source = "a state dump of anvil"
-        ethereum.translate_dump(file, draft)
+        ethereum.translate_dump(file, draft, funded)
+    elif not names & _OF_OTHERS:
+        source = "a state dump of forge"
+        ethereum.translate_allocations(file, draft, funded)
     else:
         raise InvalidInput(
-            "genesis: the file has none of these formats: QuarkParsec, geth, Besu, anvil, pyquarkchain"
+            "genesis: the file has none of these formats: QuarkParsec, geth, Besu, anvil, forge, pyquarkchain"
         )
     if shards is not None:
         draft.fields["shard_count"] = shards

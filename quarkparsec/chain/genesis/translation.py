@@ -6,8 +6,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from quarkparsec.chain.fork import Fork
-from quarkparsec.chain.genesis.accounts import read_account, write_account
+from quarkparsec.chain.genesis.accounts import Entries, read_account, write_account
 from quarkparsec.chain.genesis.file import write_well_known
+from quarkparsec.chain.genesis.system_contracts import HISTORY, SYSTEM_CONTRACTS
 from quarkparsec.chain.genesis.values import Fields, named, number_of, read_address, read_data
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
@@ -16,13 +17,16 @@ from quarkparsec.limits import (
     CODE_BYTES_MAX,
     OSAKA_BLOCK_GAS_MAX,
     OSAKA_TRANSACTION_GAS_MAX,
+    SUPPLY_MAX,
 )
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Recipient, ShardKey
 
 _NAMES_MAX: Final = 20
 """Of fields that don't apply, so many are listed."""
+
+_LOWERED_SUPPLY_MAX: Final = 1 << 255
+"""The sum of balances that had to be lowered. The other half is room for a faucet, and for hardhat_setBalance."""
 
 _USUAL_GAS_LIMIT: Final = 30_000_000
 """For a file that has no usable one."""
@@ -31,7 +35,9 @@ _USUAL_GAS_LIMIT: Final = 30_000_000
 class Translation:
     """It begins with the fields of a template, and takes from the other file whatever that says."""
 
-    def __init__(self, template: Mapping[str, Any]) -> None:
+    def __init__(self, template: Mapping[str, Any], *, as_before_0_4: bool = False) -> None:
+        self.as_before_0_4: Final = as_before_0_4
+        """Whether to leave out what older releases didn't take, so that their chains keep their hashes."""
         self.fields: Final[dict[str, Any]] = {**template, "extra_data": "0x"}
         self.taken: Final[list[str]] = []
         self.chosen: Final[list[str]] = []
@@ -96,10 +102,8 @@ class Translation:
         """Take the accounts. At the address of a well-known contract, the file's code and state win."""
         contracts = sum(bool(entry.code) for entry in entries.values())
         self.taken.append(f"accounts: {len(entries):,}, of which {contracts:,} with code")
-        history = entries.get(HISTORY_ADDRESS)
-        if history is not None and history.code:
-            entries[HISTORY_ADDRESS] = history._replace(nonce=0, code=b"", storage={})
-            self.leave_out(["the history contract of EIP-2935 (it is built in)"])
+        self._lower_balances(entries)
+        self._take_system_contracts(entries)
         well_known = {}
         for text, contract in self.fields["well_known"].items():
             entry = entries.get(read_address(text))
@@ -117,8 +121,45 @@ class Translation:
             data(name): write_account(entry) for name, entry in entries.items()
         }
 
-    def take_alloc(self, alloc: Fields) -> None:
-        """The same for an object of accounts as Ethereum's nodes write them. Private keys are left behind."""
+    def _lower_balances(self, entries: dict[Recipient, GenesisEntry]) -> None:
+        """geth lets balances add up to more than a word. Then the highest ones are cut to one power of two."""
+        balances = [entry.balance for entry in entries.values()]
+        if sum(balances) <= SUPPLY_MAX:
+            return
+        bits = next(
+            bits
+            for bits in range(255, 0, -1)
+            if sum(min(each, 1 << bits) for each in balances) <= _LOWERED_SUPPLY_MAX
+        )
+        highest = [name for name, entry in entries.items() if entry.balance > 1 << bits]
+        for name in highest:
+            entries[name] = entries[name]._replace(balance=1 << bits)
+        more = f" and of {len(highest) - 1:,} more" if highest[1:] else ""
+        self.changed.append(
+            f"the balance of {data(highest[0])}{more} is lowered to 2^{bits} wei, "
+            "because all together must stay below 2^256"
+        )
+
+    def _take_system_contracts(self, entries: dict[Recipient, GenesisEntry]) -> None:
+        found = [
+            each
+            for each in SYSTEM_CONTRACTS
+            if each.address in entries and entries[each.address].code
+        ]
+        if HISTORY in found:
+            history = entries[HISTORY.address]
+            entries[HISTORY.address] = history._replace(nonce=0, code=b"", storage={})
+            self.leave_out(["the history contract of EIP-2935 (it is built in)"])
+        if idle := ", ".join(each.eip for each in found if each is not HISTORY):
+            self.changed.append(
+                f"the system contracts of {idle} keep their code, but get no system calls"
+            )
+
+    def take_alloc(self, alloc: Fields, funded: Entries | None = None) -> None:
+        """Take an object of accounts as Ethereum's nodes write them. Private keys are left behind.
+
+        `funded`: accounts that are added unless the object has them.
+        """
         entries: dict[Recipient, GenesisEntry] = {}
         others: dict[str, None] = {}
         for text in alloc.members:
@@ -133,7 +174,9 @@ class Translation:
             entries[recipient] = read_account(account, ShardKey(0))
         known = ("balance", "nonce", "code", "storage", "comment")
         self.leave_out(f"{name} of accounts" for name in others if name not in known)
-        self.take_accounts(entries)
+        if added := {name: each for name, each in (funded or {}).items() if name not in entries}:
+            self.chosen.append(f"ether for {len(added)} development accounts that the file lacks")
+        self.take_accounts(entries | added)
 
     def report(self, source: str) -> list[str]:
         """What the user should know, in a few lines."""

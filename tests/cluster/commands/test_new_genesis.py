@@ -14,7 +14,7 @@ from cluster import ROOT
 from cluster.commands.new_genesis import main
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.crypto.mnemonic import recipient_of
-from tests.chain.genesis_text import BESU, OPERATOR
+from tests.chain.genesis_text import BESU, OPERATOR, text
 
 SCRIPT = ROOT / "scripts" / "new_genesis.py"
 RICH = "0x" + "11" * 20
@@ -116,6 +116,26 @@ def test_a_faucet_has_money_a_private_key_and_the_permission_to_send(tmp_path):
     assert genesis.alloc.entries[payer].balance == 10**27
     assert (len(genesis.permissions.senders), payer in genesis.permissions.senders) == (3, True)
     assert (path.stat().st_mode & 0o077, path.read_text().strip() in said) == (0, False)
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r", "\x85", "\u2028"])
+def test_a_comment_in_a_list_of_addresses_ends_with_any_line_end(tmp_path, end):
+    (tmp_path / "list").write_bytes(f"{RICH} # ours{end}{CHECKED}{end}".encode())
+    flags = "--chain-id", "5", "--free-gas", "--allow-sender", f"@{tmp_path}/list"
+    assert len(run(tmp_path, *flags)[2].permissions.senders) == 2
+
+
+def test_the_start_block_of_a_base_file_stays_only_with_its_accounts(tmp_path):
+    (tmp_path / "base.json").write_bytes(text(start_block=20_000_000))
+    flags = "--base", str(tmp_path / "base.json")
+    for folder in ("kept", "dropped"):
+        (tmp_path / folder).mkdir()
+    _, said, kept = run(tmp_path / "kept", *flags)
+    assert (kept.start_block, kept.empty_until) == (20_000_000, 0)
+    assert (
+        "Warning: the accounts are from block 20,000,000, but the chain begins at block 0" in said
+    )
+    assert run(tmp_path / "dropped", *flags, "--no-keep-accounts")[2].start_block == 0
 
 
 def test_a_foreign_base_keeps_its_chain_and_its_accounts(tmp_path):

@@ -107,7 +107,7 @@ async def revert(dev_api: DevApi, number: int) -> bool:
 
 
 async def reset(dev_api: DevApi, _forking: None) -> bool:
-    """Go back to block 0."""
+    """Go back to block 0, and on to the genesis file's `start_block`."""
     await dev_api.order(Restart())
     return True
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from quarkparsec.chain.genesis.ethereum import head_of_dump
 from quarkparsec.chain.genesis.values import (
     Fields,
     load_object,
@@ -49,10 +50,7 @@ def parse_dump(value: object) -> LoadState:
         dump = Fields(load_object(text, _LIMITS))
         if "accounts" not in dump.members:
             raise dump.error("accounts", "this field is missing")
-        accounts, head = (
-            dump.inner("accounts"),
-            dump.inner("head" if "head" in dump.members else "block"),
-        )
+        accounts, head = dump.inner("accounts"), head_of_dump(dump)
         return LoadState(
             [_change(accounts, name) for name in accounts.members],
             head.get("number", number_of(63), 0),
