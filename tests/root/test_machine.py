@@ -51,6 +51,17 @@ def sealing() -> tuple[Driven, wire.Open, wire.Open]:
     return driven, home, other
 
 
+def test_no_shard_runs_a_transaction_before_the_start_block_is_made() -> None:
+    driven = Driven(start_block=3)
+    for shard_id in (HOME, OTHER):
+        driven.join(shard_id)
+    for _ in range(4):
+        for shard_id in (HOME, OTHER):
+            driven.catch_up(shard_id, wire.Work.READY)
+    driven.give(Tick(), after_ms=50)
+    assert {each.round.epoch for each in driven.said if isinstance(each, wire.Open)} == {4}
+
+
 def test_the_table_of_moves_is_total() -> None:
     assert set(TRANSITIONS) == set(get_args(Event))
     assert set(get_args(states.State)) == STATES

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.block import SWEPT, BodyEntry, ShardSummary
 from quarkparsec.chain.block_order import BlockOrder, Offsets, plain_outline
 from quarkparsec.chain.commitments import list_parts
@@ -38,10 +40,12 @@ OUTLINE = plain_outline(Offsets(1, 0, 21_000))
 class Driven:
     """The machine, its store, its messages and its announcements."""
 
-    def __init__(self, store: MemoryStore | None = None, *, holding: bool = False) -> None:
+    def __init__(
+        self, store: MemoryStore | None = None, *, holding: bool = False, start_block: int = 0
+    ) -> None:
         self.store = MemoryStore() if store is None else store
         open_root_chain(self.store, GENESIS, SLAVES)
-        self.machine = RootMachine(GENESIS, self.store)
+        self.machine = RootMachine(replace(GENESIS, start_block=start_block), self.store)
         self.said: list[wire.FromMaster] = []
         self.announced: list[EpochCommitted] = []
         self.excluded: list[Excluded] = []

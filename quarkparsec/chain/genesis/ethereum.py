@@ -170,18 +170,26 @@ def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
     with suppress(InvalidInput):  # Besu's `transitions` is an object, and has no such limit
         sizes = [config.get("maxcodesize", read_number, 0)]
         for field, member in (("maxcodesizeconfig", "size"), ("transitions", "contractsizelimit")):
-            steps = (in_lower_case(Fields(each)) for each in config.get(field, read_list, []))
-            sizes += [step.get(member, read_number, 0) for step in steps]
+            sizes += [
+                in_lower_case(step).get(member, read_number, 0) for step in _steps(config, field)
+            ]
         if kib := next(filter(None, reversed(sizes)), 0):
             draft.take_code_size_limit(1024 * kib)
-            steps = map(Fields, config.get("transitions", read_list, []))
             draft.leave_out(
                 f"{name} of transitions"
-                for name in dict.fromkeys(name for step in steps for name in step.members)
+                for name in dict.fromkeys(
+                    name for step in _steps(config, "transitions") for name in step.members
+                )
                 if name.lower() not in ("block", "contractsizelimit")
             )
             return {"maxcodesize", "maxcodesizechangeblock", "maxcodesizeconfig", "transitions"}
     return set()
+
+
+def _steps(config: Fields, name: str) -> list[Fields]:
+    """The objects of a list in which GoQuorum schedules changes."""
+    listed: list[object] = config.get(name, read_list, [])
+    return [Fields(each) for each in listed]
 
 
 def _take_base_fee(wei: int, draft: Translation) -> None:
