@@ -17,8 +17,9 @@ os.environ["QUARKPARSEC_CORES"] = "2"  # new clusters have the same processes on
 start_engine()
 allow_open_files()  # attackers hold thousands of connections
 
-hypothesis.settings.register_profile("quick", max_examples=20, deadline=None)
-hypothesis.settings.register_profile("ci", max_examples=200, deadline=None)
+# Only the deep profile tries new examples in each run, so that no other run can fail by chance.
+hypothesis.settings.register_profile("quick", max_examples=20, deadline=None, derandomize=True)
+hypothesis.settings.register_profile("ci", max_examples=200, deadline=None, derandomize=True)
 hypothesis.settings.register_profile("deep", max_examples=20_000, deadline=None)
 hypothesis.settings.load_profile(setting("HYPOTHESIS_PROFILE") or ("quick" if IS_QUICK else "ci"))
 

@@ -96,4 +96,11 @@ def _past_block(
     if position is None and len(runs) > 1:
         indexes = [each + run.shift.transactions for run in runs for each in run.positions]
     shift = block.order.shift(shard_id, position or 0)
-    return PastBlock(block.number, block.hash, shard_count, shift.transactions, tuple(indexes))
+    return PastBlock(
+        block.number,
+        block.hash,
+        shard_count,
+        shift.transactions,
+        tuple(indexes),
+        tuple(block.participants),
+    )

@@ -13,6 +13,7 @@ simulation     answers eth_simulateV1 there
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/
 cluster_state  the accounts of all shards as one state
+transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
 past_shard     the state of a shard from before a split
 remote_reader  reads the slave's database and other shards from the sandbox, and limits the slave's time for that
 fair_queue     which client's query runs next

@@ -1,139 +1,216 @@
-"""The balances and nonces of contracts that a transaction has only used through references.
+"""The balances and nonces of accounts that a transaction has used without borrowing them.
 
-A reference suffices to run a contract's code, and to find the slots of a spread one. So the block doesn't say what
-the account was. A tracer that shows accounts asks the contract's shard for it, before and after the block. If the
-two differ, that shard's block runs again, too, to tell what it was when the transaction ran.
+A reference suffices to run a contract's code, and to find the slots of a spread one. A precompiled contract and the
+history contract need not even that. So the block doesn't say what such an account was when the transaction ran.
+
+A tracer asks the account's shard for it, before and after the block. If the two are equal, and its code has no way to
+pay, it was the same throughout. Otherwise that shard's block runs again up to the transaction. So does the block of a
+shard that had borrowed the account for a batch which was under way then.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from itertools import takewhile
-from typing import Final
+from collections.abc import Callable, Collection, Iterator
+from typing import Final, NamedTuple
 
-from quarkparsec.calls.past_shard import AskAny, PastShard, PastShards
-from quarkparsec.calls.tracers.prestate import SeenKeys
+from quarkparsec.calls.past_shard import AskAny, PastShards, ReplayedState
+from quarkparsec.calls.tracers.opcode_names import NAMES
+from quarkparsec.calls.tracers.state import BalanceAndNonce
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.legs import Call, TicketLeg
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.legs import Call
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.world import OutOfTime
+from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.replay import run_lanes
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import RECIPIENT_BYTES, Address, Epoch, Hash32, Lane, Recipient, Slot
+from quarkparsec.types import Address, Epoch, Lane, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 
-_Turn = tuple[int, int, int]
-"""A place in the order of a block: lane 1 and a shard, or lane 2, a position and a ticket."""
+_PAYING: Final = {
+    NAMES.index(name) for name in ("CALL", "CALLCODE", "DELEGATECALL", "SELFDESTRUCT")
+}
+_ENDING: Final = {NAMES.index(name) for name in ("STOP", "JUMP", "RETURN", "REVERT", "INVALID")}
+_JUMPDEST, _PUSH0, _PUSH32 = map(NAMES.index, ("JUMPDEST", "PUSH0", "PUSH32"))
 
-_Change = tuple[_Turn, bytes]
-"""An encoded account, from a turn on."""
 
-_START: Final = (0, 0, 0)
+class _Order(NamedTuple):
+    """A transaction's place in the block of the whole cluster. These compare as the block lists them."""
+
+    lane: int
+    major: int
+    """The shard in lanes 1 and 3, and the position in lane 2."""
+    minor: int
+    """The position in lanes 1 and 3, and the ticket in lane 2."""
+
+
+_START: Final = _Order(0, 0, 0)
+
+_Change = tuple[_Order, BalanceAndNonce]
 
 
 class ReferredAccounts:
-    """Serves the transactions of one shard's block."""
+    """The `OtherShards` of the transactions of one shard's block."""
 
     def __init__(
         self,
+        draft: BlockDraft,
         block: ShardBlock,
         shards: tuple[PastShards, PastShards],
+        participants: Collection[int],
         ask: AskAny,
         context_of: Callable[[ShardBlock], BlockContext],
         out_of_time: Callable[[], bool],
     ) -> None:
-        """`shards`: all of them, before and after the block's epoch."""
+        """`draft`: where the block runs again. `shards`: all of them, before and after the block's epoch."""
+        self._draft: Final = draft
         self._block: Final = block
-        self._order: Final = block.serial_order
         self._before, self._after = shards
+        self._participants: Final = participants
         self._ask: Final = ask
         self._context_of: Final = context_of
         self._out_of_time: Final = out_of_time
-        self._changes: Final[dict[Address, list[_Change]]] = {}
+        self._ends: Final[dict[Address, tuple[BalanceAndNonce, BalanceAndNonce, bool]]] = {}
+        self._blocks: Final = {self._before.own.place.shard_id: block}
+        self._replays: Final[dict[ShardId, _Replay]] = {}
 
-    def complete(self, journal: Journal, position: int) -> None:
-        """Let the transaction at a position, which a tracer has just watched, see the accounts that it refers to."""
-        turn = self._turn(position)
-        for key in journal.warm.asked if isinstance(journal.warm, SeenKeys) else ():
-            address = journal.referred(Recipient(key)) if len(key) == RECIPIENT_BYTES else None
-            if address is None:
-                continue
-            if address not in self._changes:
-                self._changes[address] = self._changes_of(address)
-            earlier = [account for since, account in self._changes[address] if since < turn]
-            if earlier[-1]:
-                journal.borrow(EntryCopy(address.recipient, earlier[-1]))
+    def code(self, contract: Address) -> bytes:
+        return self._after.code(contract)
 
-    def _turn(self, position: int) -> _Turn:
-        fingerprint, call = self._order.turn(position)
-        if fingerprint.lane == Lane.IN_SHARD:
-            return Lane.IN_SHARD, self._before.own.place.shard_id, 0
-        return (Lane.TRANSFERS, 0, 0) if call is None else _turn_of(call)
+    def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
+        """An account before the transaction that runs next in the draft; None if that would have borrowed it."""
+        address = self._address(recipient)
+        if address is None:
+            return None
+        first, last, may_pay = self._at_both_ends(address)
+        owner = self._before.shard(address.shard_key).place.shard_id
+        has_block = owner in self._participants if self._participants else first != last
+        if not has_block or (first == last and not may_pay):
+            return first
+        own = self._before.own.place.shard_id
+        now = _order(self._block, own, len(self._draft.entries))
+        changes = [(_START, first), *self._changes_by(owner, recipient, now)]
+        changes += _returned(self._block_of(owner), recipient, now)
+        for shard_id in map(ShardId, self._participants if now.lane == Lane.TICKETS else ()):
+            for since, account in _borrowed(self._block_of(shard_id), recipient, now):
+                # The owner's block has only the end of that batch.
+                changes = [(since, account), *self._changes_by(shard_id, recipient, now)]
+        return max(reversed(changes), key=lambda change: change[0])[1]
 
-    def _changes_of(self, address: Address) -> list[_Change]:
-        epoch = self._block.number
-        first = self._before.lend(Lend(*address, Epoch(epoch - 1)))
-        last = self._after.lend(Lend(*address, epoch))
-        changes: list[_Change] = [(_START, b"" if first.is_reference else first.account)]
-        if _money_and_nonce(first) == _money_and_nonce(last):
-            return changes
-        shard = self._before.shard(address.shard_key)
-        block = self._ask(ReadBlock(shard.place.shard_id, epoch))
-        source = _WithBorrowedCodes(shard, block, self._after)
-        draft = BlockDraft(Journal(source, shard.place), self._context_of(block))
+    def _address(self, recipient: Recipient) -> Address | None:
+        if recipient in PRECOMPILES[self._draft.context.fork] or recipient == HISTORY_ADDRESS:
+            return Address(recipient, home_key(recipient))
+        return self._draft.journal.referred(recipient)
 
-        def watch(journal: Journal, leg: TicketLeg | None) -> None:
-            turn = (Lane.IN_SHARD, shard.place.shard_id, 0) if leg is None else _turn_of(leg)
-            copy = journal.lend(address, (), with_code=False)
-            changes.append((turn, b"" if copy.is_reference else copy.account))
+    def _at_both_ends(self, address: Address) -> tuple[BalanceAndNonce, BalanceAndNonce, bool]:
+        """An account before and after the block, and whether its code can pay."""
+        if address not in self._ends:
+            epoch = self._block.number
+            first = self._before.lend(Lend(*address, Epoch(epoch - 1)))
+            last = self._after.lend(Lend(*address, epoch, with_code=True))
+            self._ends[address] = _lent(first), _lent(last), can_pay(last.code)
+        return self._ends[address]
 
-        for _ in takewhile(lambda due: due.lane < Lane.TRANSFERS, run_lanes(draft, block, watch)):
+    def _block_of(self, shard_id: ShardId) -> ShardBlock:
+        if shard_id not in self._blocks:
+            self._blocks[shard_id] = self._ask(ReadBlock(shard_id, self._block.number))
+        return self._blocks[shard_id]
+
+    def _changes_by(self, shard_id: ShardId, recipient: Recipient, now: _Order) -> list[_Change]:
+        """The last change to an account by an earlier transaction of one shard, if there is one."""
+        if shard_id not in self._replays:
+            block, shard = self._block_of(shard_id), self._before.shard(ShardKey(shard_id))
+            journal = Journal(ReplayedState(shard, block, self._after), shard.place)
+            self._replays[shard_id] = _Replay(journal, self._context_of(block), block, shard_id)
+        replay = self._replays[shard_id]
+        while replay.step_towards(now):
             if self._out_of_time():
                 raise OutOfTime("execution timeout")
-        return changes
+        return [replay.changes[recipient]] if recipient in replay.changes else []
 
 
-class _WithBorrowedCodes:
-    """Another shard's state. That shard has also kept the codes of contracts that it has borrowed before."""
+class _Replay(BlockDraft):
+    """Another shard's block that runs again, and the last change that it has made to each account so far."""
 
-    def __init__(self, shard: PastShard, block: ShardBlock, after: PastShards) -> None:
-        self._shard: Final = shard
-        self._after: Final = after
-        self._borrowed: Final = {
-            account.code_hash: Lend(recipient, account.shard_key, block.number, with_code=True)
-            for recipient, account in _borrowed_in(block.legs.calls)
-        }
-        self._codes: Final[dict[Hash32, bytes]] = {}
+    def __init__(
+        self, journal: Journal, context: BlockContext, block: ShardBlock, shard_id: ShardId
+    ) -> None:
+        super().__init__(journal, context)
+        self.changes: Final[dict[Recipient, _Change]] = {}
+        self._block: Final = block
+        self._shard_id: Final = shard_id
+        self._steps: Final = run_lanes(self, block)
+        self._due = next(self._steps, None)
 
-    def account(self, recipient: Recipient) -> Account | None:
-        return self._shard.account(recipient)
+    def step_towards(self, end: _Order) -> bool:
+        """Run the next transaction if it comes before `end`. Returns whether one has run."""
+        if self._due is None or self._next_order >= end:
+            return False
+        self._due = next(self._steps, None)
+        return True
 
-    def storage(self, recipient: Recipient, slot: Slot) -> int:
-        return self._shard.storage(recipient, slot)
+    def include(self, transaction: Transaction, frame_key: ShardKey, done: Done) -> None:
+        # A plain payment leaves no trace in `touched`.
+        for recipient in {*self.journal.touched, transaction.sender, transaction.to}:
+            if recipient is not None and (entry := self.journal.entries.get(recipient)):
+                account = BalanceAndNonce(entry.balance, entry.nonce)
+                self.changes[recipient] = self._next_order, account
+        super().include(transaction, frame_key, done)
 
-    def code(self, code_hash: Hash32) -> bytes | None:
-        if self._shard.knows_code(code_hash):
-            return self._shard.code(code_hash)
-        if code_hash not in self._codes and code_hash in self._borrowed:
-            self._codes[code_hash] = self._after.lend(self._borrowed[code_hash]).code
-        return self._codes.get(code_hash)
-
-
-def _borrowed_in(calls: tuple[Call, ...]) -> Iterator[tuple[Recipient, Account]]:
-    for copy in (copy for call in calls for copy in call.borrowed):
-        if (account := account_of(copy)) is not None:
-            yield copy.recipient, account
-
-
-def _turn_of(leg: TicketLeg) -> _Turn:
-    return Lane.TICKETS, leg.position, leg.ticket
+    @property
+    def _next_order(self) -> _Order:
+        return _order(self._block, self._shard_id, len(self.entries))
 
 
-def _money_and_nonce(copy: EntryCopy) -> tuple[int, int] | None:
-    account = account_of(copy)
-    return None if account is None else (account.balance, account.nonce)
+def can_pay(code: bytes) -> bool:
+    """Whether a contract's balance can fall while its nonce stays. Code that no run can reach doesn't count."""
+    if code[:1] == bytes((RESERVED_BYTE,)):
+        return True
+    position, is_reachable = 0, True
+    while position < len(code):
+        opcode = code[position]
+        if is_reachable and opcode in _PAYING:
+            return True
+        is_reachable = opcode == _JUMPDEST or (is_reachable and opcode not in _ENDING)
+        position += 1 + (opcode - _PUSH0 if _PUSH0 < opcode <= _PUSH32 else 0)
+    return False
+
+
+def _order(block: ShardBlock, shard_id: ShardId, index: int) -> _Order:
+    (_, lane, position), call = block.serial_order.turn(index)
+    if call is None:
+        return _Order(lane, shard_id, position)
+    return _Order(lane, position, call.ticket)
+
+
+def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
+    """The changes to an account that its shard has taken over from others before `now`."""
+    for leg in block.legs.tickets:
+        since = _Order(Lane.TICKETS, leg.position, leg.ticket)
+        if not isinstance(leg, Call) and since < now:
+            yield from (
+                (since, _lent(copy)) for copy in leg.returned if copy.recipient == recipient
+            )
+
+
+def _borrowed(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
+    """An account as a batch has borrowed it that has transactions both before and after `now`."""
+    for call in block.legs.calls:
+        first = _Order(Lane.TICKETS, call.position, call.ticket)
+        if first < now < first._replace(major=call.position + call.size - 1):
+            copies = (copy for copy in call.borrowed if not copy.is_reference)
+            yield from ((first, _lent(copy)) for copy in copies if copy.recipient == recipient)
+
+
+def _lent(copy: EntryCopy) -> BalanceAndNonce:
+    account = None if copy.is_reference else account_of(copy)
+    return (
+        BalanceAndNonce() if account is None else BalanceAndNonce(account.balance, account.nonce)
+    )

@@ -22,15 +22,15 @@ from msgspec.structs import replace
 
 from quarkparsec.calls.execution import block_of, scene_of, view_of
 from quarkparsec.calls.messages import ChainParameters, environment_in
-from quarkparsec.calls.past_shard import AskAny, PastShards
+from quarkparsec.calls.past_shard import AskAny, PastShards, ReplayedState
 from quarkparsec.calls.referred_accounts import ReferredAccounts
+from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.table import tracer_for
-from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced
+from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced, Tracer
 from quarkparsec.calls.transfer_parties import TransferParties
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.transaction import decode_transaction
-from quarkparsec.crypto.keccak import keccak
+from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
 from quarkparsec.queries.accounts import Lend
@@ -38,16 +38,14 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
 from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.evm.world import OutOfTime
-from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.outcome import Done, Outcome
 from quarkparsec.runners.trial import OutOfTime as Clock
 from quarkparsec.runners.trial import Trial
-from quarkparsec.runners.validity import check
+from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.journal import Journal
-from quarkparsec.state.tables import code_key
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.borrowing import EntryCopy
@@ -92,15 +90,30 @@ def trace_call(
     journal.begin_transaction(wanted.frame_key)
     tracer, trial = tracer_for(query.options), Trial(Gas(0), out_of_time)
     try:
-        done = run_again(journal, transaction, block, terms, trial, tracer)
+        done = run_traced(TracedState(journal), transaction, block, terms, trial, tracer)
     except OutOfTime as error:
         raise Rejected(TIMED_OUT) from error
     if not isinstance(done, Done):
         raise Unavailable(f"the call can't run: {done}")
-    tracer.see_after(journal)
-    journal.rollback(0)
     traced = Traced(transaction, done, Epoch(query.environment.epoch), None, 0)
-    return Traces([Trace(b"", tracer.json(traced, journal))])
+    return Traces([Trace(b"", tracer.json(traced))])
+
+
+def run_traced(
+    state: TracedState,
+    transaction: Transaction,
+    block: BlockContext,
+    terms: GasTerms,
+    trial: Trial,
+    tracer: Tracer,
+) -> Outcome:
+    """Let a tracer watch the journal's open transaction, and undo it. Raises OutOfTime, Rejected."""
+    tracer.see_before(state)
+    outcome = run_again(state.journal, transaction, block, terms, trial, tracer)
+    if isinstance(outcome, Done):
+        tracer.see_after()
+    state.journal.rollback(0)
+    return outcome
 
 
 def _traces(replay: _Replay, wanted: int | None) -> Traces:
@@ -150,27 +163,24 @@ class _Replay:
             return block_of(chain, reader, environment_in(block, query.environment.shard_count))
 
         context = context_of(block)
-        self._draft: Final = BlockDraft(Journal(view, view.place), context)
-        self._reader: Final = reader
-        self._after: PastShards | None = None
-        """The shards after the block, if the tracer shows accounts."""
+        here = view_of(reader, query, epoch)
+        after = PastShards(here, epoch, query.environment.shard_count, ask)
+        journal = Journal(ReplayedState(view, block, after), view.place)
+        self._draft: Final = BlockDraft(journal, context)
+        shards, participants = (self._shards, after), query.environment.participants
+        others = ReferredAccounts(
+            self._draft, block, shards, participants, ask, context_of, out_of_time
+        )
+        self._state: Final = TracedState(journal, others)
         self._parties: TransferParties | None = None
-        self._referred: ReferredAccounts | None = None
-        if tracer_for(query.options).shows_accounts:
-            here = view_of(reader, query, epoch)
-            self._after = PastShards(here, epoch, query.environment.shard_count, ask)
-            shards = self._shards, self._after
-            self._referred = ReferredAccounts(block, shards, ask, context_of, out_of_time)
-            if block.rules and block.transfers:
-                self._parties = TransferParties(block, context.fork, self._after, ask)
+        if tracer_for(query.options).shows_accounts and block.rules and block.transfers:
+            self._parties = TransferParties(block, context.fork, after, ask)
 
     def run(self) -> Iterator[Due]:
         """Run all transactions. Stops before each one."""
         for due in run_lanes(self._draft, self._block):
             if self._out_of_time():
                 raise OutOfTime(TIMED_OUT)
-            if self._after is not None:
-                self._add_codes(due.borrowed, self._after)
             yield due
             if self._parties and due.lane is Lane.TRANSFERS:
                 self._parties.pass_by(due.signed.transaction, due.signed.frame_key)
@@ -185,13 +195,9 @@ class _Replay:
         terms = check(journal, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
         trial = trial._replace(out_of_time=self._out_of_time)
-        outcome = run_again(journal, transaction, context, terms, trial, tracer)
+        outcome = run_traced(self._state, transaction, context, terms, trial, tracer)
         if not (isinstance(outcome, Done) and _agree(outcome, self._receipts[position])):
             raise Corrupt(f"the transaction has another result than in its receipt: {outcome}")
-        if self._referred:
-            self._referred.complete(journal, position)
-        tracer.see_after(journal)
-        journal.rollback(0)
         environment = self._query.environment
         traced = Traced(
             transaction,
@@ -202,7 +208,7 @@ class _Replay:
             if environment.indexes
             else environment.first_index + position,
         )
-        return Trace(transaction.hash, tracer.json(traced, journal))
+        return Trace(transaction.hash, tracer.json(traced))
 
     def _borrowed(self, due: Due) -> tuple[EntryCopy, ...]:
         """What the transaction sees of other shards."""
@@ -214,18 +220,6 @@ class _Replay:
             return (self._parties.recipient(Address(to, frame_key)),)
         copy = self._shards.lend(Lend(to, frame_key, self._before))
         return (EntryCopy(to, b"") if copy.is_reference else copy,)
-
-    def _add_codes(self, borrowed: tuple[EntryCopy, ...], after: PastShards) -> None:
-        """A call that only reads a contract's balance doesn't borrow its code, but a tracer may show that."""
-        codes = self._draft.journal.codes
-        for copy in borrowed:
-            account = account_of(copy)
-            if copy.code or account is None or not account.has_code or account.code_hash in codes:
-                continue
-            if not self._reader.get(code_key(account.code_hash)):
-                query = Lend(copy.recipient, account.shard_key, self._block.number, with_code=True)
-                code = after.lend(query).code
-                codes[keccak(code)] = code
 
 
 def _parties(block: ShardBlock, last: int | None) -> Iterator[Recipient]:

@@ -56,6 +56,8 @@ class TraceOptions(msgspec.Struct, frozen=True):
     """What a search looks for. Other calls never leave the sandbox."""
     parts: frozenset[str] = frozenset()
     """What a replay shows: some of REPLAY_PARTS."""
+    ignored_opcodes: frozenset[int] | None = None
+    """The instructions that erc7562Tracer doesn't count; None for its usual ones."""
 
 
 class PastBlock(msgspec.Struct, frozen=True, array_like=True):
@@ -70,6 +72,8 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
 
     indexes: tuple[int, ...] = ()
     """The index for each position, if no one number gives them all."""
+    participants: tuple[int, ...] = ()
+    """The shards that have a block in its epoch. A gateway of release 0.3.0 doesn't say."""
 
 
 class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):

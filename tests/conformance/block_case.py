@@ -139,7 +139,7 @@ def _ended(
             )
             for receipt in receipts
         ),
-        {recipient: _holding(state, recipient) for recipient in state.accounts},
+        {recipient: holding_of(state, recipient) for recipient in state.accounts},
         state.ethereum_root(),
         ordered_root([receipt.encode() for receipt in receipts]),
         ordered_root([transaction.raw for transaction, _ in included]),
@@ -147,8 +147,13 @@ def _ended(
     )
 
 
-def _holding(state: DictState, recipient: Recipient) -> Holding:
+def holding_of(state: DictState, recipient: Recipient) -> Holding:
     account = state.accounts[recipient]
     words = state.slots[recipient].items()
     storage = {int.from_bytes(slot, "big"): word for slot, word in words if word}
-    return Holding(account.nonce, account.balance, state.codes[account.code_hash], storage)
+    return Holding(
+        account.nonce,
+        account.balance,
+        state.codes[account.code_hash] if account.has_code else b"",
+        storage,
+    )

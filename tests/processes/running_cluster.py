@@ -55,9 +55,12 @@ class RunningCluster:
         self.stop()
 
     def start(self) -> None:
-        """Start the launcher, and wait until JSON-RPC answers and every slave is connected."""
+        """Start the launcher, and wait until it is ready. All shards of a new chain take part then."""
+        is_new = not self.data_dir.exists()
         self.launch()
         self.wait_until_ready()
+        if is_new:
+            wait_for(self._has_all_shards, "a shard takes no part")
 
     def launch(self) -> None:
         """Start the launcher, and return at once."""
@@ -147,6 +150,9 @@ class RunningCluster:
     def wait_until_ready(self) -> None:
         """Wait until JSON-RPC answers and every slave is connected."""
         wait_for(self._is_ready, "the cluster didn't start")
+
+    def _has_all_shards(self) -> bool:
+        return all(shard["available"] for shard in self.rpc("qp_getCluster")["shards"])
 
     def _is_ready(self) -> bool:
         if self._launcher is not None and self._launcher.poll() is not None:

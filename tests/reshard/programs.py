@@ -164,7 +164,9 @@ def _of_key(key: ShardKey) -> st.SearchStrategy[Recipient]:
 def _authorizations(draw: st.DrawFn, sender: Recipient, value: int) -> Wish:
     signer = draw(st.sampled_from(AUTHORITIES))
     nonce = draw(st.integers(0, 2))
-    delegate = draw(st.sampled_from([delegate_of(signer), CONTRACTS[0], CONTRACTS[3], VAULT]))
+    delegate = draw(
+        st.sampled_from([delegate_of(signer), CONTRACTS[0], CONTRACTS[3], VAULT, bytes(20)])
+    )
     to = draw(st.sampled_from([signer.recipient, CONTRACTS[1], CONTRACTS[2], RICH[3]]))
     return Wish(sender, to, value, authorizations=(signer.authorize(delegate, nonce),))
 

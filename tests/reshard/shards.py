@@ -1,4 +1,4 @@
-"""The shards of a cluster in one thread. They execute one transaction per round, and can be split and swept.
+"""The shards of a cluster in one thread. They can be split and swept.
 
 A round runs all lanes of all shards and commits their blocks as a real shard does. Each block is encoded, decoded and
 replayed, and the money of all shards is added up after each step.
@@ -6,7 +6,9 @@ replayed, and the money of all shards is added up after each step.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping
+from itertools import islice
 from random import Random
 from typing import Final, NamedTuple
 
@@ -15,6 +17,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.log import Log
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.runners.block_context import BlockContext
@@ -105,14 +108,17 @@ class Shards:
         count: int,
         entries: Mapping[Address, GenesisEntry],
         chain: BlockContext = CHAIN,
+        rules: ChainRules | None = None,
     ) -> None:
+        """`rules`: those that the blocks name. With them, all earlier states are kept."""
+        self._named_rules: Final = rules
         self._chain: Final = chain
         limit = chain.gas_limit
         self._rules: Final = AdmissionRules(
             chain.chain_id, chain.fork, limit, limit, chain.coinbase
         )._replace(spread_contracts=chain.spread_contracts)
-        self._waiting: Candidate | None = None
-        """What the last round has learned about its transaction, if that has to wait for another one."""
+        self.waiting: list[Candidate] = []
+        """What the last round has learned about its transactions that have to wait for another one."""
         self.epoch = 0
         self.takes_turns = False
         """Whether every transaction runs in a turn from the start."""
@@ -140,7 +146,7 @@ class Shards:
 
     def copy(self) -> Shards:
         """An independent copy."""
-        again = Shards(0, {}, self._chain)
+        again = Shards(0, {}, self._chain, self._named_rules)
         again.epoch = self.epoch
         for shard_id, store in self.stores.items():
             again._open(shard_id, store.snapshot())
@@ -232,22 +238,25 @@ class Shards:
 
     def learned(self) -> Candidate | None:
         """The last round's transaction with everything that is known now, if it has to wait for another round."""
-        candidate, self._waiting = self._waiting, None
-        return candidate
+        return next(iter(self.waiting), None)
 
-    def round(self, candidate: Candidate | None) -> Ending | None:
-        """Make one block on every shard."""
+    def round(self, *candidates: Candidate | None) -> Ending | None:
+        """Make one block on every shard. Returns the result of a transaction in it."""
         self.epoch += 1
         here = frozenset(self.states)
         neighbours = {each: LaneRouter(each, self.count, here) for each in here}
         drafts = {each: _Draft(self.states[each].journal(), self.context()) for each in here}
         for shard_id, draft in drafts.items():
             sweep(draft, self.states[shard_id])
-        if candidate is not None:
+        pools = defaultdict(list)
+        for candidate in filter(None, candidates):
             origin = shard_of(candidate.transaction.origin_key, self.count)
-            drafts[origin].has_turn = candidate.wants_turn
-            request = Pooled.of(candidate, self._rules, 0, 0, Epoch(1))
-            run_in_shard(drafts[origin], [request], neighbours[origin], BlockTime(), Hints())
+            pools[origin].append(Pooled.of(candidate, self._rules, 0, 0, Epoch(1)))
+        wanting = (each for each in candidates if each and each.wants_turn)
+        for candidate in islice(wanting, 1):
+            drafts[shard_of(candidate.transaction.origin_key, self.count)].has_turn = True
+        for origin, pool in pools.items():
+            run_in_shard(drafts[origin], pool, neighbours[origin], BlockTime(), Hints())
         self._cross(drafts, neighbours)
         self._commit(drafts)
         return next((end for draft in drafts.values() for end in draft.endings), None)
@@ -284,7 +293,7 @@ class Shards:
             store, hashes = self.stores[shard_id], (Hash32(keccak(b"root")),)
             store.write(commit_batch(store, Epoch(self.epoch), hashes, each), sync=False)
             self.states[shard_id].commit(each.state)
-            self._waiting = next(iter(each.learned), self._waiting)
+        self.waiting = [one for each in built.values() for one in each.learned]
         burned = sum(each.summary.burned for each in built.values())
         assert self.supply() == before - burned, "money came from nowhere or went there"
 
@@ -302,7 +311,9 @@ class Shards:
         self.states[shard_id] = self._reopened(shard_id, store)
 
     def _reopened(self, shard_id: ShardId, store: MemoryStore) -> ShardState:
-        return ShardState(store, shard_id, GENESIS_HASH, history=4, archive=False)
+        return ShardState(
+            store, shard_id, GENESIS_HASH, history=4, archive=bool(self._named_rules)
+        )
 
     def _key_of_contract(self, at: Recipient) -> ShardKey | None:
         for state in self.states.values():
@@ -312,7 +323,7 @@ class Shards:
         return None
 
     def _opening(self) -> Opening:
-        return Opening(GENESIS_HASH, GENESIS_HASH, self.context())
+        return Opening(GENESIS_HASH, GENESIS_HASH, self.context(), rules=self._named_rules)
 
     def context(self) -> BlockContext:
         """What transactions see of the next round."""

@@ -14,13 +14,12 @@ from quarkparsec.calls.tracers.tracer import Traced
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.codec.revert_reason import reason_of
-from quarkparsec.state.journal import Journal
 
 
 class CallTracer(CallTree):
     """Shows the tree of calls."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         parts: list[bytes] = []
         self._write(self.root(traced), parts)
         return orjson.Fragment(b"".join(parts))
@@ -52,7 +51,7 @@ class CallTracer(CallTree):
         if call.kind != "STATICCALL":
             view["value"] = quantity(call.value)
         view["type"] = call.kind
-        return view
+        return view | call.details
 
 
 def outcome_view(call: CallNode) -> dict[str, str]:

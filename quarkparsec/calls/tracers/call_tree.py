@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.chain.creation import create_address
@@ -44,6 +44,8 @@ class CallNode:
     """As geth words it."""
     calls: list[CallNode] = field(default_factory=list)
     logs: list[PlacedLog] = field(default_factory=list)
+    details: dict[str, Any] = field(default_factory=dict)
+    """Further members that a tracer shows."""
 
     @property
     def is_creation(self) -> bool:
@@ -89,6 +91,11 @@ class CallTree(Tracer):
         self.room.take(2 * len(node.output))
         if node.error is not None:
             node.forget_logs()
+
+    @property
+    def running(self) -> CallNode:
+        """The innermost call that hasn't ended yet."""
+        return self._open[-1]
 
     def root(self, traced: Traced) -> CallNode:
         """The transaction's own call. Its gas includes what the transaction pays before it begins."""

@@ -1,6 +1,7 @@
 """flatCallTracer and the answers of trace_*: the calls of a transaction as a list, as Parity shows them.
 
-Each call says where it is in the tree (`traceAddress`). Calls of precompiled contracts are left out.
+Each call says where it is in the tree (`traceAddress`). Calls of precompiled contracts are left out, but
+trace_* show those that move money.
 """
 
 from __future__ import annotations
@@ -14,7 +15,6 @@ from quarkparsec.calls.tracers.call_tree import REVERTED, CallNode, CallTree
 from quarkparsec.calls.tracers.tracer import Traced
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm.watched import SELFDESTRUCT
-from quarkparsec.state.journal import Journal
 from quarkparsec.wire.traces import TraceOptions
 
 _PARITY_WORDS: Final = {
@@ -35,7 +35,7 @@ _PARITY_WORDS: Final = {
 class FlatCalls(CallTree):
     """flatCallTracer."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         place = {
             "blockHash": None if traced.block_hash is None else data(traced.block_hash),
             "blockNumber": traced.epoch,
@@ -77,6 +77,9 @@ class ParityCalls(FlatCalls):
     def root(self, traced: Traced) -> CallNode:
         return self.first or super().root(traced)
 
+    def _is_shown(self, call: CallNode) -> bool:
+        return call.value > 0 or super()._is_shown(call)
+
     def _views(self, call: CallNode, address: list[int]) -> Iterator[dict[str, Any]]:
         for view in super()._views(call, address):
             if "error" in view:
@@ -85,9 +88,9 @@ class ParityCalls(FlatCalls):
 
 
 class UnplacedCalls(ParityCalls):
-    """The same without the block and the transaction, as a replay shows them."""
+    """Parity's calls without the block and the transaction, as a replay shows them."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         return list(self._views(self.root(traced), []))
 
 

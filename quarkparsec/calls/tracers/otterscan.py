@@ -9,7 +9,6 @@ from quarkparsec.calls.tracers.call_tree import REVERTED, CallNode, CallTree
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm.watched import SELFDESTRUCT
-from quarkparsec.state.journal import Journal
 
 _TRANSFER: Final = 0
 _OPERATIONS: Final = {SELFDESTRUCT: 1, "CREATE": 2, "CREATE2": 3}
@@ -19,14 +18,14 @@ _WITHOUT_VALUE: Final = ("DELEGATECALL", "STATICCALL")
 class CallList(CallTree):
     """All calls, each with its depth."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         return list(_calls(self.root(traced), 0))
 
 
 class HasCall(CallTree):
     """Whether any call is one of those that a search looks for."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         return self._is_within(self.root(traced))
 
     def _is_within(self, call: CallNode) -> bool:
@@ -37,7 +36,7 @@ class HasCall(CallTree):
 class Operations(CallTree):
     """The payments, creations and deletions that contracts have made."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         root = self.root(traced)
         calls = () if root.error else _inner(root)
         return [_operation(call) for call in calls if call.value or call.kind in _OPERATIONS]
@@ -46,7 +45,7 @@ class Operations(CallTree):
 class RevertData(Tracer):
     """What the transaction has reverted with."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         done = traced.done
         return data(done.output if done.error == REVERTED else b"")
 

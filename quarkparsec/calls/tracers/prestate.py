@@ -12,11 +12,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm.watched import CallBegun
 from quarkparsec.runners.evm.world import World
-from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.traces import TraceOptions
 
@@ -27,8 +27,8 @@ _SLOT_BYTES: Final = 140
 class SeenKeys(set[bytes]):
     """What is warm in a transaction. It remembers everything about which it was asked."""
 
-    def __init__(self, warm: set[bytes]) -> None:
-        super().__init__(warm)
+    def __init__(self) -> None:
+        super().__init__()
         self.asked: Final[dict[bytes, None]] = {}
         """In the order of the first queries."""
 
@@ -55,37 +55,33 @@ class Prestate(Tracer):
     """Shows accounts before and after the transaction."""
 
     shows_accounts = True
+    _state: TracedState
 
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(options)
-        self._accesses = SeenKeys(set())
+        self._accesses: Final = SeenKeys()
+        self._has_begun = False
         self._after: dict[Recipient, Seen] = {}
 
+    def see_before(self, state: TracedState) -> None:
+        self._state = state
+        state.journal.warm = self._accesses
+
     def begin(self, call: CallBegun, world: World) -> None:
-        """Watch the accesses from the first call on. Its own accounts are used in any case."""
-        journal = world.journal
-        if journal.warm is not self._accesses:
-            self._accesses = journal.warm = SeenKeys(journal.warm)
+        # The transaction's own sender and target are warm without a query.
+        if not self._has_begun:
+            self._has_begun = True
             self._accesses.asked.update({call.sender: None, call.to: None})
 
-    def see_after(self, journal: Journal) -> None:
-        parts = journal.used_parts()
+    def see_after(self) -> None:
+        journal = self._state.journal
         # A transaction that was given up has made no call, but its sender has paid.
-        self._accesses.asked.update(dict.fromkeys(sorted(journal.touched - parts)))
+        self._accesses.asked.update(dict.fromkeys(sorted(journal.touched - journal.used_parts())))
         journal.warm = set(self._accesses)
-        self._forget_unread(journal)
-        self._after = self._seen(journal)
+        self._after = self._seen()
 
-    def _forget_unread(self, journal: Journal) -> None:
-        """A read that ran out of gas has asked about its slot, but hasn't borrowed it. So its word isn't known."""
-        for key in [key for key in self._accesses.asked if len(key) > RECIPIENT_BYTES]:
-            _tolerate_missing(journal)
-            journal.storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:]))
-            if journal.missing:
-                del self._accesses.asked[key]
-
-    def result(self, traced: Traced, before: Journal) -> Any:
-        pre = self._seen(before)
+    def result(self, traced: Traced) -> Any:
+        pre = self._seen()
         if self.options.diff_mode:
             return self._difference(pre)
         return {data(who): self._view(seen) for who, seen in pre.items() if self._is_shown(seen)}
@@ -93,25 +89,30 @@ class Prestate(Tracer):
     def _is_shown(self, seen: Seen) -> bool:
         return self.options.include_empty or not seen.is_empty
 
-    def _seen(self, journal: Journal) -> dict[Recipient, Seen]:
-        """All accounts that were used."""
+    def _seen(self) -> dict[Recipient, Seen]:
+        """All accounts that were used, as they are now."""
         slots: dict[Recipient, dict[bytes, int]] = {}
         for key in self._accesses.asked:
             recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
             words = slots.setdefault(recipient, {})
-            if slot and not self.options.disable_storage:
-                _tolerate_missing(journal)
-                words[slot] = journal.storage(recipient, slot)
-        return {
-            recipient: self._account(journal, recipient, slots[recipient]) for recipient in slots
-        }
+            if not slot or self.options.disable_storage:
+                continue
+            if (word := self._state.word(recipient, slot)) is not None:
+                words[slot] = word
+            elif recipient in self._after and slot in self._after[recipient].storage:
+                words[slot] = (
+                    0  # the transaction has created the contract, so it has borrowed no slot
+                )
+        found = {recipient: self._account(recipient, words) for recipient, words in slots.items()}
+        return {recipient: seen for recipient, seen in found.items() if seen is not None}
 
-    def _account(self, journal: Journal, recipient: Recipient, words: dict[bytes, int]) -> Seen:
-        _tolerate_missing(journal)
-        entry = journal.entry(recipient)
-        code = b"" if self.options.disable_code else journal.code(recipient)
+    def _account(self, recipient: Recipient, words: dict[bytes, int]) -> Seen | None:
+        account = self._state.balance_and_nonce(recipient)
+        if account is None:
+            return None
+        code = b"" if self.options.disable_code else self._state.code(recipient) or b""
         self.room.take(_ACCOUNT_BYTES + 2 * len(code) + _SLOT_BYTES * len(words))
-        return Seen(entry.balance, journal.nonce(recipient), code, words)
+        return Seen(*account, code, words)
 
     def _view(self, seen: Seen) -> dict[str, Any]:
         view: dict[str, Any] = {"balance": quantity(seen.balance)}
@@ -130,7 +131,9 @@ class Prestate(Tracer):
             new = self._after.get(who, old)
             if old == new:
                 continue
-            changed = [slot for slot, word in old.storage.items() if word != new.storage[slot]]
+            changed = [
+                slot for slot, word in old.storage.items() if word != new.storage.get(slot, word)
+            ]
             if self._is_shown(old):
                 before[data(who)] = self._view(old._replace(storage=_nonzero(old, changed)))
             if new.is_empty:
@@ -140,14 +143,16 @@ class Prestate(Tracer):
                 for name, value in self._view(new._replace(storage=_nonzero(new, changed))).items()
                 if name == "storage" or getattr(new, name) != getattr(old, name)
             }
+            if old.code and not new.code:
+                after[data(who)]["code"] = data(b"")
         return {"post": after, "pre": before}
 
 
 class StateDiff(Prestate):
     """Shows what the transaction has changed, as Parity does: "+" is new, "-" gone, "*" changed and "=" the same."""
 
-    def result(self, traced: Traced, before: Journal) -> Any:
-        pairs = ((who, old, self._after.get(who, old)) for who, old in self._seen(before).items())
+    def result(self, traced: Traced) -> Any:
+        pairs = ((who, old, self._after.get(who, old)) for who, old in self._seen().items())
         return {data(who): _account_diff(old, new) for who, old, new in pairs if old != new}
 
 
@@ -165,14 +170,11 @@ def _account_diff(old: Seen, new: Seen) -> dict[str, Any]:
         "nonce": delta(quantity(old.nonce), quantity(new.nonce)),
         "code": delta(data(old.code), data(new.code)),
         "storage": {
-            slot: delta(word, after[slot]) for slot, word in before.items() if word != after[slot]
+            slot: delta(word, after[slot])
+            for slot, word in before.items()
+            if word != after.get(slot, word)
         },
     }
-
-
-def _tolerate_missing(journal: Journal) -> None:
-    """Rows that were only credited aren't here. They read as empty, however many there are (`state.missing`)."""
-    journal.missing.begin(is_scouting=True)
 
 
 def _nonzero(seen: Seen, slots: list[bytes]) -> dict[bytes, int]:

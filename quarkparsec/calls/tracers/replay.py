@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from quarkparsec.calls.tracers.flat_calls import UnplacedCalls
 from quarkparsec.calls.tracers.prestate import StateDiff
+from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.calls.tracers.vm_trace import VmTrace
 from quarkparsec.codec.quantities import data
@@ -14,7 +15,6 @@ from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import VMError
-from quarkparsec.state.journal import Journal
 from quarkparsec.wire.traces import TraceOptions
 
 _PARTS: Final[Mapping[str, type[Tracer]]] = {
@@ -36,6 +36,10 @@ class Replay(Tracer):
         self.sees_steps = bool(self._stepping)
         self.shows_accounts = any(part.shows_accounts for part in self._parts.values())
 
+    def see_before(self, state: TracedState) -> None:
+        for part in self._parts.values():
+            part.see_before(state)
+
     def begin(self, call: CallBegun, world: World) -> None:
         for part in self._parts.values():
             part.begin(call, world)
@@ -52,11 +56,11 @@ class Replay(Tracer):
         for part in self._stepping:
             part.after(frame, opcode, fault)
 
-    def see_after(self, journal: Journal) -> None:
+    def see_after(self) -> None:
         for part in self._parts.values():
-            part.see_after(journal)
+            part.see_after()
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         unasked: dict[str, Any] = {"trace": [], "stateDiff": None, "vmTrace": None}
-        shown = {name: part.result(traced, before) for name, part in self._parts.items()}
+        shown = {name: part.result(traced) for name, part in self._parts.items()}
         return {"output": data(traced.done.output), **unasked, **shown}

@@ -9,7 +9,6 @@ from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.quantities import data
 from quarkparsec.runners.evm.watched import CALLS, CallBegun
 from quarkparsec.runners.evm.world import World
-from quarkparsec.state.journal import Journal
 from quarkparsec.wire.traces import TraceOptions
 
 _SELECTOR_BYTES: Final = 4
@@ -28,5 +27,5 @@ class Selectors(Tracer):
         if size >= 0 and call.kind in _CALLS and call.to not in world.rules.precompiles:
             self._counts[f"{data(call.data[:_SELECTOR_BYTES])}-{size}"] += 1
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         return dict(self._counts)

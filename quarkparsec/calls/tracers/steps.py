@@ -26,7 +26,6 @@ from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.watched import CREATIONS, SELFDESTRUCT, CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import FullStack, InsufficientStack, OutOfGas, VMError
-from quarkparsec.state.journal import Journal
 from quarkparsec.types import Recipient
 from quarkparsec.wire.traces import TraceOptions
 
@@ -100,7 +99,7 @@ class Steps(Tracer):
             self._use_storage(step)
         self._write(step)
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         done = traced.done
         has_output = done.error in (None, REVERTED)
         return {

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quarkparsec.calls.tracers.call_tracer import CallTracer
+from quarkparsec.calls.tracers.erc7562 import Erc7562
 from quarkparsec.calls.tracers.flat_calls import FlatCalls, ParityCalls
 from quarkparsec.calls.tracers.otterscan import CallList, HasCall, Operations, RevertData
 from quarkparsec.calls.tracers.prestate import Prestate
@@ -21,6 +22,7 @@ TRACERS: Final[Mapping[str, type[Tracer]]] = {
     "callTracer": CallTracer,
     "flatCallTracer": FlatCalls,
     "prestateTracer": Prestate,
+    "erc7562Tracer": Erc7562,
     "4byteTracer": Selectors,
     "noopTracer": Tracer,
     "parityCalls": ParityCalls,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import Rejected
@@ -13,7 +14,6 @@ from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.py_evm import VMError
-from quarkparsec.state.journal import Journal
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import TraceOptions
 
@@ -31,7 +31,7 @@ class Traced(NamedTuple):
 
 
 class Tracer:
-    """Watches a transaction, and then shows it. This one is noopTracer: it takes no interest in anything."""
+    """Watches a transaction, and then shows it. This base class is noopTracer, which shows nothing."""
 
     sees_steps = False
     shows_accounts = False
@@ -40,6 +40,9 @@ class Tracer:
     def __init__(self, options: TraceOptions) -> None:
         self.options: Final = options
         self.room: Final = Room()
+
+    def see_before(self, state: TracedState) -> None:
+        """The transaction is about to run on this state."""
 
     def begin(self, call: CallBegun, world: World) -> None:
         """A call begins."""
@@ -53,18 +56,18 @@ class Tracer:
     def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
         """It has run, or failed."""
 
-    def see_after(self, journal: Journal) -> None:
-        """The transaction is over. This is the state that it leaves."""
+    def see_after(self) -> None:
+        """The transaction is over, and the state has its changes."""
 
-    def json(self, traced: Traced, before: Journal) -> bytes:
+    def json(self, traced: Traced) -> bytes:
         """The result, encoded. Raises Rejected if it is too large."""
-        encoded = to_json(self.result(traced, before))
+        encoded = to_json(self.result(traced))
         if len(encoded) > TRACE_BYTES_MAX:
             raise Rejected(TOO_LARGE)
         return encoded
 
-    def result(self, traced: Traced, before: Journal) -> Any:
-        """The JSON value. The transaction has been undone: `before` has the state without it."""
+    def result(self, traced: Traced) -> Any:
+        """The JSON value. The transaction has been undone, so the state is as before it."""
         return {}
 
 

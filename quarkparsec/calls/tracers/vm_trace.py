@@ -26,7 +26,6 @@ from quarkparsec.runners.evm.rules import Instruction
 from quarkparsec.runners.evm.watched import CALLS, CREATIONS, SELFDESTRUCT, CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.py_evm import Revert, VMError
-from quarkparsec.state.journal import Journal
 from quarkparsec.wire.traces import TraceOptions
 
 _ARGUMENTS_MAX: Final = 7
@@ -120,7 +119,7 @@ class VmTrace(Tracer):
         effects = orjson.dumps(self._effects(step, opcode) if has_run else None)
         self._write(b',"cost":%d,"ex":%b}' % (step.cost, effects))
 
-    def result(self, traced: Traced, before: Journal) -> Any:
+    def result(self, traced: Traced) -> Any:
         return orjson.Fragment(bytes(self._text) or _NO_CODE + b"]}")
 
     def _effects(self, step: _Running, opcode: int) -> dict[str, Any]:

@@ -12,9 +12,9 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.members import Members, optional
+from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
-from quarkparsec.jsonrpc.arguments.scalars import parse_bool
+from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_uint64
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.limits import TRACE_TIME_MS_MAX
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
@@ -24,6 +24,7 @@ TRACERS: Final = (
     "callTracer",
     "prestateTracer",
     "flatCallTracer",
+    "erc7562Tracer",
     "4byteTracer",
     "noopTracer",
 )
@@ -54,7 +55,7 @@ _TRACER_SWITCHES: Final = {
 _MEMBERS: Final = Members(
     "tracer tracerConfig timeout limit " + " ".join(_STEP_SWITCHES | _OPPOSITES)
 )
-_CONFIG_MEMBERS: Final = Members(" ".join(_TRACER_SWITCHES))
+_CONFIG_MEMBERS: Final = Members("ignoredOpcodes " + " ".join(_TRACER_SWITCHES))
 _CALL_MEMBERS: Final = Members("stateOverrides blockOverrides txIndex")
 
 _UNITS_MS: Final = {
@@ -70,6 +71,7 @@ _DURATION: Final = re.compile(r"(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+", re.AS
 _PART: Final = re.compile(r"([\d.]+)(\D+)", re.ASCII)
 _DURATION_SIZE_MAX: Final = 32
 _NAME_SHOWN_MAX: Final = 80
+_OPCODE_MAX: Final = 0xFF
 
 
 def parse_trace_options(value: object) -> TraceOptions:
@@ -85,6 +87,8 @@ def parse_trace_options(value: object) -> TraceOptions:
     if tracer:
         config = optional(members, "tracerConfig", _CONFIG_MEMBERS.of, {})
         switches = _switches(config, _TRACER_SWITCHES)
+        if tracer == "erc7562Tracer":
+            switches["ignored_opcodes"] = optional(config, "ignoredOpcodes", _opcodes)
     time_ms = _time_ms(members.get("timeout"))
     options = TraceOptions(tracer=tracer, limit=limit, time_ms=time_ms, **switches)
     if tracer == "prestateTracer" and options.diff_mode and options.include_empty:
@@ -119,6 +123,13 @@ CALL_TRACE_OPTIONS: Final = Argument("options", parse_call_trace_options, CallTr
 def _switches(members: dict[str, Any], names: dict[str, str]) -> dict[str, Any]:
     given = {ours: members.get(theirs) for theirs, ours in names.items()}
     return {name: parse_bool(value) for name, value in given.items() if value is not None}
+
+
+def _opcodes(value: object) -> frozenset[int]:
+    opcodes = frozenset(map(parse_uint64, as_list(value)))
+    if max(opcodes, default=0) > _OPCODE_MAX:
+        raise InvalidInput(f"{max(opcodes):#x} is no opcode")
+    return opcodes
 
 
 def _tracer(name: object) -> str:

@@ -137,7 +137,7 @@ _LOG_QUERY: Final = members(
 
 _TRACE_OPTIONS: Final[Mapping[str, Schema]] = {
     "tracer": word("", *TRACERS),
-    "tracerConfig": map_of(or_null(BOOLEAN)),
+    "tracerConfig": map_of(or_null(any_of(BOOLEAN, INTEGER, list_of(QUANTITY)))),
     "timeout": TEXT,
     "limit": INTEGER,
     "disableStack": BOOLEAN,

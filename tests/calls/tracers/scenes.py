@@ -14,16 +14,18 @@ from typing import Any, Final
 
 import orjson
 
+from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import Traced
+from quarkparsec.calls.tracing import run_traced
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import check
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, Wei
 from quarkparsec.wire.traces import TraceOptions
+from tests.runners.assembler import assemble
 from tests.runners.scene import KEY, Scene
 
 RECORDED: Final = Path(__file__).parent / "anvil.json"
@@ -86,12 +88,29 @@ class Stage:
         journal.begin_transaction(KEY, (), ())
         terms = check(journal, self.transaction, self.block, self.block.gas_limit)
         tracer = tracer_for(options)
-        done = run_again(journal, self.transaction, self.block, terms, trial, tracer)
+        done = run_traced(TracedState(journal), self.transaction, self.block, terms, trial, tracer)
         assert isinstance(done, Done)
-        tracer.see_after(journal)
-        journal.rollback(0)
         traced = Traced(self.transaction, done, Epoch(self.block.number), None, 0)
-        return orjson.loads(tracer.json(traced, journal))
+        return orjson.loads(tracer.json(traced))
+
+
+def stage_with(*programs, balance=0, storage=None):
+    """A transaction that calls the first of these programs. Their addresses are 0xc0, 0xc1 and so on."""
+    accounts = {
+        address_of(number): {
+            "code": "0x" + (each if isinstance(each, bytes) else assemble(each)).hex(),
+            "balance": balance,
+            "storage": storage or {},
+        }
+        for number, each in enumerate(programs)
+    }
+    transaction = {"to": address_of(0), "data": "0x", "value": 0, "gas": 1_000_000}
+    return Stage(recorded()["a payment"] | {"accounts": accounts, "transaction": transaction})
+
+
+def address_of(number):
+    """The address of a program of `stage_with`."""
+    return f"0x{0xC0 + number:040x}"
 
 
 def _bytes(text: str) -> bytes:

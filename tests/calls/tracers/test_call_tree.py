@@ -6,7 +6,7 @@ from typing import Any
 
 from quarkparsec.wire.traces import CallFilter, TraceOptions
 from tests.calls.tracers.recorder import ONE, THREE, TWO
-from tests.calls.tracers.scenes import SENDER, Stage, recorded
+from tests.calls.tracers.scenes import SENDER, Stage, recorded, stage_with
 
 SCENES = recorded()
 SENT_BY = "0x" + SENDER.hex()
@@ -46,6 +46,13 @@ def test_the_gas_before_the_first_call_only_counts_in_geth() -> None:
 def test_calls_of_precompiled_contracts_are_left_out_of_flat_lists() -> None:
     assert len(trace("a precompiled contract", "flatCallTracer")) == 1
     assert len(trace("a precompiled contract", "flatCallTracer", include_precompiles=True)) == 2
+
+
+def test_parity_shows_a_call_of_a_precompiled_contract_only_if_it_pays():
+    for value, shown in ((0, []), (5, ["0x5"])):
+        stage = stage_with(f"0 0 0 0 {value} 4 GAS CALL", balance=5)
+        inner = stage.trace(TraceOptions("parityCalls"))[1:]
+        assert [each["action"]["value"] for each in inner] == shown
 
 
 def test_functions_are_counted_by_their_selectors() -> None:

@@ -27,6 +27,13 @@ from quarkparsec.wire.traces import TraceOptions
             TraceOptions("prestateTracer", diff_mode=True),
         ),
         ({"tracer": "callTracer", "disableStorage": True}, TraceOptions("callTracer")),
+        (
+            {
+                "tracer": "erc7562Tracer",
+                "tracerConfig": {"ignoredOpcodes": ["0x42"], "stackTopItemsSize": 3},
+            },
+            TraceOptions("erc7562Tracer", ignored_opcodes=frozenset((0x42,))),
+        ),
         ({"stateOverrides": {}}, TraceOptions()),
         ({"disableMemory": False}, TraceOptions(enable_memory=True)),
         ({"disableReturnData": False}, TraceOptions(enable_return_data=True)),

@@ -1,0 +1,194 @@
+"""erc7562Tracer: the calls of a transaction, each with the instructions, slots and contracts that it has used.
+
+An ERC-4337 bundler checks with it that the validation of an operation keeps the rules of ERC-7562. The members and
+their meanings are those of geth's tracer of this name. The comments name the rules.
+
+A contract in Lua can read the block without an instruction. So that no bundler takes it for harmless, its call counts
+as one INVALID, which is what its code would be on Ethereum.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sized
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from quarkparsec.calls.tracers.call_tracer import CallTracer
+from quarkparsec.calls.tracers.call_tree import CallNode
+from quarkparsec.calls.tracers.opcode_names import NAMES
+from quarkparsec.calls.tracers.state import TracedState
+from quarkparsec.calls.tracers.tracer import Traced
+from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.runners.evm import faults
+from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
+from quarkparsec.runners.evm.instructions.calls import recipient_of
+from quarkparsec.runners.evm.watched import CALLS, CallBegun, CallEnded
+from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.py_evm import VMError
+from quarkparsec.types import Recipient, Slot
+from quarkparsec.wire.traces import TraceOptions
+
+
+def _opcodes(names: str) -> list[int]:
+    return [NAMES.index(name) for name in names.split()]
+
+
+_GAS, _ISZERO, _KECCAK256, _INVALID = _opcodes("GAS ISZERO KECCAK256 INVALID")
+_SLOAD, _EXTCODESIZE = _opcodes("SLOAD EXTCODESIZE")
+_RETURNS: Final = _opcodes("RETURN REVERT")
+_CODE_READS: Final = _opcodes("EXTCODESIZE EXTCODECOPY EXTCODEHASH")
+_COUNTED_SLOTS: Final = dict(
+    zip(
+        _opcodes("SSTORE TLOAD TSTORE"),
+        ("writes", "transientReads", "transientWrites"),
+        strict=True,
+    )
+)
+_HARMLESS: Final = frozenset(
+    (
+        *range(NAMES.index("PUSH0"), NAMES.index("SWAP16") + 1),
+        *_opcodes("POP ADD SUB MUL DIV EQ LT GT SLT SGT SHL SHR AND OR NOT ISZERO"),
+    )
+)
+"""Instructions that aren't counted, unless the client names others."""
+
+_OUT_OF_GAS: Final = (faults.OUT_OF_GAS, faults.CODE_STORE_OUT_OF_GAS)
+_USAGE_BYTES: Final = 200
+_ITEM_BYTES: Final = 150
+"""What one slot, contract or opcode takes in JSON, at most."""
+
+
+@dataclass(slots=True)
+class _Usage:
+    """What one call has used, without the calls that it has made."""
+
+    opcodes: Counter[int] = field(default_factory=Counter)
+    reads: dict[Slot, int] = field(default_factory=dict)
+    """The words of the slots that it read before it wrote them."""
+    slots: dict[str, Counter[Slot]] = field(
+        default_factory=lambda: {name: Counter() for name in _COUNTED_SLOTS.values()}
+    )
+    code_reads: list[Recipient] = field(default_factory=list)
+    code_sizes: dict[Recipient, tuple[int, int]] = field(default_factory=dict)
+    """For each account whose code it has called or read: its size, and the first such instruction."""
+    has_steps: bool = False
+
+    @property
+    def size_bytes(self) -> int:
+        tables: list[Sized] = [self.opcodes, self.reads, self.code_reads, self.code_sizes]
+        return _USAGE_BYTES + _ITEM_BYTES * sum(map(len, (*tables, *self.slots.values())))
+
+    def view(self, *, is_out_of_gas: bool) -> dict[str, Any]:
+        reads = {data(slot): [data(_word(word))] for slot, word in self.reads.items()}
+        counted = {
+            name: {data(slot): count for slot, count in counts.items()}
+            for name, counts in self.slots.items()
+        }
+        return {
+            "accessedSlots": {"reads": reads, **counted},
+            "extCodeAccessInfo": list(map(data, self.code_reads)),
+            "usedOpcodes": {quantity(opcode): count for opcode, count in self.opcodes.items()},
+            "contractSize": {
+                data(recipient): {"contractSize": size, "opcode": opcode}
+                for recipient, (size, opcode) in self.code_sizes.items()
+            },
+            "outOfGas": is_out_of_gas,
+        }
+
+
+class Erc7562(CallTracer):
+    """Shows the tree of calls, with what each has used, and everything that the transaction has hashed."""
+
+    sees_steps = True
+    _state: TracedState
+
+    def __init__(self, options: TraceOptions) -> None:
+        super().__init__(replace(options, only_top_call=False))
+        ignored = options.ignored_opcodes
+        self._ignored: Final = (_HARMLESS if ignored is None else ignored) | {_GAS}
+        self._usages: Final[list[_Usage]] = []
+        """One for each call that hasn't ended yet."""
+        self._last = _INVALID, 0
+        """The instruction before the present one, and the top of its stack."""
+        self._hashing = 0, 0
+        """The start and the size of what the present KECCAK256 reads."""
+        self._preimages: Final[set[bytes]] = set()
+
+    def see_before(self, state: TracedState) -> None:
+        self._state = state
+
+    def begin(self, call: CallBegun, world: World) -> None:
+        super().begin(call, world)
+        self._usages.append(_Usage())
+
+    def end(self, result: CallEnded, world: World) -> None:
+        call, usage = self.running, self._usages.pop()
+        has_run = result.gas_used and result.error != faults.ADDRESS_COLLISION
+        if has_run and not (usage.has_steps or call.is_precompile):
+            usage.opcodes[_INVALID] += 1
+        self.room.take(usage.size_bytes)
+        # geth says that only of inner calls.
+        is_out_of_gas = call is not self.first and result.error in _OUT_OF_GAS
+        call.details = usage.view(is_out_of_gas=is_out_of_gas)
+        super().end(result, world)
+
+    def before(self, frame: Frame, opcode: int, gas: int) -> None:
+        usage, stack = self._usages[-1], frame.stack
+        usage.has_steps |= frame.pc > 0
+        if opcode not in _RETURNS:
+            self._judge_last(usage, opcode)
+        self._last = opcode, stack[-1] if stack else 0
+        if opcode not in self._ignored:
+            usage.opcodes[opcode] += 1
+        if opcode in _CODE_READS and stack:
+            self._note_code_size(usage, opcode, recipient_of(stack[-1]))
+        elif opcode in CALLS and len(stack) > 1:
+            self._note_code_size(usage, opcode, recipient_of(stack[-2]))
+        elif opcode == _SLOAD and stack:
+            self._note_read(usage, frame.msg.storage_address, Slot(_word(stack[-1])))
+        elif opcode in _COUNTED_SLOTS and stack:
+            usage.slots[_COUNTED_SLOTS[opcode]][Slot(_word(stack[-1]))] += 1
+        elif opcode == _KECCAK256 and len(stack) > 1:
+            self._hashing = stack[-1], stack[-2]
+
+    def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
+        # Only now is it known that the memory has been paid for.
+        if opcode == _KECCAK256 and fault is None:
+            start, size = self._hashing
+            preimage = bytes(frame.memory[start : start + size]) if size else b""
+            if preimage not in self._preimages:
+                self.room.take(2 * size + len('"0x",'))
+                self._preimages.add(preimage)
+
+    def root(self, traced: Traced) -> CallNode:
+        root = super().root(traced)
+        root.details = root.details or _Usage().view(is_out_of_gas=False)
+        if self._preimages:
+            root.details["keccak"] = list(map(data, sorted(self._preimages)))
+        return root
+
+    def _judge_last(self, usage: _Usage, opcode: int) -> None:
+        """Count the last instruction, if it is one that is allowed before certain others only."""
+        last, top = self._last
+        if last == _GAS and opcode not in CALLS:  # OP-012
+            usage.opcodes[_GAS] += 1
+        elif last in _CODE_READS and (last, opcode) != (_EXTCODESIZE, _ISZERO):  # OP-051
+            usage.code_reads.append(recipient_of(top))
+
+    def _note_code_size(self, usage: _Usage, opcode: int, recipient: Recipient) -> None:
+        """Remember the size of an account's code, for the rule OP-041."""
+        if recipient not in usage.code_sizes:
+            usage.code_sizes[recipient] = len(self._state.code(recipient) or b""), opcode
+
+    def _note_read(self, usage: _Usage, contract: Recipient, slot: Slot) -> None:
+        if slot not in usage.reads and slot not in usage.slots["writes"]:
+            word = self._state.word(contract, slot)
+            if word is not None:
+                usage.reads[slot] = word
+
+
+def _word(value: int) -> bytes:
+    return value.to_bytes(WORD_BYTES, "big")
