@@ -1,5 +1,7 @@
 """Every transaction can be traced, and its prestate is all that one plain EVM needs to repeat it."""
 
+from unittest.mock import patch
+
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
@@ -7,6 +9,7 @@ from hypothesis import strategies as st
 from quarkparsec.calls import referred_accounts
 from quarkparsec.calls.tracers.prestate import Prestate
 from quarkparsec.calls.tracers.table import TRACERS
+from quarkparsec.runners.evm import interpreter
 from quarkparsec.state.account import Spread
 from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 from tests.calls.traced_chain import DIFFERENCE, PRESTATE, TracedChain
@@ -21,6 +24,7 @@ from tests.simulation.contracts import labelled
 
 ROUNDS = amount("TRACED_CHAINS", 40, quick=4)
 SPREADABLE = (*CONTRACTS, VAULT, *RICH)
+CALLS = TraceOptions("callTracer", with_log=True)
 STOP = assemble("STOP")
 
 PURSE = labelled("0 SLOAD POP 1 CALLDATASIZE GT @back JUMPI STOP :back 0 0 0 0 5 CALLER GAS CALL")
@@ -68,13 +72,17 @@ random_chains = settings(
 
 @random_chains
 @given(chains(programs.codes()))
-def test_every_tracer_answers_for_every_transaction_of_random_programs(build):
+def test_every_tracer_answers_for_random_programs_and_alike_in_both_interpreters(build):
     chain = build()
     for number in chain.shard_counts:
         hashes = {each.transaction.hash for each in chain.listed(number)}
         for name in TRACERS:
             options = TraceOptions(name, parts=frozenset(REPLAY_PARTS), limit=200)
             assert chain.traces(number, options).keys() == hashes
+        for options in (CALLS, PRESTATE):
+            native = chain.traces(number, options)
+            with patch.object(TRACERS[options.tracer], "sees_steps", True):
+                assert native == chain.traces(number, options)
 
 
 @random_chains
@@ -98,6 +106,16 @@ def test_a_look_at_the_balance_of_a_contract_in_another_shard_can_be_traced():
     chain.send([Wish(RICH[0], near)])
     assert "error" not in only_trace(chain, TraceOptions("callTracer"))
     assert only_trace(chain, PRESTATE)[name_of(far)]["code"] == name_of(code)
+
+
+@pytest.mark.parametrize("options", [CALLS, PRESTATE], ids=lambda each: each.tracer)
+def test_a_call_that_only_computes_is_traced_in_machine_code(options, monkeypatch):
+    chain = chain_with(
+        {CONTRACTS[0]: calling(CONTRACTS[1]), CONTRACTS[1]: assemble("JUMPDEST 0 JUMP")}
+    )
+    chain.send([Wish(RICH[0], CONTRACTS[0])])
+    monkeypatch.delattr(interpreter, "run")
+    assert CONTRACTS[1].hex() in str(only_trace(chain, options))
 
 
 def test_a_prestate_has_the_code_to_which_the_target_delegates():

@@ -37,3 +37,5 @@ class Rules(NamedTuple):
     """Runs a frame whose code isn't for the EVM (`frame_host`)."""
     delegates: bool
     """Whether accounts can delegate to another account's code (EIP-7702)."""
+    run_watched_call: Callable[..., Any] | None = None
+    """Runs and reports each call that the native interpreter would make, if the execution is watched (`watched`)."""

@@ -1,8 +1,9 @@
 """Lets a *watcher* see an execution: each call as it begins and ends, and each instruction if it wants to.
 
 A watched execution has rules of its own. They report what happens, and let the fork's rules do it. So an execution
-without a watcher has nothing to check and nothing to pay. A watched one runs in the plain interpreter,
-because machine code skips the functions of the table.
+without a watcher has nothing to check and nothing to pay. A watcher of instructions needs the plain
+interpreter. For any other, the code between two calls runs in machine code, so that a block which only computes can
+be traced in time.
 
 The watcher learns what geth tells its tracers (core/tracing): a call that can't begin, for want of money or because
 it is nested too deeply, is reported as one that failed. A contract that destroys itself counts as a call.
@@ -93,9 +94,10 @@ def watched(rules: Rules, watcher: Watcher) -> Rules:
         instructions = [_step(watcher, *each) for each in enumerate(instructions)]
     return rules._replace(
         instructions=tuple(instructions),
-        run=interpreter.run,
+        run=interpreter.run if watcher.sees_steps else rules.run,
         run_call=reports.run_call,
         run_creation=reports.run_creation,
+        run_watched_call=reports.run_native_call,
     )
 
 
@@ -166,6 +168,27 @@ class _Reports:
         begun = CallBegun(kind, sender, target, message.value, message.data, frame.gas)
         return self._run(frame, begun, lambda: self._rules.run_call(frame, precompile, pays=pays))
 
+    def run_native_call(
+        self,
+        opcode: int,
+        own: Recipient,
+        to: Recipient,
+        callee: Frame,
+        precompile: Precompile | None,
+    ) -> VMError | None:
+        """Run or refuse a call from `own` whose frame the native interpreter has made."""
+        world, message, kind = callee.state, callee.msg, CALLS[opcode]
+        spent = message.value if opcode in _WITH_VALUE else 0
+        is_too_deep = message.depth > CALL_DEPTH_MAX
+        if is_too_deep or (spent and world.journal.entry(own).balance < spent):
+            fault = _TOO_DEEP if is_too_deep else _TOO_POOR
+            self._report_refusal(
+                CallBegun(kind, own, to, spent, message.data, callee.gas), fault, world
+            )
+            return fault
+        self._next = kind, to
+        return self.run_call(callee, precompile, pays=kind in ("CALL", "STATICCALL"))
+
     def run_creation(self, frame: Frame) -> VMError | None:
         """Run the frame of a creation."""
         message = frame.msg
@@ -211,9 +234,12 @@ class _Reports:
         fault = _TOO_DEEP if frame.msg.depth >= CALL_DEPTH_MAX else _TOO_POOR
         frame.gas -= gas
         to = asked.to or _NOBODY
-        self._watcher.begin(CallBegun(kind, own, to, asked.value, data, gas), world)
-        self._watcher.end(CallEnded(0, b"", words_of(fault)), world)
+        self._report_refusal(CallBegun(kind, own, to, asked.value, data, gas), fault, world)
         frame.gas += gas
+
+    def _report_refusal(self, call: CallBegun, fault: VMError, world: World) -> None:
+        self._watcher.begin(call, world)
+        self._watcher.end(CallEnded(0, b"", words_of(fault)), world)
 
     def selfdestruct(self, execute: Callable[[Frame], None]) -> Callable[[Frame], None]:
         """SELFDESTRUCT."""

@@ -22,7 +22,7 @@ ONE, TWO = recipient(1), recipient(2)
 THERE = hex(int.from_bytes(TWO, "big"))
 
 
-class FilterStore:
+class Notes:
     """A watcher that writes everything down."""
 
     def __init__(self, *, sees_steps: bool = True) -> None:
@@ -50,7 +50,7 @@ class FilterStore:
             self.faults.append(fault)
 
 
-def watch(scene: Scene, notes: FilterStore, trial: Trial = FIRST_TRIAL, **fields: object) -> Done:
+def watch(scene: Scene, notes: Notes, trial: Trial = FIRST_TRIAL, **fields: object) -> Done:
     """Run a transaction to ONE."""
     journal, transaction = scene.journal, scene.transaction(ONE, **fields)
     journal.begin_transaction(KEY, (), ())
@@ -77,16 +77,17 @@ def test_a_watched_transaction_has_the_same_result(seed: int) -> None:
         return stage
 
     plain = scene().execute(ONE, data=data, gas_limit=200_000)
-    for sees_steps in (False, True):
-        notes = FilterStore(sees_steps=sees_steps)
+    both = Notes(sees_steps=False), Notes(sees_steps=True)
+    for notes in both:
         assert watch(scene(), notes, data=data, gas_limit=200_000) == plain
         assert notes.open == 0
         assert len(notes.begun) == len(notes.ended)
+    assert (both[0].begun, both[0].ended) == (both[1].begun, both[1].ended)
 
 
 def test_calls_are_told_with_who_calls_whom() -> None:
     code = " ".join(f"0 0 0 0 {THERE} GAS {kind} POP" for kind in ("DELEGATECALL", "STATICCALL"))
-    notes = FilterStore(sees_steps=False)
+    notes = Notes(sees_steps=False)
     watch(scene_with(code), notes)
     assert [(call.kind, call.sender, call.to) for call in notes.begun[1:]] == [
         ("DELEGATECALL", ONE, TWO),
@@ -95,8 +96,9 @@ def test_calls_are_told_with_who_calls_whom() -> None:
     assert not notes.steps
 
 
-def test_a_call_that_can_not_be_paid_is_told_as_a_failure() -> None:
-    notes = FilterStore()
+@pytest.mark.parametrize("sees_steps", [False, True])
+def test_a_call_that_can_not_be_paid_is_told_as_a_failure(sees_steps) -> None:
+    notes = Notes(sees_steps=sees_steps)
     watch(scene_with(f"0xAB 0 MSTORE 0 0 32 0 1000 {THERE} 500 CALL POP STOP"), notes)
     call = notes.begun[1]
     assert (call.value, call.gas, call.data[:]) == (1000, 500 + 2300, b"\xab".rjust(32, b"\x00"))
@@ -104,34 +106,35 @@ def test_a_call_that_can_not_be_paid_is_told_as_a_failure() -> None:
 
 
 def test_a_creation_that_can_not_be_paid_is_told_as_a_failure() -> None:
-    notes = FilterStore()
+    notes = Notes()
     watch(scene_with("0 0 9 CREATE POP STOP"), notes)
     assert (notes.begun[1].kind, notes.begun[1].to) == ("CREATE", Recipient(bytes(20)))
     assert notes.ended[0].error == "insufficient balance for transfer"
 
 
-def test_calls_may_be_nested_as_deeply_as_the_gas_allows() -> None:
-    notes = FilterStore()
+@pytest.mark.parametrize("sees_steps", [False, True])
+def test_calls_may_be_nested_as_deeply_as_the_gas_allows(sees_steps) -> None:
+    notes = Notes(sees_steps=sees_steps)
     result = watch(scene_with("0 0 0 0 0 ADDRESS GAS CALL STOP"), notes, gas_limit=20_000_000)
     assert result.status == 1
     assert notes.deepest > 300
 
 
 def test_a_contract_that_destroys_itself_makes_a_call() -> None:
-    notes = FilterStore()
+    notes = Notes()
     watch(scene_with(f"{THERE} SELFDESTRUCT", balance=9), notes)
     assert notes.begun[1] == CallBegun("SELFDESTRUCT", ONE, TWO, 9, b"", 0)
 
 
 def test_an_instruction_that_can_not_be_paid_is_told() -> None:
-    notes = FilterStore()
+    notes = Notes()
     watch(scene_with("1 1 ADD STOP"), notes, gas_limit=21_007)
     assert [hex(opcode) for opcode in notes.steps] == ["0x60", "0x60", "0x1"]
     assert len(notes.faults) == 1
 
 
 def test_a_watcher_can_end_an_execution() -> None:
-    class Bored(FilterStore):
+    class Bored(Notes):
         def before(self, frame: Frame, opcode: int, gas: int) -> None:
             raise Rejected("enough")
 
@@ -143,4 +146,4 @@ def test_a_watched_execution_ends_when_its_time_is_up() -> None:
     answers = iter([False] * 3)
     trial = Trial(Gas(0), lambda: next(answers, True))
     with pytest.raises(OutOfTime):
-        watch(scene_with("JUMPDEST 0 JUMP"), FilterStore(), trial, gas_limit=10_000_000)
+        watch(scene_with("JUMPDEST 0 JUMP"), Notes(), trial, gas_limit=10_000_000)

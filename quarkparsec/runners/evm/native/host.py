@@ -284,6 +284,7 @@ class _Host:
         """Let the machine run until the frame that Python has made halts. Raises the fault of any frame."""
         step, address = self._step, self._arena.address
         memory, registers, cache, world = self._memory, self._registers, self._cache, frame.state
+        call = self._call if world.rules.run_watched_call is None else self._call_watched
         while True:
             status = step(address)
             if registers[_IS_BUFFERING]:
@@ -302,7 +303,7 @@ class _Host:
                 storage.store(frame, owner, slot, _number(word))
                 cache.put_word(world.journal, owner, slot, word)
             elif status in _CALLS:
-                self._call(frame, status)
+                call(frame, status)
             elif status == at.HALTED:
                 return
             elif status > at.HALTED:
@@ -444,6 +445,18 @@ class _Host:
                 self._begin(base, analysis, gas)
             else:
                 self._end_call(frame, gas, b"", has_failed=False)
+
+    def _call_watched(self, frame: Frame, opcode: int) -> None:
+        """Make a call through Python, so that a watcher sees it. No code is cached, so the machine asks for each."""
+        base, wanted, own, to, value_word = _read_call(self._memory)
+        world, value = frame.state, _number(value_word)
+        code, precompile = calls.load_code(frame, to)
+        extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
+        gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
+        callee, run = Frame(world, self._message(base), code, gas), world.rules.run_watched_call
+        fault = run and run(opcode, own, to, callee, precompile)
+        self._cache.drop()
+        self._end_call(frame, callee.gas, callee.output, has_failed=fault is not None)
 
     def _compute(self, frame: Frame, precompile: Precompile, index: int, gas: int) -> None:
         """Call a precompiled contract without a value. That changes no state, so it needs no frame or checkpoint."""

@@ -69,7 +69,8 @@ class StateCache:
         """Make all rows cold. They stay if they are valid, and if only what the machine knows of is warm."""
         journal, valid_for = world.journal, self._valid_for
         is_valid = valid_for and valid_for[0] is journal.version and valid_for[1] is world.block
-        if not is_valid or journal.accessed or world.has_access_list:
+        is_watched = world.rules.run_watched_call is not None  # a watcher sees only the misses
+        if not is_valid or journal.accessed or world.has_access_list or is_watched:
             self._analyses.clear()
             self.drop()
         self._valid_for = None
