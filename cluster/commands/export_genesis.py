@@ -21,7 +21,7 @@ from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
-from quarkparsec.development.chain import commit_amendments
+from quarkparsec.development.copies import commit_amendments
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.store import RootStore
 

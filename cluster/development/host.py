@@ -26,6 +26,7 @@ from quarkparsec.codec import rlp
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.console import line_of
 from quarkparsec.development.reading import Reading, ShardMessage
+from quarkparsec.development.reorg import reorganize
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
@@ -46,7 +47,13 @@ from quarkparsec.wire.operations import (
     Resharded,
     RulesChanged,
 )
-from quarkparsec.wire.root_queries import RootCommitted, TopologyChanged, TroubleChanged, WentBack
+from quarkparsec.wire.root_queries import (
+    RemovedLogs,
+    RootCommitted,
+    TopologyChanged,
+    TroubleChanged,
+    WentBack,
+)
 
 FAILURES_KEPT: Final = 4_096
 """Of so many failed transactions, the reason is known. A sender asks for it at once."""
@@ -159,10 +166,10 @@ class Host:
         self._tell_topology()
         self._tell(RootCommitted(sealed.root.encode(), 0))
 
-    def went_back(self, head: RootBlock) -> None:
+    def went_back(self, head: RootBlock, removed: list[RemovedLogs]) -> None:
         self._failures = Cache(FAILURES_KEPT)
         self._disks.went_back()
-        self._tell(WentBack(head.encode()))
+        self._tell(WentBack(head.encode(), tuple(removed)))
 
     # --- within
 
@@ -241,6 +248,9 @@ class Host:
 
     def _obey(self, order: wire.Order | wire.Drop | Reshard | ChangeRules | Operation) -> Message:
         chain = self._chain
+        if isinstance(order, wire.Reorg):
+            reorganize(chain, _clock_ms(), order)
+            return wire.CarriedOut()
         if isinstance(order, wire.Order):
             value = chain.obey(_clock_ms(), order)
             self._keep_time()

@@ -165,6 +165,15 @@ class Admission:
             verdicts += [crowded] * (len(raws) - room)
         return verdicts
 
+    async def submissions(self, raws: Sequence[bytes]) -> list[Submission]:
+        """Say where transactions would go, without sending them. Raises the error of the first malformed one."""
+        valid, refused = await self._decode(raws)
+        for verdict in refused.values():
+            if isinstance(verdict, QuarkparsecError):
+                raise verdict
+        shard_count = self._router.root.head().shard_count
+        return await self._router.submissions(list(valid.values()), shard_count)
+
     def admitted_ms(self, transaction_hash: Hash32) -> int | None:
         """When a transaction was admitted, if that was here and not long ago."""
         return self._local.admitted_ms(transaction_hash)

@@ -113,7 +113,7 @@ class ClusterNode:
         """The owner of a development chain changes accounts without a block."""
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
         traces = RemoteTraces(router, calls)
-        self.submit = admission.submit
+        self.submit, self.submissions = admission.submit, admission.submissions
         self.read_filter, self.write_filter = filters.read, filters.write
         self.call, self.estimate_gas = calls.call, calls.estimate_gas
         self.list_accesses, self.simulate = calls.list_accesses, calls.simulate

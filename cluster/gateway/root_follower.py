@@ -48,6 +48,7 @@ from quarkparsec.wire.root_queries import (
     Lease,
     ReadLease,
     ReadRootBlock,
+    RemovedLogs,
     RootCommitted,
     TopologyChanged,
     TroubleChanged,
@@ -72,10 +73,10 @@ class RootFollower:
         on_block: Callable[[RootBlock], None],
         on_topology: Callable[[Topology], None],
         on_return: Callable[[list[ShardId]], None],
-        on_way_back: Callable[[RootBlock], None] = lambda _: None,
+        on_way_back: Callable[[RootBlock, Sequence[RemovedLogs]], None] = lambda *_: None,
     ) -> None:
         """`on_return` is called with shards that take part in the epochs again, and `on_way_back` with the last block
-        if a development chain has gone back there."""
+        and the removed logs if a development chain has gone back there."""
         self._on_way_back: Final = on_way_back
         self._masters: Final = masters
         self._credentials: Final = credentials
@@ -243,7 +244,7 @@ class RootFollower:
             self.first_kept, self.backlog_ms = Epoch(message.first_kept), message.backlog_ms
             self._take(self._new_head(message.block))
         elif isinstance(message, WentBack):
-            self._go_back(self._new_head(message.block))
+            self._go_back(self._new_head(message.block), message.removed)
         elif isinstance(message, TopologyChanged):
             self._on_topology(Topology.decode(message.topology))
             self.upheaval.set()
@@ -329,7 +330,7 @@ class RootFollower:
                 self._has_new_head = asyncio.Event()
             self._on_block(block)
 
-    def _go_back(self, block: RootBlock) -> None:
+    def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
         """Forget everything after `block`. Answers that are still on their way end up in the old caches."""
         undone = range(block.number + 1, self._head.number + 1 if self._head else 0)
         is_near = self._head is not None and len(undone) <= ROOT_BLOCK_CACHE_MAX
@@ -339,7 +340,7 @@ class RootFollower:
         self._by_hash = Cache(ROOT_BLOCK_CACHE_MAX)
         self._head = block
         self._keep(block)
-        self._on_way_back(block)
+        self._on_way_back(block, removed)
 
     def _take_trouble(self, message: TroubleChanged) -> None:
         before, self._trouble, self._away = self._away, message, message.shards

@@ -39,7 +39,7 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import LogsResponse, QueryRequest, ReadLogs, Response, Submission
-from quarkparsec.wire.root_queries import Locate, Located, Location
+from quarkparsec.wire.root_queries import Locate, Located, Location, RemovedLogs
 
 Outcome = TypeVar("Outcome")
 
@@ -249,9 +249,9 @@ class Router:
         self.placement.take(block)
         self._signal_change()
 
-    def _go_back(self, block: RootBlock) -> None:
+    def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
         self.placement.go_back(block)
-        self.filter_positions.go_back(block.number)
+        self.filter_positions.go_back(block.number, removed)
         self.on_way_back()
         self._signal_change()
 

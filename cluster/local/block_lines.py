@@ -36,7 +36,9 @@ class BlockLines:
         """The lines to print now that there are more blocks."""
         self._allowed = min(BLOCK_LINES_MAX, self._allowed + now_s - self._since_s)
         self._since_s = now_s
-        self._waiting += [block for block in blocks if int(block["transactions"], 16)]
+        self._waiting += [
+            block for block in blocks if int(block["transactions"], 16) and "quiet" not in block
+        ]
         if not self._waiting or self._allowed < 1:
             return []
         if len(self._waiting) <= self._allowed:

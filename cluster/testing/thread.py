@@ -84,8 +84,8 @@ class ChainThread:
             if not self._order(wire.Rewind(number)):
                 if not was_untouched:
                     raise Rejected(
-                        "the chain can't go back to where the isolation began: it was reset, or reverted "
-                        f"to an earlier snapshot, or {SNAPSHOTS_MAX:,} further snapshots were taken"
+                        "the chain can't go back to where the isolation began: it was reset, or went back "
+                        f"to an earlier block, or {SNAPSHOTS_MAX:,} further snapshots were taken"
                     )
                 self._order(wire.Restart())
             now = self._ask(wire.ReadSettings(), wire.Settings)
@@ -94,6 +94,7 @@ class ChainThread:
             self._order(wire.Impersonate(None, then.impersonates_all))
             self._order(wire.SetMining(then.at_once, then.interval_ms))
             self._order(wire.SetGasPriceMin(then.gas_price_min))
+            self._order(wire.SetLogging(then.is_logging))
 
     def _order(self, order: wire.Order) -> int:
         return self._ask(order, wire.CarriedOut).value

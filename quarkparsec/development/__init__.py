@@ -4,6 +4,8 @@
     sequencer    runs the transactions of one block, in one order over all shards
     pools        the waiting transactions, and that order
     databases    commits blocks, goes back to earlier ones, splits, and recovers after a crash
+    reorg        drops the last blocks, and makes others in their place
+    copies       chains on copies of the databases
     amendments   the owner's changes of accounts, which hold at once and enter the next block
     record       the settings and the snapshots
     reading      answers the queries of gateways, also about the pending block

@@ -10,8 +10,8 @@ Every method that takes `clock_ms` gets the clock on the wall. If one raises Rej
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Final, NamedTuple, Protocol
+from collections.abc import Iterable, Sequence
+from typing import Final, Protocol
 
 from msgspec.structs import replace
 
@@ -39,7 +39,6 @@ from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.gaps import Gap
 from quarkparsec.root.rule_changes import Outlook, outlook_of
 from quarkparsec.root.store import gap_batch
-from quarkparsec.root.topology import Topology
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.candidate import Candidate, Invalid, candidates_of
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
@@ -49,12 +48,13 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.spreading import by_part
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visible_accounts import StateSource
-from quarkparsec.store import Batch, Overlay, Store
+from quarkparsec.store import Batch, Overlay
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.development import AccountChange, NextBlock, Order, Settings
 from quarkparsec.wire.queries import Submission
+from quarkparsec.wire.root_queries import RemovedLogs
 
 CHAINED_BLOCKS_MAX: Final = BLOCK_HASH_WINDOW
 """More empty blocks than this are mined as a gap (`root.gaps`)."""
@@ -66,7 +66,7 @@ class Audience(Protocol):
     def committed(self, sealed: Sealed) -> None:
         """There is a new head."""
 
-    def went_back(self, head: RootBlock) -> None:
+    def went_back(self, head: RootBlock, removed: list[RemovedLogs]) -> None:
         """Everything after this block is gone."""
 
 
@@ -85,6 +85,7 @@ class DevChain:
 
     def _begin(self, waiting: Iterable[Submission]) -> None:
         """Go on from the stored head, with new pools."""
+        self._pending = None
         self._amendments: list[Amendment] = []
         self.amended_rows: list[Batch] = [{} for _ in self.databases.states]
         """What the amendments after the head put in place of each shard's rows."""
@@ -142,12 +143,17 @@ class DevChain:
             self._pending = self._filled(self.head, plan)[0].seal()
         return self._pending
 
+    def _check(self, candidate: Candidate) -> None:
+        transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
+        rules = self.pools.of_shard[shard_id].rules
+        check_admissible(transaction, rules)  # a wrong chain id is the better reason
+        if transaction.to_key is not None:
+            check_target(self._journal(shard_id), transaction, rules.fork)
+
     def _add(self, candidate: Candidate) -> None:
         transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
         if transaction.to_key is not None:
-            rules = self.pools.of_shard[shard_id].rules
-            check_admissible(transaction, rules)  # a wrong chain id is the better reason
-            check_target(self._journal(shard_id), transaction, rules.fork)
+            self._check(candidate)
         self._pending = None
         self.pools.add(
             candidate, self._account(shard_id, transaction.sender), Epoch(self.head.number + 1)
@@ -175,7 +181,7 @@ class DevChain:
     # --- orders
 
     def obey(self, clock_ms: int, order: Order) -> int:
-        """Carry out an order, and return its result. Raises Rejected."""
+        """Carry out any order but a reorg (`reorg`), and return its result. Raises Rejected."""
         self._pending = None
         match order:
             case wire.ChangeAccount():
@@ -197,8 +203,8 @@ class DevChain:
                 self._go_back(clock_ms, Snapshot(0, Epoch(0), clock_ms))
                 self.reach_start(clock_ms)
                 return 1
-            case wire.ShiftTime():
-                return self._shift_time(clock_ms, order.seconds)
+            case wire.ShiftTime() | wire.SetTime():
+                return self._move_clock(clock_ms, order)
             case _:
                 self._store(
                     replace(self._record, settings=changed(self.settings, self.head, order))
@@ -209,7 +215,7 @@ class DevChain:
     def split(self, shard_count: int) -> Epoch:
         """Double the shards, and sweep them. Returns the block that has split them. Raises Rejected."""
         check_split(self.head, shard_count)
-        waiting, self._pending = self._waiting(), None
+        waiting, self._pending = self.waiting(), None
         self._commit(self._timeless().seal(splits=True))
         number = self.head.number
         self._begin(waiting)
@@ -253,19 +259,41 @@ class DevChain:
             clock_ms + self.settings.ahead_ms,
             self.settings.next_time,
             len(self._amendments),
-            self._waiting(),
+            self.waiting(),
             self.settings.next_block,
         )
         self._store(self._record.with_snapshot(now))
         return now.number
 
     def _go_back(self, clock_ms: int, then: Snapshot) -> int:
-        record = self._record.back_at(then, clock_ms)
+        self._return_to(then, self._record.back_at(then, clock_ms), [])
+        return 1
+
+    def roll_back(self, epoch: Epoch, removed: list[RemovedLogs]) -> None:
+        """Go back to a block and all amendments after it, with empty pools. Raises Rejected."""
+        count = len(read_amendments(self.databases.root, epoch))
+        then = Snapshot(0, epoch, 0, amendments=count)
+        self._return_to(then, self._record.up_to(epoch, count), removed)
+
+    def _return_to(self, then: Snapshot, record: Record, removed: list[RemovedLogs]) -> None:
         self.databases.go_back(then.epoch, then.amendments, record.batch())
         self._record = record
         self._begin(then.waiting)
-        self._audience.went_back(self.head)
-        return 1
+        self._audience.went_back(self.head, removed)
+
+    def go_on(self, settings: Settings, waiting: Iterable[Submission]) -> None:
+        """Adopt other settings, and other waiting transactions."""
+        self._store(replace(self._record, settings=settings))
+        self._begin(waiting)
+
+    def _move_clock(self, clock_ms: int, order: wire.ShiftTime | wire.SetTime) -> int:
+        if isinstance(order, wire.ShiftTime):
+            return self._shift_time(clock_ms, order.seconds)
+        before, last = self.settings.ahead_ms, self.head.header.timestamp
+        if (time_s := order.time_ms // 1_000) < last:
+            raise Rejected(f"Timestamp {time_s} is lower than previous block's timestamp {last}")
+        self._store(self._record.at(order.time_ms, clock_ms))
+        return max(0, self.settings.ahead_ms - before) // 1_000
 
     def _shift_time(self, clock_ms: int, seconds: int) -> int:
         """Quick blocks run ahead of the clock. Then the jump begins at the last one, so that none of it is lost."""
@@ -284,7 +312,8 @@ class DevChain:
         self.databases.root.write(record.batch(), sync=False)
         self._record = record
 
-    def _waiting(self) -> tuple[Submission, ...]:
+    def waiting(self) -> tuple[Submission, ...]:
+        """The transactions in the pools, in the order of their arrival."""
         candidates = (item.candidate for item in self.pools)
         return tuple(
             [
@@ -308,7 +337,7 @@ class DevChain:
         self._amend([self._placed(each) for each in order.changes])
         if count > 0:
             waiting, self.pools = (
-                self._waiting(),
+                self.waiting(),
                 Pools(self.pools.of_shard[0].rules, self.head.shard_count),
             )
             time_ms = max(1_000 * order.timestamp, 1_000 * (self.head.header.timestamp + 1))
@@ -462,16 +491,31 @@ class DevChain:
         self.pools.refuse(invalid)
         if not (sequencer.count or if_empty):
             return False
-        record, sealed = self._record, sequencer.seal()
+        sealed = sequencer.seal()
         if must_succeed is not None and must_succeed in sealed.failures:
             self.pools.drop(must_succeed, wire.WOULD_FAIL)
             return False
+        self._commit_next(clock_ms, sealed, is_chosen=is_chosen)
+        return True
+
+    def mine_exactly(self, clock_ms: int, submissions: Iterable[Submission]) -> None:
+        """Make a block of these transactions, in this order. Raises Rejected."""
+        sequencer = self._sequencer(self.head, self._plan(clock_ms))
+        for candidate in candidates_of(submissions, self.genesis.chain_id):
+            self._check(candidate)
+            if (failed := sequencer.run(candidate)) is not None:
+                shown = candidate.transaction.hash.hex()
+                raise Rejected(f"transaction 0x{shown} can't be in its block: {failed.reason}")
+        self._commit_next(clock_ms, sequencer.seal())
+
+    def _commit_next(self, clock_ms: int, sealed: Sealed, *, is_chosen: bool = False) -> None:
+        """Commit a block that uses up what was chosen for the next one."""
+        record = self._record
         if is_chosen or self.settings.next_time is not None:
-            record = record.at(1_000 * plan.timestamp, clock_ms)
+            record = record.at(1_000 * sealed.root.header.timestamp, clock_ms)
         if self.settings.next_block != NextBlock():
             record = replace(record, settings=replace(record.settings, next_block=NextBlock()))
         self._commit(sealed, record)
-        return True
 
     def _drain(self, clock_ms: int) -> None:
         while self._mine(clock_ms, self._plan(clock_ms), if_empty=False):
@@ -482,6 +526,10 @@ class DevChain:
         self._check_leap(clock_ms, (count - 1) * interval_s)
         last = self.head.number + count
         self._mine(clock_ms, self._plan(clock_ms))
+        self.mine_up_to(clock_ms, last, interval_s)
+
+    def mine_up_to(self, clock_ms: int, last: int, interval_s: int) -> None:
+        """Make blocks at an interval until block `last` is there."""
         while (head := self.head).number < last:
             changes = [change.block - 1 for change in head.upcoming]
             end = min((last, *changes))
@@ -527,23 +575,3 @@ class DevChain:
         if self.head.next_rules != rules:
             self.pools.change_rules(rules_of(self.genesis, self._rules))
         self._audience.committed(sealed)
-
-
-class _Copies(NamedTuple):
-    """`Disks` that are open, and an `Audience` that doesn't listen."""
-
-    root: Store
-    stores: Sequence[Store]
-
-    def shards(self, topology: Topology) -> Sequence[Store]:
-        return self.stores
-
-    def committed(self, sealed: Sealed) -> None: ...
-
-    def went_back(self, head: RootBlock) -> None: ...
-
-
-def commit_amendments(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> None:
-    """Put the latest changes of accounts into a block of a chain's copy, for those who read nothing but blocks."""
-    copies = _Copies(root, [store for _, store in sorted(shards.items())])
-    DevChain(genesis, copies, copies).commit_amendments()

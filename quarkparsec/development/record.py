@@ -20,6 +20,7 @@ from quarkparsec.wire.development import (
     NextBlock,
     Order,
     SetGasPriceMin,
+    SetLogging,
     SetMining,
     SetNextBlock,
     SetNextTime,
@@ -80,9 +81,10 @@ class Record(Struct, frozen=True):
             self, settings=replace(settings, next_block=then.next_block), snapshots=kept
         )
 
-    def up_to(self, epoch: Epoch) -> Record:
-        """Without the snapshots that need more than this block."""
-        kept = [each for each in self.snapshots if (each.epoch, each.amendments) <= (epoch, 0)]
+    def up_to(self, epoch: Epoch, amendments: int = 0) -> Record:
+        """Without the snapshots that need more than this block, and so many amendments after it."""
+        last = epoch, amendments
+        kept = [each for each in self.snapshots if (each.epoch, each.amendments) <= last]
         return replace(self, snapshots=tuple(kept))
 
     def batch(self) -> Batch:
@@ -123,6 +125,8 @@ def changed(settings: Settings, head: RootBlock, order: Order) -> Settings:
             return replace(settings, next_block=replace(settings.next_block, **chosen))
         case SetGasPriceMin():
             return replace(settings, gas_price_min=order.price)
+        case SetLogging():
+            return replace(settings, is_logging=order.is_on)
         case Impersonate(recipient, is_allowed):
             if recipient is None:
                 return replace(settings, impersonates_all=is_allowed)

@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.receipt import Receipt
+from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
 from quarkparsec.queries.query import Query
@@ -30,4 +31,7 @@ async def _read(
 ) -> list[T]:
     shards = block.order.shards
     answers = await node.request_all([query(shard_id, block.number) for shard_id in shards])
-    return block.order.merge(dict(zip(shards, answers, strict=True)))
+    by_shard = dict(zip(shards, answers, strict=True))
+    if any(len(by_shard[each]) != block.summaries[each].transaction_count for each in shards):
+        raise Unavailable(f"block {block.number} was replaced meanwhile")  # on a development chain
+    return block.order.merge(by_shard)

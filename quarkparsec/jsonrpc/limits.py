@@ -19,6 +19,9 @@ LOG_RESULTS_MAX: Final = 10_000
 LOG_RESPONSE_BYTES_MAX: Final = 10_000_000
 """The size of the logs of one answer in JSON: 10,000 logs with 200 bytes of data each."""
 
+REMOVED_LOG_BYTES_MAX: Final = LOG_RESPONSE_BYTES_MAX
+"""The logs of dropped blocks that a development chain's gateway keeps for filters. One poll returns them all."""
+
 RPC_BODY_BYTES_MAX: Final = 5 * 2**20
 """One request body or WebSocket message, as geth's HTTP port: 19 of the largest transactions in hexadecimal. Together
 with the largest answer, it fits in one client's half of MEMORY_BUDGET_BYTES."""

@@ -57,7 +57,7 @@ from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
-from quarkparsec.wire.queries import SimpleCall, StoredFilter, WriteFilter
+from quarkparsec.wire.queries import SimpleCall, StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -486,6 +486,9 @@ class Operator(Node, Protocol):
     async def loads(self) -> Sequence[ShardLoad]:
         """The recent load of each shard, in shard order."""
 
+    async def settings(self) -> Settings:
+        """How a development chain behaves at present."""
+
 
 class DevApi(Node, Protocol):
     """A development chain, as its owner sees it."""
@@ -499,6 +502,9 @@ class DevApi(Node, Protocol):
 
     async def settings(self) -> Settings:
         """How the chain behaves at present."""
+
+    async def submissions(self, raws: Sequence[bytes]) -> Sequence[Submission]:
+        """Signed transactions as `submit` would send them to the pools. Raises InvalidInput, Rejected."""
 
     async def failure(self, transaction_hash: Hash32) -> Rejected | None:
         """Why a transaction has failed that was just mined; None if it hasn't, or still waits."""

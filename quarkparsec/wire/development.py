@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Meta
 
 from quarkparsec.wire.borrowing import RecipientField, ShardKeyField, SlotField, WordField
-from quarkparsec.wire.queries import AtShard, BusMessage
+from quarkparsec.wire.queries import AtShard, BusMessage, Submission
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 MomentField = Annotated[int, Meta(ge=0)]
@@ -92,7 +92,7 @@ class Mine(BusMessage, frozen=True):
     """Between two of them."""
 
 
-# --- snapshots
+# --- ways back
 
 
 class TakeSnapshot(BusMessage, frozen=True):
@@ -109,6 +109,23 @@ class Restart(BusMessage, frozen=True):
     """Go back to block 0, the present time and the first settings: CarriedOut."""
 
 
+class NewTransaction(msgspec.Struct, frozen=True, array_like=True):
+    """A transaction of a reorg."""
+
+    index: Annotated[int, Meta(ge=0)]
+    """Which of the new blocks gets it, counted from 0."""
+    submission: Submission
+
+
+class Reorg(BusMessage, frozen=True):
+    """Drop the last blocks, and report their logs as removed: CarriedOut."""
+
+    depth: Annotated[int, Meta(ge=0)]
+    keeps_height: bool
+    """Whether as many new blocks take their place."""
+    transactions: tuple[NewTransaction, ...] = ()
+
+
 # --- settings
 
 
@@ -116,6 +133,18 @@ class ShiftTime(BusMessage, frozen=True):
     """Let the chain's clock jump ahead: CarriedOut with the total so far, in seconds."""
 
     seconds: int
+
+
+class SetTime(BusMessage, frozen=True):
+    """Set the chain's clock: CarriedOut with the seconds by which it has jumped ahead, or with 0."""
+
+    time_ms: Annotated[int, Meta(ge=0)]
+
+
+class SetLogging(BusMessage, frozen=True):
+    """Choose whether the launcher prints a line for each block: CarriedOut."""
+
+    is_on: bool
 
 
 class SetNextTime(BusMessage, frozen=True):
@@ -172,6 +201,8 @@ class Settings(BusMessage, frozen=True):
     impersonates_all: bool = False
     next_block: NextBlock = NextBlock()
     gas_price_min: WordField = b""
+    is_logging: bool = True
+    """Whether the launcher prints a line for each block."""
 
     def next_time_ms(self, clock_ms: int, last_s: int) -> int:
         """The time of a block made now, after one at `last_s`. `clock_ms` is the clock on the wall."""
@@ -200,7 +231,10 @@ Order = (
     | TakeSnapshot
     | Rewind
     | Restart
+    | Reorg
     | ShiftTime
+    | SetTime
+    | SetLogging
     | SetNextTime
     | SetNextBlock
     | SetGasPriceMin

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+import msgspec
+
 from quarkparsec.types import ShardId, ShardKey
-from quarkparsec.wire.queries import BusMessage
+from quarkparsec.wire.queries import BusMessage, LogRow
 
 
 class Leading(BusMessage, frozen=True):
@@ -41,10 +43,24 @@ class RootCommitted(BusMessage, frozen=True):
     """The next block collects transactions for this much longer than after any other busy block."""
 
 
+class RemovedLogs(msgspec.Struct, frozen=True, array_like=True):
+    """The logs of a block that a rollback or a reorg has dropped, with their places in the root block."""
+
+    header: bytes
+    logs: list[LogRow]
+
+
+def notification_bytes(log_data: bytes) -> int:
+    """About what a client gets for a log with this data and a few topics."""
+    return 650 + 2 * len(log_data)
+
+
 class WentBack(BusMessage, frozen=True):
     """The owner of a development chain has gone back. This is the last root block now; later ones are gone."""
 
     block: bytes
+    removed: tuple[RemovedLogs, ...] = ()
+    """Oldest first. A revert reports none, because the next test mustn't hear of the last one's logs."""
 
 
 class TopologyChanged(BusMessage, frozen=True):

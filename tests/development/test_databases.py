@@ -1,6 +1,7 @@
 """A development chain is killed, or loses its power, after each write of a history. It opens at one of its blocks."""
 
 import random
+from itertools import pairwise
 from typing import NamedTuple
 
 import pytest
@@ -12,6 +13,7 @@ from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.creation import create_address
 from quarkparsec.development import databases
 from quarkparsec.development.chain import DevChain
+from quarkparsec.development.reorg import reorganize
 from quarkparsec.errors import Corrupt, InvariantBroken
 from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.progress import untracked
@@ -70,15 +72,19 @@ class Disks:
 
     def committed(self, sealed): ...
 
-    def went_back(self, head): ...
+    def went_back(self, head, removed): ...
 
 
-def send(chain, sender, to=b"", data=b""):
+def submission(chain, sender, to=b"", data=b""):
     key = home_key(to or sender)
     account = chain.databases.states[home_key(sender) % chain.head.shard_count].account(sender)
     fields = {"to": to, "data": data, "nonce": account.nonce, "gas": 200_000, "gasPrice": 10**10}
     raw = Wallet.sign_transaction(fields | {"chainId": chain.genesis.chain_id}, keys()[sender])
-    chain.admit(CLOCK_MS, Submission(0, bytes(raw.raw_transaction), sender, key, True))
+    return Submission(0, bytes(raw.raw_transaction), sender, key, True)
+
+
+def send(chain, sender, to=b"", data=b""):
+    chain.admit(CLOCK_MS, submission(chain, sender, to, data))
 
 
 def steps(chain):
@@ -94,6 +100,11 @@ def steps(chain):
     yield send(chain, SENDERS[3], counter)
     yield chain.obey(CLOCK_MS, wire.ChangeAccount(change))
     yield chain.obey(CLOCK_MS, wire.Mine(1_000, 1))
+    yield reorganize(chain, CLOCK_MS, wire.Reorg(2, keeps_height=False))  # into the gap
+    yield send(chain, SENDERS[4], counter)
+    yield send(chain, SENDERS[4], counter)
+    new = (wire.NewTransaction(1, submission(chain, SENDERS[6], counter)),)
+    yield reorganize(chain, CLOCK_MS, wire.Reorg(2, keeps_height=True, transactions=new))
     yield chain.split(4)
     yield send(chain, SENDERS[4], counter)
 
@@ -102,7 +113,7 @@ class History(NamedTuple):
     genesis: object
     writes: list
     answers: list
-    """How many writes there were at each answer, and the head."""
+    """How many writes there were at each answer, the head, and the lowest head since the answer before."""
     blocks: set
 
 
@@ -113,9 +124,12 @@ def history():
     open_root_chain(disks.root, genesis, (SlavePlace("slave-0", "127.0.0.1", 1),))
     chain = DevChain(genesis, disks, disks)
     chain.databases.sync()
-    answers, blocks = [(len(disks.writes), chain.head)], {chain.head.hash}
+    answers, blocks, returns = [(len(disks.writes), chain.head, 0)], {chain.head.hash}, []
+    disks.went_back = lambda head, _: returns.append(head.number)
     disks.committed = lambda sealed: blocks.add(sealed.root.hash)
-    answers += [(len(disks.writes), chain.head) for _ in steps(chain)]
+    for _ in steps(chain):
+        lowest = returns.pop() if returns else answers[-1][1].number
+        answers.append((len(disks.writes), chain.head, lowest))
     return History(genesis, disks.writes, answers, blocks)
 
 
@@ -137,10 +151,10 @@ def reopened(history, writes):
 
 
 def kill_after_each_write(history):
-    for (begun, before), (done, after) in zip(history.answers, history.answers[1:], strict=False):
+    for (begun, _, _), (done, after, lowest) in pairwise(history.answers):
         for count in range(begun + 1, done + 1):
             head = reopened(history, history.writes[:count])
-            assert head.number >= min(before.number, after.number)
+            assert head.number >= lowest
             assert count < done or head == after
 
 

@@ -41,7 +41,7 @@ from quarkparsec.jsonrpc.pubsub.kinds import (
     Supply,
     Syncing,
 )
-from quarkparsec.jsonrpc.pubsub.log_pages import find_pages
+from quarkparsec.jsonrpc.pubsub.log_pages import find_pages, removed_pages
 from quarkparsec.jsonrpc.pubsub.reports import (
     Report,
     cluster_report,
@@ -58,6 +58,9 @@ from quarkparsec.types import Epoch
 log = logging.getLogger("pubsub")
 
 Result = TypeVar("Result")
+
+_Tell = Callable[[RootBlock, FilterPosition], Awaitable[bool]]
+"""Tells about the block at a filter position. Returns False if it hasn't, because the block is gone."""
 
 
 class Publisher:
@@ -155,7 +158,7 @@ class Publisher:
         self,
         kind: type[SubscriptionKind],
         told: FilterPosition,
-        tell: Callable[[RootBlock], Awaitable[None]],
+        tell: _Tell,
     ) -> None:
         """Tell about every block after a filter position."""
         while self._subscriptions.kinds(kind):
@@ -165,18 +168,26 @@ class Publisher:
         self,
         kind: type[SubscriptionKind],
         told: FilterPosition,
-        tell: Callable[[RootBlock], Awaitable[None]],
+        tell: _Tell,
     ) -> FilterPosition:
-        """Wait for the block after a filter position, and tell about it. Returns its own filter position."""
+        """Wait for the block after a filter position, and tell about it. Returns its own filter position.
+
+        If the chain goes back before the filter position, it returns the last block that is left.
+        """
         filter_positions = self._node.filter_positions
-        while filter_positions.find(told) >= self._node.last_seen_head().number:
+        while filter_positions.find(told) == told.epoch >= self._node.last_seen_head().number:
             await self._node.until_head_changed()
-        following = filter_positions.at(Epoch(filter_positions.find(told) + 1))
+        if (kept := filter_positions.find(told)) < told.epoch:
+            if kind is Logs:
+                self._tell_removed(told)
+            return filter_positions.at(kept)
+        following = filter_positions.at(Epoch(kept + 1))
         try:
             (block,) = await self._node.root_blocks([following.epoch])
             if (last := end_of_gap(block.header)) is not None:
                 return following._replace(epoch=last)
-            await tell(block)
+            if not await tell(block, following):
+                return told
         except PrunedHistory:
             return self._give_up(kind, Epoch(max(following.epoch, self._node.first_kept - 1)))
         return following
@@ -188,12 +199,15 @@ class Publisher:
                 subscription.listener.disconnect()
         return self._node.filter_positions.at(last)
 
-    async def _tell_head(self, block: RootBlock) -> None:
+    async def _tell_head(self, block: RootBlock, _: FilterPosition) -> bool:
         await self._tell(Heads(), [head_report(block)], block.number)
+        return True
 
-    async def _tell_logs(self, block: RootBlock) -> None:
+    async def _tell_logs(self, block: RootBlock, position: FilterPosition) -> bool:
         kinds = [kind for kind in self._subscriptions.kinds(Logs) if kind.covers(block.number)]
         found = await find_pages(self._node, block, {kind.wanted for kind in kinds})
+        if self._node.filter_positions.find(position) < block.number:
+            return False  # these may be the logs of the block that has replaced it
         owed = [
             OwedLogs(subscription, kind.wanted, found[kind.wanted])
             for kind in kinds
@@ -201,6 +215,27 @@ class Publisher:
             for subscription in self._audience(kind, block.number)
         ]
         self._feeds.add(owed, log_count(block))
+        return True
+
+    def _tell_removed(self, told: FilterPosition) -> None:
+        """Take back the logs of the dropped blocks up to a filter position."""
+        kinds = self._subscriptions.kinds(Logs)
+        try:
+            dropped = self._node.filter_positions.dropped(told)
+        except PrunedHistory:
+            for kind in kinds:
+                self._disconnect(kind)
+            return
+        for block in dropped:
+            found = removed_pages(block.removed, {kind.wanted for kind in kinds})
+            owed = [
+                OwedLogs(subscription, kind.wanted, found[kind.wanted])
+                for kind in kinds
+                if kind.wanted in found and kind.covers(block.number)
+                for subscription in self._subscriptions.of(kind)
+                if subscription.since.ways_back < block.ways_back.stop
+            ]
+            self._feeds.add(owed, len(block.removed.logs))
 
     async def _tell_activity(self, watch: ActivityWatch) -> None:
         while self._subscriptions.of(Activity()):

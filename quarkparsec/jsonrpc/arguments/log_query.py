@@ -25,6 +25,11 @@ class LogQuery(NamedTuple):
     last: Height
     wanted: LogFilter
 
+    def within(self, first: int, last: int) -> range:
+        """Those of the blocks first … last that a filter follows. A tag sets it no limit."""
+        begin = max(first, self.first) if isinstance(self.first, int) else first
+        return range(begin, 1 + (min(last, self.last) if isinstance(self.last, int) else last))
+
     def check_order(self) -> None:
         """Raise RpcError if the last block is before the first, so that no log can ever match."""
         if isinstance(self.first, int) and isinstance(self.last, int) and self.first > self.last:

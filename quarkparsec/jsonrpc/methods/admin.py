@@ -120,13 +120,15 @@ async def remove_slave(operator: Operator, name: str) -> dict[str, Any]:
     return moves_view(await operator.operate(RemoveSlave(name)))
 
 
-async def get_blocks(operator: Operator, after: int) -> list[dict[str, str]]:
+async def get_blocks(operator: Operator, after: int) -> list[dict[str, str | bool]]:
     """The sizes of the blocks after a block number, at most the last 256."""
     head = operator.last_seen_head().number
     first = max(after + 1, operator.first_kept, head - LOAD_BLOCKS + 1)
     blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
+    is_quiet = operator.is_development and not (await operator.settings()).is_logging
     return [
         {
+            **({"quiet": True} if is_quiet else {}),
             "number": quantity(block.number),
             "timestamp": quantity(block.header.timestamp),
             "transactions": quantity(transaction_count(block)),

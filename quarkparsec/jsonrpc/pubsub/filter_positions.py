@@ -3,15 +3,22 @@
 After `evm_revert`, a development chain makes other blocks with the same numbers, and clients want to hear of those,
 too. So a *filter position* has a block number, and says how often the chain had gone back by then. Its client goes on
 from the earliest block to which the chain has gone back since.
+
+After a rollback or a reorg, a client first gets the logs of the dropped blocks up to its position again, as
+*removed*. They are in no database any more, so the latest ones are kept here.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from quarkparsec.errors import PrunedHistory
+from quarkparsec.jsonrpc.limits import REMOVED_LOG_BYTES_MAX
 from quarkparsec.limits import SNAPSHOTS_MAX
 from quarkparsec.types import Epoch
+from quarkparsec.wire.root_queries import RemovedLogs, notification_bytes
 
 
 class FilterPosition(NamedTuple):
@@ -22,26 +29,71 @@ class FilterPosition(NamedTuple):
     """How often the chain had gone back."""
 
 
+class DroppedBlock(NamedTuple):
+    """A block with logs that a rollback or a reorg has dropped."""
+
+    removed: RemovedLogs
+    ways_back: range
+    """Those of the filter positions at whose time it was, or could still become, a block of the chain."""
+    size_bytes: int
+
+    @property
+    def number(self) -> int:
+        return self.removed.logs[0].epoch
+
+
 class FilterPositions:
     """The ways back that one gateway has seen."""
 
     def __init__(self) -> None:
-        self._ways_back = 0
+        self.ways_back = 0
+        """How often the chain has gone back."""
         self._ends: Final[deque[FilterPosition]] = deque(maxlen=SNAPSHOTS_MAX)
         """Where they ended, unless a later one went at least as far. So both fields rise."""
+        self._dropped: Final = deque[DroppedBlock]()
+        self._dropped_bytes = 0
+        self._complete_since = 0
+        """No filter position with at least so many ways back is owed a log that was forgotten."""
 
     def at(self, epoch: Epoch) -> FilterPosition:
         """A filter position in the chain as it is now."""
-        return FilterPosition(epoch, self._ways_back)
+        return FilterPosition(epoch, self.ways_back)
 
     def find(self, filter_position: FilterPosition) -> Epoch:
         """The last block up to the filter position that is still on the chain."""
         ends = (end.epoch for end in self._ends if end.ways_back > filter_position.ways_back)
         return min(filter_position.epoch, next(ends, filter_position.epoch))
 
-    def go_back(self, epoch: Epoch) -> None:
+    def dropped(self, filter_position: FilterPosition) -> list[DroppedBlock]:
+        """The blocks up to a filter position whose logs were removed since, in geth's order. Raises PrunedHistory."""
+        epoch, ways_back = filter_position
+        if self.find(filter_position) == epoch:
+            return []
+        if ways_back < self._complete_since:
+            raise PrunedHistory("the removed logs are no longer kept")
+        return [
+            each for each in self._dropped if ways_back in each.ways_back and each.number <= epoch
+        ]
+
+    def go_back(self, epoch: Epoch, removed: Sequence[RemovedLogs] = ()) -> None:
         """The chain has lost all blocks after this one."""
-        self._ways_back += 1
+        self.ways_back += 1
+        for block in removed:
+            self._keep(block)
         while self._ends and self._ends[-1].epoch >= epoch:
             self._ends.pop()
         self._ends.append(self.at(epoch))
+
+    def _keep(self, block: RemovedLogs) -> None:
+        """A block was made after the last way back that ended before it."""
+        earlier = (
+            end.ways_back for end in reversed(self._ends) if end.epoch < block.logs[0].epoch
+        )
+        size_bytes = sum(notification_bytes(each.data) for each in block.logs)
+        ways_back = range(next(earlier, 0), self.ways_back)
+        self._dropped.append(DroppedBlock(block, ways_back, size_bytes))
+        self._dropped_bytes += size_bytes
+        while self._dropped_bytes > REMOVED_LOG_BYTES_MAX:
+            forgotten = self._dropped.popleft()
+            self._dropped_bytes -= forgotten.size_bytes
+            self._complete_since = forgotten.ways_back.stop

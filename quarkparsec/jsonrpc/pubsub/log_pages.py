@@ -11,6 +11,7 @@ from itertools import compress
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.header import Header
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.json_text import to_json
@@ -20,21 +21,23 @@ from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pubsub.log_index import LogIndex
-from quarkparsec.jsonrpc.views.marks import BlockMark, log_count, mark
+from quarkparsec.jsonrpc.views.marks import BlockMark, log_count, mark, mark_of
 from quarkparsec.jsonrpc.views.receipt import log_view
-
-_LOG_BYTES: Final = 650
-"""What a notification of a log with a few topics and no data takes."""
+from quarkparsec.types import Hash32, Recipient
+from quarkparsec.wire.root_queries import RemovedLogs, notification_bytes
 
 
 class SharedPage:
     """Consecutive logs of a block."""
 
-    def __init__(self, block: BlockMark, logs: Sequence[_PlacedLog], size_bytes: int) -> None:
+    def __init__(
+        self, block: BlockMark, logs: Sequence[_PlacedLog], size_bytes: int, is_removed: bool
+    ) -> None:
         self.index: Final = LogIndex([each.log for each in logs])
         self.size_bytes: Final = size_bytes
         self._block: Final = block
         self._logs: Final = logs
+        self._is_removed: Final = is_removed
         self._encoded: Final = [b""] * len(logs)
 
     def reports(self, wanted: LogFilter) -> Iterator[bytes]:
@@ -45,7 +48,7 @@ class SharedPage:
     def _encode(self, position: int) -> bytes:
         log, transaction_hash, transaction_index, log_index = self._logs[position]
         view = log_view(log, self._block, transaction_hash, transaction_index, log_index)
-        self._encoded[position] = to_json(view)
+        self._encoded[position] = to_json(view | {"removed": True} if self._is_removed else view)
         return self._encoded[position]
 
 
@@ -65,14 +68,36 @@ async def find_pages(
     entries, receipts = await read_entries(node, block), await read_receipts(node, block)
 
     def matching() -> dict[LogFilter, MatchingPages]:
-        pages = list(_pages(mark(block), _logs(entries, receipts)))
-        return {
-            wanted: MatchingPages(list(compress(pages, counts)), sum(counts))
-            for wanted in filters
-            if any(counts := [page.index.count(wanted) for page in pages])
-        }
+        return _matching(list(_pages(mark(block), _logs(entries, receipts))), filters)
 
     return await node.render_view(log_count(block) + len(filters), matching)
+
+
+def removed_pages(
+    block: RemovedLogs, filters: Collection[LogFilter]
+) -> dict[LogFilter, MatchingPages]:
+    """The pages of a dropped block for each filter that matches any log."""
+    logs = (
+        _PlacedLog(
+            Log(Recipient(each.recipient), tuple(map(Hash32, each.topics)), each.data),
+            data(each.transaction_hash),
+            quantity(each.transaction_index),
+            each.log_index,
+        )
+        for each in block.logs
+    )
+    pages = _pages(mark_of(Header.decode(block.header)), logs, is_removed=True)
+    return _matching(list(pages), filters)
+
+
+def _matching(
+    pages: Sequence[SharedPage], filters: Collection[LogFilter]
+) -> dict[LogFilter, MatchingPages]:
+    return {
+        wanted: MatchingPages(list(compress(pages, counts)), sum(counts))
+        for wanted in filters
+        if any(counts := [page.index.count(wanted) for page in pages])
+    }
 
 
 class _PlacedLog(NamedTuple):
@@ -96,13 +121,15 @@ def _logs(body: Sequence[BodyEntry], receipts: Sequence[Receipt]) -> Iterator[_P
                 log_index += 1
 
 
-def _pages(block: BlockMark, logs: Iterable[_PlacedLog]) -> Iterator[SharedPage]:
+def _pages(
+    block: BlockMark, logs: Iterable[_PlacedLog], *, is_removed: bool = False
+) -> Iterator[SharedPage]:
     some, size_bytes = [], 0
     for each in logs:
         some.append(each)
-        size_bytes += _LOG_BYTES + 2 * len(each.log.data)
+        size_bytes += notification_bytes(each.log.data)
         if size_bytes >= LOG_PAGE_BYTES:
-            yield SharedPage(block, some, size_bytes)
+            yield SharedPage(block, some, size_bytes, is_removed)
             some, size_bytes = [], 0
     if some:
-        yield SharedPage(block, some, size_bytes)
+        yield SharedPage(block, some, size_bytes, is_removed)

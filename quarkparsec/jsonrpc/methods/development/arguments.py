@@ -26,6 +26,9 @@ _PADDING: Final = re.compile("^0x0+(?=[0-9a-fA-F])")
 _DECIMAL: Final = re.compile("[0-9]{1,20}")
 _TYPE: Final = Members("type")
 
+_SECONDS_MAX: Final = 10**12
+"""A greater time is in milliseconds. As those, it is in 2001; as seconds, in 30,000 years."""
+
 
 class Sending(NamedTuple):
     """The transaction object of eth_sendTransaction. What is None is chosen here."""
@@ -52,6 +55,12 @@ def parse_number(value: object) -> int:
     if number >= CHOSEN_TIME_S_MAX:
         raise InvalidInput("the number is too large")
     return number
+
+
+def parse_moment_ms(value: object) -> int:
+    """Read a time since 1970, and return its milliseconds. Ganache's users send those, and anvil's seconds."""
+    number = parse_number(value)
+    return number if number > _SECONDS_MAX else 1_000 * number
 
 
 def parse_interval(value: object) -> int:

@@ -15,6 +15,7 @@ from quarkparsec.jsonrpc.methods.development.arguments import (
     Mining,
     parse_interval,
     parse_mining,
+    parse_moment_ms,
     parse_number,
     parse_reset,
     parse_snapshot,
@@ -28,8 +29,10 @@ from quarkparsec.wire.development import (
     Mine,
     Restart,
     Rewind,
+    SetLogging,
     SetMining,
     SetNextTime,
+    SetTime,
     ShiftTime,
     TakeSnapshot,
 )
@@ -96,6 +99,17 @@ async def set_next_time(dev_api: DevApi, timestamp: int) -> bool:
     return True
 
 
+async def set_time(dev_api: DevApi, time_ms: int) -> int:
+    """Set the chain's clock, in seconds or milliseconds. Returns by how many seconds it has jumped ahead."""
+    return await dev_api.order(SetTime(time_ms))
+
+
+async def set_logging(dev_api: DevApi, is_on: bool) -> bool:
+    """Choose whether the console gets a line for each block. What contracts print appears anyway."""
+    await dev_api.order(SetLogging(is_on))
+    return True
+
+
 async def snapshot(dev_api: DevApi) -> str:
     """Remember the state of the chain. Returns the number of the snapshot."""
     return quantity(await dev_api.order(TakeSnapshot()))
@@ -144,15 +158,15 @@ async def pending_transactions(dev_api: DevApi) -> list[dict[str, Any]]:
 _COUNT: Final = Argument("count", parse_number, 1)
 _INTERVAL: Final = Argument("interval", parse_number, 1)
 _SECONDS: Final = Argument("seconds", parse_number)
+_TIME: Final = Argument("time", parse_moment_ms)
+_ON: Final = Argument("on", parse_bool)
 
 METHODS: Final = (
     Method("evm_mine", mine, (Argument("time", parse_mining, Mining()),), Cost.BLOCK),
     Method("hardhat_mine", mine_many_rising, (_COUNT, _INTERVAL), Cost.BLOCK),
     Method("anvil_mine", mine_many, (_COUNT, _INTERVAL), Cost.BLOCK),
-    Method("evm_setAutomine", set_automine, (Argument("on", parse_bool),), Cost.LOOKUP),
-    Method(
-        "anvil_setAutomine", set_automine_and_drain, (Argument("on", parse_bool),), Cost.LOOKUP
-    ),
+    Method("evm_setAutomine", set_automine, (_ON,), Cost.LOOKUP),
+    Method("anvil_setAutomine", set_automine_and_drain, (_ON,), Cost.LOOKUP),
     Method("hardhat_getAutomine", get_automine, (), Cost.LOOKUP),
     Method("anvil_getAutomine", get_automine, (), Cost.LOOKUP),
     Method(
@@ -176,6 +190,10 @@ METHODS: Final = (
         (Argument("timestamp", parse_number),),
         Cost.LOOKUP,
     ),
+    Method("evm_setTime", set_time, (_TIME,), Cost.LOOKUP),
+    Method("anvil_setTime", set_time, (_TIME,), Cost.LOOKUP),
+    Method("hardhat_setLoggingEnabled", set_logging, (_ON,), Cost.LOOKUP),
+    Method("anvil_setLoggingEnabled", set_logging, (_ON,), Cost.LOOKUP),
     Method("evm_snapshot", snapshot, (), Cost.LOOKUP),
     Method("anvil_snapshot", snapshot, (), Cost.LOOKUP),
     Method("evm_revert", revert, (Argument("snapshot", parse_snapshot),), Cost.BLOCK),

@@ -6,7 +6,7 @@ the reason, as hardhat's node does. One without a gas limit that would fail isn'
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Final
@@ -29,9 +29,8 @@ from quarkparsec.jsonrpc.methods.eth import call, state, transactions
 from quarkparsec.jsonrpc.node import CallFailed, DevApi, ExecutionReverted
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
-from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import Account, delegate_of
-from quarkparsec.types import Gas, Hash32, Recipient, Wei
+from quarkparsec.types import Epoch, Gas, Hash32, Recipient, Wei
 from quarkparsec.wire.development import WOULD_FAIL, RequireSuccess
 
 
@@ -89,39 +88,50 @@ async def _complete(
     dev_api: DevApi, sending: Sending, *, may_skip_estimate: bool
 ) -> tuple[bytes, bool]:
     """The transaction with what its sender has left out, signed; and whether an estimate was skipped."""
-    call.check_chain_id(dev_api, sending.call)
-    request, nonce, gas_limit = sending.call.request, sending.call.nonce, sending.call.gas_limit
-    sender = request.sender if sending.has_sender else next(iter(keys()))
+    nonce, gas_limit, sender = sending.call.nonce, sending.call.gas_limit, sender_of(sending)
     account = await dev_api.request(ReadAccount(sender, dev_api.head().number))
-    signer, plan = await _signer(dev_api, sender, account), await dev_api.next_plan()
-    tip, fee_cap = await _fees(dev_api, sending, plan.base_fee)
+    signer, plan = await signer_of(dev_api, sending, account), await dev_api.next_plan()
+    tip, fee_cap = await fees_of(dev_api, sending, plan.base_fee)
     skips = False
     if gas_limit is None:
         # A block of its own has room for the most gas. That saves an estimate, which costs several runs.
         gas_limit = (plan.rules or dev_api.first_rules).transaction_gas_limit
-        can_pay = account is not None and gas_limit * fee_cap + request.value <= account.balance
+        cost = gas_limit * fee_cap + sending.call.request.value
+        can_pay = account is not None and cost <= account.balance
         skips = may_skip_estimate and can_pay and (await dev_api.settings()).at_once
         if not skips:
-            gas_limit = await _estimate(dev_api, request._replace(sender=sender))
+            epoch = await resolve_state(dev_api, Tag.PENDING)
+            gas_limit = await estimate_after(dev_api, sending, epoch)
     if nonce is None:
         nonce = await dev_api.request(ReadPendingNonce(sender))
-    unsigned = Unsigned(
-        dev_api.chain_id,
-        nonce,
-        tip,
-        fee_cap,
-        gas_limit,
-        request.to,
-        request.value,
-        request.data,
-        request.access_list,
+    return signer(nonce, tip, fee_cap, gas_limit), skips
+
+
+def sender_of(sending: Sending) -> Recipient:
+    """The sender of a transaction object, by default the first development account."""
+    return sending.call.request.sender if sending.has_sender else next(iter(keys()))
+
+
+async def signer_of(
+    dev_api: DevApi, sending: Sending, account: Account | None
+) -> Callable[[int, int, int, int], bytes]:
+    """What makes the raw transaction of a nonce, a priority fee, a fee cap and a gas limit. Raises Rejected."""
+    call.check_chain_id(dev_api, sending.call)
+    request, signer = sending.call.request, await _signer(dev_api, sender_of(sending), account)
+
+    def signed(nonce: int, tip: int, fee_cap: int, gas_limit: int) -> bytes:
+        content = request.to, request.value, request.data, request.access_list
+        unsigned = Unsigned(dev_api.chain_id, nonce, tip, fee_cap, gas_limit, *content)
+        return seal(sending.type, unsigned, request.authorizations, signer)
+
+    return signed
+
+
+async def estimate_after(dev_api: DevApi, sending: Sending, epoch: Epoch) -> Gas:
+    """The gas that a transaction object needs after a block. Raises Rejected."""
+    free = sending.call.request._replace(
+        sender=sender_of(sending), max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0)
     )
-    return seal(sending.type, unsigned, request.authorizations, signer), skips
-
-
-async def _estimate(dev_api: DevApi, request: CallMessage) -> Gas:
-    epoch = await resolve_state(dev_api, Tag.PENDING)
-    free = request._replace(max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0))
     try:
         with _out_of_gas_with_data():
             return await dev_api.estimate_gas(free, epoch)
@@ -142,7 +152,7 @@ def _out_of_gas_with_data() -> Iterator[None]:
         raise
 
 
-async def _fees(dev_api: DevApi, sending: Sending, base_fee: Wei) -> tuple[int, int]:
+async def fees_of(dev_api: DevApi, sending: Sending, base_fee: Wei) -> tuple[int, int]:
     """The priority fee and the fee cap."""
     tip, fee_cap = sending.tip, sending.fee_cap
     if tip is None:

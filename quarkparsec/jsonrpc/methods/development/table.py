@@ -12,6 +12,7 @@ from quarkparsec.jsonrpc.methods.development import (
     dumps,
     info,
     next_block,
+    reorgs,
     sending,
     signing,
     state,
@@ -20,7 +21,7 @@ from quarkparsec.jsonrpc.methods.development import (
 DEVELOPMENT_METHODS: Final[Mapping[str, Method]] = MappingProxyType(
     {
         method.name: method
-        for namespace in (signing, sending, blocks, next_block, state, dumps, info)
+        for namespace in (signing, sending, blocks, reorgs, next_block, state, dumps, info)
         for method in namespace.METHODS
     }
 )

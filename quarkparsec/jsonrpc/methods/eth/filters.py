@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+import orjson
 from msgspec.structs import replace
 
 from quarkparsec.codec.quantities import data
@@ -25,6 +26,7 @@ from quarkparsec.jsonrpc.pubsub.filters import (
     encode_filter,
 )
 from quarkparsec.jsonrpc.pubsub.kinds import new_id
+from quarkparsec.jsonrpc.pubsub.log_pages import removed_pages
 from quarkparsec.jsonrpc.pubsub.reports import incoming_views
 from quarkparsec.root.gaps import end_of_gap
 from quarkparsec.types import Epoch
@@ -57,11 +59,13 @@ async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list
     """What a filter has collected since it was last asked."""
     while True:
         stored = await _find(node, filter_id)
-        before = decode_filter(stored.value)
+        before, begun = decode_filter(stored.value), node.filter_positions.ways_back
         try:
             after, changes = await _changes(node, client, before)
         except PrunedHistory:  # it could never go on. If it is gone, clients make a new one
             await _remove(node, client, filter_id, stored)
+            continue
+        if node.filter_positions.ways_back != begun:  # it may have read blocks of two chains
             continue
         if after == before or await _write(node, client, filter_id, stored.version + 1, after):
             if isinstance(changes, TooManyResults):
@@ -102,15 +106,33 @@ async def _changes(
     known = node.filter_positions.find(before.position)
     first, last = known + 1, Epoch(min(node.head().number, known + FILTER_BLOCKS_MAX))
     position = node.filter_positions.at(await _past_gap(node, last))
+    removed = _removed_logs(node, before) if isinstance(before, LogsFilter) else []
     if first > last:
-        return before, []
+        after = replace(before, position=position._replace(epoch=known))
+        return after if removed else before, removed
     if isinstance(before, BlockFilter):
         blocks = await node.root_blocks([Epoch(each) for each in range(first, last + 1)])
         return replace(before, position=position), [data(block.hash) for block in blocks]
     reached, logs = await _new_logs(node, client, before.query, Epoch(first), last)
-    return replace(
+    if isinstance(logs, TooManyResults) and removed:  # the error is for the next poll
+        reached, logs = known, []
+    after = replace(
         before, position=position if reached == last else position._replace(epoch=reached)
-    ), logs
+    )
+    return after, logs if isinstance(logs, TooManyResults) else removed + logs
+
+
+def _removed_logs(node: Node, before: LogsFilter) -> list[Any]:
+    """The logs that a filter has passed, and that a rollback or a reorg has removed since. Raises PrunedHistory."""
+    query = before.query
+    return [
+        orjson.Fragment(report)
+        for block in node.filter_positions.dropped(before.position)
+        if query.within(block.number, block.number)
+        for found in removed_pages(block.removed, [query.wanted]).values()
+        for page in found.pages
+        for report in page.reports(query.wanted)
+    ]
 
 
 async def _past_gap(node: Node, last: Epoch) -> Epoch:
@@ -128,12 +150,12 @@ async def _new_logs(
 
     If a single block has too many, the client is told so, and the next poll goes on after it.
     """
-    begin = max(first, query.first) if type(query.first) is int else first
-    end = min(last, query.last) if type(query.last) is int else last
-    if begin > end:
+    if not (numbers := query.within(first, last)):
         return last, []
     try:
-        return last, await find_logs(node, client, query.wanted, Epoch(begin), Epoch(end))
+        return last, await find_logs(
+            node, client, query.wanted, Epoch(numbers[0]), Epoch(numbers[-1])
+        )
     except TooManyResults as error:
         if first == last:
             return last, error

@@ -66,6 +66,22 @@ def test_jumps_of_the_clock_add_up(chain, method, given):
 
 
 @pytest.mark.parametrize(
+    ("method", "given"), [("evm_setTime", 1_000 * LATER), ("anvil_setTime", hex(LATER))]
+)
+def test_the_clock_is_set_in_seconds_or_milliseconds_but_not_before_the_latest_block(
+    chain, method, given
+):
+    chain.request("evm_mine", LATER - 10**8)
+    assert 10**8 // 2 < chain.request(method, given) <= 10**8
+    chain.request("evm_increaseTime", 10**8)
+    chain.request("evm_setNextBlockTimestamp", LATER + 10**8)
+    assert chain.request(method, given) == 0
+    chain.request("evm_mine")
+    assert LATER <= time_of(chain) < LATER + 10**8
+    assert "lower than previous" in refusal(chain, method, LATER - 1).message
+
+
+@pytest.mark.parametrize(
     ("setter", "getter", "left"),
     [("evm_setAutomine", "hardhat_getAutomine", 1), ("anvil_setAutomine", "anvil_getAutomine", 0)],
 )

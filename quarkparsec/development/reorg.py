@@ -1,0 +1,100 @@
+"""Rollbacks and reorgs: the chain drops its last blocks, and in a reorg makes as many others.
+
+Both go back as a revert does, and the new blocks are committed one by one like any others. So a chain that is killed
+meanwhile opens at one of its blocks. The dropped transactions are gone, as in anvil; those that wait keep waiting.
+
+Whether the new transactions are valid only shows when they run. So they run on a scratch copy of the databases first,
+and a refusal changes nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import groupby
+from operator import attrgetter
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.development.chain import DevChain
+from quarkparsec.development.copies import scratch_copy
+from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.limits import REMOVED_LOG_BYTES_MAX
+from quarkparsec.jsonrpc.views.marks import log_count
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.types import Epoch
+from quarkparsec.wire.development import NextBlock, Reorg
+from quarkparsec.wire.queries import LogRow
+from quarkparsec.wire.root_queries import RemovedLogs, notification_bytes
+
+
+def reorganize(chain: DevChain, clock_ms: int, order: Reorg) -> None:
+    """Carry out a rollback or a reorg. Raises Rejected."""
+    if order.depth > chain.head.number:
+        raise Rejected(f"the depth is {order.depth}, but the latest block is {chain.head.number}")
+    if not order.depth:
+        return
+    if order.transactions:
+        _replace_blocks(scratch_copy(chain), clock_ms, order)
+    _replace_blocks(chain, clock_ms, order)
+
+
+def _replace_blocks(chain: DevChain, clock_ms: int, order: Reorg) -> None:
+    """Jumps of the clock after the last kept block are undone, too."""
+    head, waiting, blocks = chain.head, chain.waiting(), chain.databases.chain
+    kept = Epoch(head.number - order.depth)
+    lead_ms = max(0, 1_000 * blocks.require(kept).header.timestamp - clock_ms)
+    ahead_ms = min(chain.settings.ahead_ms, lead_ms)
+    settings = replace(chain.settings, ahead_ms=ahead_ms, next_time=None)
+    # A gap's blocks name its end, so a shorter one is made anew.
+    gap = next((each for each in blocks.gaps(kept) if each.first <= kept), None)
+    chain.roll_back(Epoch(gap.first - 1) if gap else kept, _removed_logs(chain, kept))
+    if gap:
+        chain.mine_up_to(clock_ms, kept, gap.interval_s)
+    if order.keeps_height:
+        # With the usual seed, the same transactions at the same time would give the dropped blocks again.
+        chain.go_on(replace(settings, next_block=NextBlock(seed=keccak(head.hash))), ())
+        _mine_new_blocks(chain, clock_ms, order)
+    chain.go_on(settings, waiting)
+
+
+def _mine_new_blocks(chain: DevChain, clock_ms: int, order: Reorg) -> None:
+    kept, index_of = chain.head.number, attrgetter("index")
+    in_order = groupby(sorted(order.transactions, key=index_of), index_of)
+    chosen = {index: [each.submission for each in some] for index, some in in_order}
+    for index, submissions in ({0: []} | chosen).items():
+        chain.mine_up_to(clock_ms, kept + index, 1)
+        chain.mine_exactly(clock_ms, submissions)
+    chain.mine_up_to(clock_ms, kept + order.depth, 1)
+
+
+def _removed_logs(chain: DevChain, kept: Epoch) -> list[RemovedLogs]:
+    """The logs after a block. They end once there are more than a gateway keeps, which it notices."""
+    blocks, size_bytes = chain.databases.chain, 0
+    found: list[RemovedLogs] = []
+    for number, _ in blocks.rows(kept + 1, chain.head.number + 1):
+        if not log_count(block := blocks.require(number)):
+            continue
+        found.append(RemovedLogs(block.header.encode(), []))
+        for row in _logs_of(chain, block):
+            found[-1].logs.append(row)
+            size_bytes += notification_bytes(row.data)
+            if size_bytes > REMOVED_LOG_BYTES_MAX:
+                return found
+    return found
+
+
+def _logs_of(chain: DevChain, block: RootBlock) -> Iterator[LogRow]:
+    """The logs of a block, with their places as clients see them."""
+    stores, order = chain.databases.stores, block.order
+    stored = {
+        each: [*BlockStore(stores[each]).transactions(block.number)] for each in order.shards
+    }
+    logs = (
+        (index, keccak(transaction.entry.raw), log)
+        for index, transaction in enumerate(order.merge(stored))
+        for log in transaction.receipt().logs
+    )
+    for log_index, (index, transaction_hash, (recipient, topics, data)) in enumerate(logs):
+        yield LogRow(block.number, index, log_index, transaction_hash, recipient, [*topics], data)
