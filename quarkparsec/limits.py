@@ -267,6 +267,10 @@ TRACE_TIME_MS_MAX: Final = 5_000
 TRACE_WAIT_MS_MAX: Final = 8_000
 """How long one may take in all. The gateway waits a little longer for any answer."""
 
+STORAGE_ROWS_MAX: Final = 100_000
+"""Words of one contract and rows of their history that a shard reads for a page of debug_storageRangeAt. A sandbox
+gets them in about half of TRACE_WAIT_MS_MAX."""
+
 TRACE_BYTES_MAX: Final = 24_000_000
 """What a shard's traces may take in one answer. It fits in a frame between processes."""
 

@@ -22,6 +22,7 @@ from cluster.gateway.network.serving import BatchServer
 from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.read_cache import ReadCache
 from cluster.gateway.remote_calls import RemoteCalls, error_of
+from cluster.gateway.remote_storage import RemoteStorage
 from cluster.gateway.remote_traces import RemoteTraces
 from cluster.gateway.router import Router
 from cluster.gateway.shared_filters import SharedFilters
@@ -118,6 +119,7 @@ class ClusterNode:
         self.call, self.estimate_gas = calls.call, calls.estimate_gas
         self.list_accesses, self.simulate = calls.list_accesses, calls.simulate
         self.traces, self.trace_call = traces.of_block, traces.of_call
+        self.storage_words = RemoteStorage(router).words
 
     def close(self) -> None:
         """Stop the thread for large answers."""

@@ -46,19 +46,21 @@ from quarkparsec.calls.messages import (
 )
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
 from quarkparsec.calls.scouting import StartTimer, answer_call
+from quarkparsec.calls.storage_range import answer_storage
 from quarkparsec.calls.tracing import trace_again
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import (
     CALL_WAIT_MS_MAX,
     FAST_PATH_CALLS_MS,
     FRAME_BYTES_MAX,
+    TRACE_TIME_MS_MAX,
     TRACE_WAIT_MS_MAX,
 )
 from quarkparsec.runners.evm.native.layout import ARENA_BYTES
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import BatchCalls, ReadLogs
-from quarkparsec.wire.traces import TraceTransactions
+from quarkparsec.wire.traces import StorageQuery, TraceTransactions
 
 RECEIVED_BYTES_MAX: Final = 65_536
 """Bytes that are read from a socket at once."""
@@ -104,6 +106,9 @@ class SandboxProcess:
             if isinstance(query, TraceTransactions):
                 timer = start_timer(query.options.time_ms)
                 return trace_again(chain, reader, shards.request, query, timer)
+            if isinstance(query, StorageQuery):
+                timer = start_timer(TRACE_TIME_MS_MAX)
+                return answer_storage(chain, reader, shards.request, query, timer)
             return answer_call(chain, reader, shards, query, start_timer)
         except QuarkparsecError as error:
             return to_failure(error)

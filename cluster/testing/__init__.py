@@ -67,7 +67,7 @@ class Chain:
     def isolated(self) -> Iterator[Chain]:
         """At the end, take back everything: blocks, accounts, waiting transactions, time and settings.
 
-        Raises `quarkparsec.errors.Rejected` if a reset or a revert has gone back further, unless the chain was new.
+        Raises `quarkparsec.errors.Rejected` if the chain has gone back further, unless it was new.
         """
         with self._thread.snapshot():
             yield self

@@ -12,6 +12,7 @@ batch          answers batches of simple calls there
 simulation     answers eth_simulateV1 there
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/
+storage_range  lists a contract's storage before a transaction
 cluster_state  the accounts of all shards as one state
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
 past_shard     the state of a shard from before a split

@@ -45,13 +45,19 @@ from quarkparsec.wire.queries import (
     Response,
 )
 from quarkparsec.wire.simulation import Simulate, Simulated
-from quarkparsec.wire.traces import TraceCall, Traces, TraceTransactions
+from quarkparsec.wire.traces import (
+    StorageQuery,
+    StorageWords,
+    TraceCall,
+    Traces,
+    TraceTransactions,
+)
 
 WAITED_TOO_LONG: Final = (
     "the cores are busy or a shard is away, so the call wasn't done in time; try again"
 )
 
-TraceQuery = TraceCall | TraceTransactions
+TraceQuery = TraceCall | TraceTransactions | StorageQuery
 SandboxQuery = (
     ReadOnlyCall | BatchCalls | EstimateGas | ListAccesses | Simulate | ReadLogs | TraceQuery
 )
@@ -159,6 +165,13 @@ ToSandbox = (
     ChainParameters | SandboxTask | Value | Words | Scanned | Response | RootHashes | Failure
 )
 SandboxResponse = (
-    CallResponse | Outputs | AccessesResponse | Simulated | LogsResponse | Traces | Failure
+    CallResponse
+    | Outputs
+    | AccessesResponse
+    | Simulated
+    | LogsResponse
+    | Traces
+    | StorageWords
+    | Failure
 )
 FromSandbox = SandboxReady | SandboxRead | SandboxResponse

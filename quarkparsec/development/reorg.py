@@ -31,8 +31,8 @@ from quarkparsec.wire.root_queries import RemovedLogs, notification_bytes
 
 def reorganize(chain: DevChain, clock_ms: int, order: Reorg) -> None:
     """Carry out a rollback or a reorg. Raises Rejected."""
-    if order.depth > chain.head.number:
-        raise Rejected(f"the depth is {order.depth}, but the latest block is {chain.head.number}")
+    if chain.head.number - order.depth < (start := chain.genesis.empty_until):
+        raise Rejected(f"the chain starts at block {start}, and can't go back further")
     if not order.depth:
         return
     if order.transactions:
@@ -63,9 +63,9 @@ def _mine_new_blocks(chain: DevChain, clock_ms: int, order: Reorg) -> None:
     kept, index_of = chain.head.number, attrgetter("index")
     in_order = groupby(sorted(order.transactions, key=index_of), index_of)
     chosen = {index: [each.submission for each in some] for index, some in in_order}
-    for index, submissions in ({0: []} | chosen).items():
+    for index in sorted({0, *chosen}):
         chain.mine_up_to(clock_ms, kept + index, 1)
-        chain.mine_exactly(clock_ms, submissions)
+        chain.mine_exactly(clock_ms, chosen.get(index, ()))
     chain.mine_up_to(clock_ms, kept + order.depth, 1)
 
 

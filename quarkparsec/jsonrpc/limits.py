@@ -138,3 +138,6 @@ PROOF_SLOTS_MAX: Final = 1_024
 
 STORAGE_VALUES_MAX: Final = 1_024
 """Words in one eth_getStorageValues, as in geth."""
+
+STORAGE_RANGE_WORDS_MAX: Final = 4_096
+"""Words in one page of debug_storageRangeAt: about 1 MB. A request for more gets this many, and the next key."""

@@ -49,6 +49,7 @@ from quarkparsec.types import (
     Recipient,
     ShardId,
     ShardKey,
+    Slot,
     Stage,
 )
 from quarkparsec.wire.development import Order, Settings
@@ -180,6 +181,20 @@ class Accesses(NamedTuple):
     gas_used: Gas
     error: str
     """Why the call fails; "" if it doesn't."""
+
+
+class StoragePage(NamedTuple):
+    """Some words of an account's storage before a transaction, in the order of their slots' hashes."""
+
+    recipient: Recipient
+    transaction_index: int
+    """In its block; 0 if that is empty."""
+    start: bytes
+    """The lowest hash."""
+    size: int
+    """How many words it has at most."""
+    client: str
+    """The IP address that asks."""
 
 
 class NewArrivals(NamedTuple):
@@ -463,6 +478,11 @@ class Node(Protocol):
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:
         """The trace of a call, which runs as in `call`. Raises Rejected if it can't begin."""
+
+    async def storage_words(
+        self, parent: RootBlock, block: RootBlock, page: StoragePage
+    ) -> Sequence[tuple[Slot, bytes]]:
+        """The slots of a page, and their words without leading zeros. Raises Rejected if there are too many."""
 
 
 class Operator(Node, Protocol):

@@ -35,6 +35,9 @@ from quarkparsec.types import Epoch
 PRUNED_EPOCHS_MAX: Final = 16
 """Old epochs whose history is deleted with each new one. So a shortened history shrinks without a pause."""
 
+PASSED_DIFFS_MAX: Final = 16
+"""Diffs of one key that a scan reads in vain before it seeks. From a sandbox, a seek costs about as much."""
+
 
 def value_as_of(reader: Reader, key: bytes, epoch: Epoch) -> bytes | None:
     """The value of a flat key after `epoch`, which must still be kept."""
@@ -66,6 +69,32 @@ def table_as_of(reader: Reader, table: bytes, epoch: Epoch) -> Iterator[tuple[by
     gone = sorted((key, value) for key, value in then.items() if value is not None)
     same = (row for row in reader.scan(table, prefix_stop(table)) if row[0] not in then)
     return merge(same, gone)
+
+
+def earlier_values(
+    reader: Reader, prefix: bytes, epoch: Epoch
+) -> Iterator[tuple[bytes, bytes] | None]:
+    """The earlier values of the flat keys with a prefix that have changed after `epoch`; b"" if there was none.
+
+    It scans their diffs, and seeks past those of a key that has many. It yields None for each diff that it passes, so
+    that its caller can limit the work.
+    """
+    position: bytes | None = DIFF + prefix
+    stop, key, is_found = prefix_stop(DIFF + prefix), b"", False
+    while position is not None:
+        rows, position, passed = reader.scan(position, stop), None, 0
+        for row, before in rows:
+            if row[len(DIFF) : -EPOCH_BYTES] != key:
+                key, is_found, passed = row[len(DIFF) : -EPOCH_BYTES], False, 0
+            if not is_found and decode_epoch(row[-EPOCH_BYTES:]) > epoch:
+                is_found = True
+                yield key, before
+                continue
+            yield None
+            if (passed := passed + 1) == PASSED_DIFFS_MAX:
+                first_later, after_all = diff_range(key, Epoch(epoch + 1))
+                position = after_all if is_found else first_later
+                break
 
 
 def changed_keys(reader: Reader, start: bytes, stop: bytes) -> Iterator[bytes]:

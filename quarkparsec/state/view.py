@@ -7,13 +7,20 @@ shards, whatever the epoch. `calls/past_shard.py` shows a shard as it was before
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from itertools import islice
+from itertools import chain, islice
 from typing import Final, Protocol
 
 from quarkparsec.errors import PrunedHistory, Rejected
+from quarkparsec.limits import STORAGE_ROWS_MAX
 from quarkparsec.migration.parts import part_of
 from quarkparsec.state.account import UNSEALED_ROOT, Account
-from quarkparsec.state.history import changed_keys, first_changes, last_changes, value_as_of
+from quarkparsec.state.history import (
+    changed_keys,
+    earlier_values,
+    first_changes,
+    last_changes,
+    value_as_of,
+)
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import (
     decode_account,
@@ -24,11 +31,11 @@ from quarkparsec.state.stored import (
     read_oldest,
     read_place,
 )
-from quarkparsec.state.tables import ACCOUNT, account_key, code_key, storage_key
+from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, code_key, storage_key
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.visible_accounts import StateSource
 from quarkparsec.store import Batch, Reader, prefix_stop
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot, home_key
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 
 
 class ShardView(StateSource, Protocol):
@@ -104,11 +111,32 @@ class StateView:
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         """The word in a slot. Raises Rejected if the contract had no single storage yet."""
         if recipient in self._joined:
-            raise Rejected(
-                f"before the chain was migrated, 0x{recipient.hex()} had a storage for each shard key; "
-                f"it can only be called at later blocks"
-            )
+            raise _not_joined(recipient)
         return decode_word(self._value(storage_key(recipient, slot)))
+
+    def own_words(self, holders: bytes) -> dict[Slot, bytes]:
+        """The storage of the own accounts whose recipients begin with these bytes. Raises Rejected if it is large."""
+        if holders in self._joined:
+            raise _not_joined(holders)
+        prefix = STORAGE + holders
+        earlier = () if self._is_head else earlier_values(self._snapshot, prefix, self.epoch)
+        stored = chain(self._snapshot.scan(prefix, prefix_stop(prefix)), earlier)
+        read = list(islice(stored, STORAGE_ROWS_MAX + 1))
+        if len(read) > STORAGE_ROWS_MAX:
+            raise Rejected(
+                f"the storage and its history have more than {STORAGE_ROWS_MAX} rows in one shard, "
+                "too many to sort; read single slots with eth_getStorageAt"
+            )
+        rows = dict(filter(None, read)) | self._amended
+        end = len(STORAGE) + RECIPIENT_BYTES
+        # After a split, the other half's words stay for a while.
+        starts = {key[:end] for key in rows if key.startswith(prefix)}
+        own = {each for each in starts if self._owns(Recipient(each[len(STORAGE) :]))}
+        return {Slot(key[end:]): word for key, word in rows.items() if word and key[:end] in own}
+
+    def _owns(self, recipient: Recipient) -> bool:
+        account = self.account(recipient)
+        return account is not None and self.place.owns(account.shard_key)
 
     def code(self, code_hash: Hash32) -> bytes:
         return self._amended.get(code_key(code_hash)) or read_code(self._snapshot, code_hash)
@@ -129,3 +157,10 @@ class StateView:
         if self._is_head:
             return self._snapshot.get(key)
         return value_as_of(self._snapshot, key, self.epoch)
+
+
+def _not_joined(recipient: bytes) -> Rejected:
+    return Rejected(
+        f"before the chain was migrated, 0x{recipient.hex()} had a storage for each shard key; "
+        f"it can only be called at later blocks"
+    )

@@ -6,7 +6,7 @@ passes it on without reading it.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -111,4 +111,52 @@ class Traces(BusMessage, frozen=True):
     traces: list[Trace]
 
 
-TraceMessage = TraceTransactions | TraceCall | Traces
+Word = tuple[bytes, bytes]
+"""A slot, and its value without leading zeros."""
+
+
+class Cut(NamedTuple):
+    """A place in the order of a block: a lane and, in lane 2, a call."""
+
+    lane: int
+    position: int
+    ticket: int
+
+
+class ListStorage(AtKey, frozen=True):
+    """Read the first words of a storage after a block, in the order of their slots' hashes: StorageWords."""
+
+    environment: PastBlock
+    holders: bytes
+    """The contract, or what the addresses of a spread one's parts begin with."""
+    start: bytes
+    """The lowest hash."""
+    count: int
+    client: str
+    """The client that asks. Clients take turns."""
+
+
+class ReplayStorage(AtKey, frozen=True):
+    """Run a part of a shard's block again, and read the words of a storage that have changed: StorageWords."""
+
+    environment: PastBlock
+    holders: bytes
+    """The contract, or what the addresses of a spread one's parts begin with."""
+    until: int | Cut
+    """The position of the shard's first transaction that doesn't run, or the place of another shard's."""
+    client: str
+    """The client that asks. Clients take turns."""
+
+
+class StorageWords(BusMessage, frozen=True):
+    """Words of one shard, in any order."""
+
+    words: list[Word]
+    borrowed: tuple[Word, ...] = ()
+    """After a replay up to a position: what the open call has changed in other shards."""
+    cut: Cut = Cut(0, 0, 0)
+    """After a replay up to a position: the place of that transaction."""
+
+
+StorageQuery = ListStorage | ReplayStorage
+TraceMessage = TraceTransactions | TraceCall | Traces | StorageQuery | StorageWords

@@ -204,6 +204,11 @@ def _explorers(scene: Scene) -> list[Example]:
         *_all("debug_traceCall", (call, "latest", calls)),
         *_all("debug_traceBlockByNumber", (number, calls)),
         *_all("debug_traceBlockByHash", (block_hash, calls)),
+        *_all(
+            "debug_storageRangeAt",
+            (block_hash, 0, scene.token, "0x", 1),
+            (number, sent, scene.token, "0x" + "00" * 32, 100),
+        ),
         *_all("trace_transaction", (sent,)),
         *_all("trace_block", (number,)),
         *_all("trace_filter", ({"fromBlock": number, "toAddress": [scene.token]},)),

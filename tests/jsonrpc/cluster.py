@@ -446,6 +446,10 @@ class MemoryCluster:
         results.add(len(mined) * len(shown))
         return [Trace(transaction_hash, shown) for transaction_hash, _ in mined]
 
+    async def storage_words(self, parent: RootBlock, block: RootBlock, page: Any) -> list[Any]:
+        """No account has storage in a page."""
+        return []
+
     async def trace_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:

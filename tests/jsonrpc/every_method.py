@@ -17,9 +17,13 @@ def values_about(number: int, block_hash: str, account: str = NOBODY) -> dict[st
     return {
         **dict.fromkeys(("block", "newest block", "epoch", "block number"), block),
         **dict.fromkeys(("address", "recipient", "sender"), account),
-        **dict.fromkeys(("index", "slot", "shard id", "page", "nonce", "pivot"), "0x0"),
+        **dict.fromkeys(
+            ("index", "transaction index", "slot", "shard id", "page", "nonce", "pivot"), "0x0"
+        ),
         **dict.fromkeys(("count", "first block"), "0x1"),
-        **dict.fromkeys(("filter id", "subscription id", "data", "signed transaction"), "0x00"),
+        **dict.fromkeys(
+            ("filter id", "subscription id", "first key", "data", "signed transaction"), "0x00"
+        ),
         "block hash": block_hash,
         "transaction hash": "0x" + "11" * 32,
         "24-byte address": account + "00000000",

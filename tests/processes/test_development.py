@@ -22,6 +22,7 @@ from cluster.commands.backups.backup import main as backup
 from cluster.commands.backups.restore import main as restore
 from cluster.commands.export_genesis import main as export_genesis
 from cluster.commands.operating.repair import main as repair
+from cluster.local.block_lines import BlockLines
 from cluster.local.layout import DataDirectory
 from cluster.testing import start_chain
 from quarkparsec.crypto.keccak import keccak
@@ -244,6 +245,14 @@ def test_a_chain_in_memory_prints_on_the_console_and_leaves_nothing_behind(tmp_p
         launcher.terminate()
         status = launcher.wait(PATIENCE_S)
     assert (status, log.read_text().count("console.log"), list(folder.iterdir())) == (0, 1, [])
+
+
+def test_blocks_get_no_line_while_logging_is_off(cluster: RunningCluster) -> None:
+    before = int(send(cluster, to=STRANGERS[0], value="0x0")["blockNumber"], 16) - 1
+    for is_on in (False, True):
+        assert cluster.rpc("hardhat_setLoggingEnabled", is_on) is True
+        blocks = Operator(cluster).request("admin_getBlocks", before)
+        assert len(BlockLines(0).take(blocks, 0)) == is_on
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:

@@ -96,6 +96,7 @@ def about_account(address: str, number: str, sender: str) -> Iterator[Query]:
         yield method, [f"{address}{KEY:08x}", number]
     yield "eth_getStorageAt", [address, "0x0", number]
     yield "eth_getStorageValues", [{address: ["0x" + "00" * 32]}, number]
+    yield "debug_storageRangeAt", [number, 0, address, "0x", 10]
     yield "eth_getProof", [address, ["0x0"], number]
     call = {"from": sender, "to": address}
     for method in ("eth_call", "eth_estimateGas", "eth_createAccessList"):

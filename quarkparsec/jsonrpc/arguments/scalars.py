@@ -90,6 +90,12 @@ def parse_hash(value: object) -> Hash32:
     return Hash32(_parse_fixed(value, 32))
 
 
+def parse_index_or_hash(value: object) -> int | Hash32:
+    """Read the index of a transaction or, as many versions of Remix send, its hash."""
+    is_hash = type(value) is str and len(value) == len("0x") + 2 * 32
+    return parse_hash(value) if is_hash else parse_count(value)
+
+
 def parse_slot(value: object) -> Slot:
     """Read a storage key of up to 64 digits, as a number. Like geth, it raises RpcError."""
     if type(value) is not str:

@@ -26,6 +26,10 @@ TRACE: Final = ANYTHING
 
 BLOCK_TRACES: Final = list_of(record({"txHash": HASH, "result": TRACE}))
 
+STORAGE_RANGE: Final = record(
+    {"storage": map_of(record({"key": HASH, "value": HASH})), "nextKey": or_null(HASH)}
+)
+
 FLAT_CALLS: Final = list_of(
     {"type": "object", "required": ["type", "action", "subtraces", "traceAddress"]}
 )

@@ -37,6 +37,7 @@ from quarkparsec.jsonrpc.schemas.explorers import (
     FLAT_CALLS,
     OPERATIONS,
     REPLAY,
+    STORAGE_RANGE,
     TRACE,
 )
 from quarkparsec.jsonrpc.schemas.notation import (
@@ -140,6 +141,7 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "debug_traceCall": TRACE,
         "debug_traceBlockByNumber": BLOCK_TRACES,
         "debug_traceBlockByHash": BLOCK_TRACES,
+        "debug_storageRangeAt": STORAGE_RANGE,
         "trace_transaction": or_null(FLAT_CALLS),
         "trace_block": or_null(FLAT_CALLS),
         "trace_filter": FLAT_CALLS,

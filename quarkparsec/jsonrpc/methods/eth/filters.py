@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
@@ -78,14 +77,7 @@ async def get_filter_logs(node: Node, client: Client, filter_id: str) -> list[An
     found = decode_filter((await _find(node, filter_id)).value)
     if not isinstance(found, LogsFilter):
         raise Rejected("filter not found")
-    query = found.query
-    if (
-        isinstance(query.last, Tag)
-        and isinstance(query.first, int)
-        and query.first > node.head().number
-    ):
-        return []  # a filter may begin in the future
-    return await get_logs(node, client, query)
+    return await get_logs(node, client, found.query)
 
 
 async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:

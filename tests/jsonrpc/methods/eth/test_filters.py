@@ -153,10 +153,13 @@ def test_a_filter_that_ends_before_it_begins_is_refused(door: Door) -> None:
     assert door.request("eth_newFilter", {"fromBlock": "0x9", "toBlock": "0x9"})
 
 
-def test_a_filter_that_begins_in_the_future_has_no_logs_yet(
-    door: Door, cluster: MemoryCluster
+@pytest.mark.parametrize("query", [{"fromBlock": "0x3"}, {"fromBlock": "0x3", "toBlock": "0x3"}])
+def test_a_filter_beyond_the_head_can_be_polled_but_not_searched_yet(
+    door: Door, cluster: MemoryCluster, query: dict[str, str]
 ) -> None:
-    filter_id = door.request("eth_newFilter", {"fromBlock": "0x3"})
-    assert amounts(door, filter_id, "eth_getFilterLogs") == []
+    filter_id = door.request("eth_newFilter", query)
+    assert door.request("eth_getFilterChanges", filter_id) == []
+    assert door.refusal("eth_getFilterLogs", filter_id) == door.refusal("eth_getLogs", query)
+    assert door.refusal("eth_getFilterLogs", filter_id)["code"] == -32602
     seal_logs(cluster, 8)
     assert amounts(door, filter_id, "eth_getFilterLogs") == [8]

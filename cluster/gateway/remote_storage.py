@@ -1,0 +1,102 @@
+"""A page of a contract's storage before a transaction, put together from the shards (`calls.storage_range`).
+
+The shards of the block's time say what it has changed. The present ones have the words from before it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from heapq import nsmallest
+from typing import Final
+
+from cluster.gateway.router import Router
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.jsonrpc.node import StoragePage
+from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.queries.table import read_response
+from quarkparsec.state.account import Spread
+from quarkparsec.state.spreading import prefix_of
+from quarkparsec.types import Lane, ShardId, ShardKey, Slot, home_key, shard_of
+from quarkparsec.wire.traces import Cut, ListStorage, PastBlock, ReplayStorage, StorageWords
+
+
+class RemoteStorage:
+    """Pages of storage for one gateway."""
+
+    def __init__(self, router: Router) -> None:
+        self._router: Final = router
+
+    async def words(
+        self, parent: RootBlock, block: RootBlock, page: StoragePage
+    ) -> Sequence[tuple[Slot, bytes]]:
+        """The slots and words of a page. Raises Rejected, Unavailable, PrunedHistory."""
+        place = block.order.place(page.transaction_index)
+        # After the block, because it may have created the contract.
+        query = ReadAccount(page.recipient, parent.number if place is None else block.number)
+        account = read_response(query, await self._router.request(query))
+        key = home_key(page.recipient) if account is None else account.shard_key
+        is_spread = account is not None and account.spread is Spread.STORAGE
+        asking = _Asking(self._router, parent, page, None if is_spread else key)
+        changed = {} if place is None else await asking.changed(block, *place)
+        # Each deleted word may be one of those that the shards list.
+        count = page.size + sum(not word for word in changed.values())
+        words = await self._router.settled(lambda: asking.listed(count)) | changed
+        hashed = ((keccak(slot), Slot(slot), word) for slot, word in words.items() if word)
+        first = nsmallest(page.size, (each for each in hashed if each[0] >= page.start))
+        return [(slot, word) for _, slot, word in first]
+
+
+class _Asking:
+    """The queries for one page."""
+
+    def __init__(
+        self, router: Router, parent: RootBlock, page: StoragePage, key: ShardKey | None
+    ) -> None:
+        """`key`: where the contract lives; None if it is spread."""
+        self._router, self._parent, self._page, self._key = router, parent, page, key
+        self._holders: Final = prefix_of(page.recipient) if key is None else page.recipient
+
+    async def changed(self, block: RootBlock, own: ShardId, position: int) -> dict[bytes, bytes]:
+        """The words that a block has changed before the transaction at a position of one shard's part."""
+        first, shards = await self._replay(block, own, position), self._shards(self._parent)
+        cut = first.cut
+        others = [
+            self._replay(block, each, cut)
+            for each in shards
+            if each != own
+            and each in block.participants
+            and (cut.lane > Lane.IN_SHARD or each < own)
+        ]
+        answers = [*await asyncio.gather(*others), *([first] if own in shards else [])]
+        return dict([*(word for each in answers for word in each.words), *first.borrowed])
+
+    async def listed(self, count: int) -> dict[bytes, bytes]:
+        """At least the first words of the page before the block. Raises Elsewhere if shards are split meanwhile."""
+        head, page = self._router.root.head(), self._page
+        asked = self._environment(self._parent), self._holders, page.start, count, page.client
+        queries = [ListStorage(each, head.shard_count, *asked) for each in self._shards(head)]
+        answers = await asyncio.gather(*map(self._ask, queries))
+        return dict(word for each in answers for word in each.words)
+
+    async def _replay(self, block: RootBlock, shard_id: ShardId, until: int | Cut) -> StorageWords:
+        asked = self._environment(block), self._holders, until, self._page.client
+        return await self._router.settled(
+            lambda: self._ask(
+                ReplayStorage(shard_id, self._router.root.head().shard_count, *asked)
+            )
+        )
+
+    async def _ask(self, query: ListStorage | ReplayStorage) -> StorageWords:
+        shard_id = ShardId(query.shard_id)
+        return await self._router.slaves.request_replica(shard_id, query, StorageWords)
+
+    def _environment(self, block: RootBlock) -> PastBlock:
+        return PastBlock(block.number, block.hash, self._parent.shard_count, 0)
+
+    def _shards(self, block: RootBlock) -> list[ShardId]:
+        """The shards that have some of the storage after a block."""
+        if self._key is None:
+            return list(map(ShardId, range(block.shard_count)))
+        return [shard_of(self._key, block.shard_count)]

@@ -1,0 +1,128 @@
+"""A contract's storage before a transaction, in the order of the slots' hashes (debug_storageRangeAt).
+
+It has two layers. `list_storage` reads the words that a shard had before the block. A shard stores them by slot, so
+it reads them all, and sorts them; STORAGE_ROWS_MAX bounds that. `replay_storage` runs a shard's block again up to the
+transaction, and returns what has changed by then.
+
+The transaction's own shard says where that is in the block (`Cut`). If it shares a call with earlier transactions,
+their writes to other shards haven't been given back yet, so only its own shard knows them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from heapq import nsmallest
+from itertools import islice
+
+from quarkparsec.calls.execution import block_of, view_of
+from quarkparsec.calls.messages import ChainParameters, environment_in
+from quarkparsec.calls.past_shard import AskAny, PastShards
+from quarkparsec.calls.tracing import TIMED_OUT
+from quarkparsec.chain.block import ShardBlock
+from quarkparsec.chain.legs import TicketLeg
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.runners.trial import OutOfTime
+from quarkparsec.shard.blocks.replay import Due, run_lanes
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.state.journal import Journal
+from quarkparsec.store import Reader
+from quarkparsec.types import Epoch, Lane
+from quarkparsec.wire.traces import Cut, ListStorage, ReplayStorage, StorageWords, Word
+
+
+def answer_storage(
+    chain: ChainParameters,
+    reader: Reader,
+    ask: AskAny,
+    query: ListStorage | ReplayStorage,
+    out_of_time: OutOfTime,
+) -> StorageWords:
+    """Answer either query. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    if isinstance(query, ListStorage):
+        return list_storage(reader, query)
+    try:
+        return replay_storage(chain, reader, ask, query, out_of_time)
+    except Corrupt as error:  # no reason to stop the shard, as with a trace
+        raise Rejected(f"the block can't be run again: {error}") from error
+
+
+def list_storage(reader: Reader, query: ListStorage) -> StorageWords:
+    """The first words from a hash on, of the accounts that the shard owns."""
+    words = view_of(reader, query, Epoch(query.environment.epoch)).own_words(query.holders)
+    hashed = ((keccak(slot), slot, word) for slot, word in words.items())
+    first = nsmallest(query.count, (each for each in hashed if each[0] >= query.start))
+    return StorageWords([(slot, word) for _, slot, word in first])
+
+
+def replay_storage(
+    chain: ChainParameters,
+    reader: Reader,
+    ask: AskAny,
+    query: ReplayStorage,
+    out_of_time: OutOfTime,
+) -> StorageWords:
+    """The words that a shard's block has changed before a transaction."""
+    epoch, shard_count = Epoch(query.environment.epoch), query.environment.shard_count
+    if epoch < chain.first_block:
+        raise Rejected(
+            f"block {epoch} ran under the rules of an earlier release, so it can't run again"
+        )
+    block = BlockStore(reader).block(epoch)
+    if block is None:
+        raise Unavailable(f"shard {query.shard_id} has no block {epoch}")
+    before = Epoch(epoch - 1)
+    view = PastShards(view_of(reader, query, before), before, shard_count, ask).own
+    context = block_of(chain, reader, environment_in(block, shard_count))
+    draft = BlockDraft(Journal(view, view.place), context)
+    if isinstance(query.until, Cut):
+        return StorageWords(_changed_at(draft, block, query.until, query.holders, out_of_time))
+    for _ in islice(_in_time(run_lanes(draft, block), out_of_time), query.until + 1):
+        pass
+    lent = draft.journal.returned() if draft.journal.keeps_borrowed else ()
+    borrowed = [
+        word for copy in lent if copy.recipient.startswith(query.holders) for word in copy.slots
+    ]
+    own = _changed(draft.journal, query.holders)
+    return StorageWords(own, tuple(borrowed), _cut_before(block, query.until))
+
+
+def _cut_before(block: ShardBlock, position: int) -> Cut:
+    fingerprint, call = block.serial_order.turn(position)
+    return (
+        Cut(fingerprint.lane, call.position, call.ticket) if call else Cut(fingerprint.lane, 0, 0)
+    )
+
+
+def _changed_at(
+    draft: BlockDraft, block: ShardBlock, cut: Cut, holders: bytes, out_of_time: OutOfTime
+) -> list[Word]:
+    """What lane 1 and the legs before another shard's transaction have changed. Lane 3 changes no storage."""
+    earlier = (
+        leg for leg in block.legs.tickets if Cut(Lane.TICKETS, leg.position, leg.ticket) < cut
+    )
+    last = [None, *earlier][-1]
+    found: list[list[Word]] = []
+
+    def watch(journal: Journal, leg: TicketLeg | None) -> None:
+        if leg is last:
+            found.append(_changed(journal, holders))
+
+    for _ in _in_time(run_lanes(draft, block, watch), out_of_time):
+        if found:
+            break
+    return found[0]
+
+
+def _changed(journal: Journal, holders: bytes) -> list[Word]:
+    changes = (each for at, each in journal.changes().items() if at.startswith(holders))
+    return [(slot, scalar_bytes(word)) for each in changes for slot, word in each.storage.items()]
+
+
+def _in_time(transactions: Iterable[Due], out_of_time: OutOfTime) -> Iterator[Due]:
+    for due in transactions:
+        if out_of_time():
+            raise Rejected(TIMED_OUT)
+        yield due
