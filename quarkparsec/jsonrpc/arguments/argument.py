@@ -24,12 +24,16 @@ class Argument(NamedTuple):
     parse: Callable[[object], Any]
     """Reads parsed JSON, but never None. Raises InvalidInput with geth's message."""
     default: Any = REQUIRED
+    member: str = ""
+    """Its name in `params`, for the few methods of anvil whose clients send an object."""
 
 
 def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
     """Read `params`. Raises RpcError."""
     if params is None:
         params = []
+    if type(params) is dict and arguments and all(each.member for each in arguments):
+        params = [params.get(each.member) for each in arguments]
     if type(params) is not list:
         raise invalid_params("non-array args")
     if len(params) > len(arguments):

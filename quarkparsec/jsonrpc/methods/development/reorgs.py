@@ -36,18 +36,17 @@ class Pair(NamedTuple):
     block_index: int
 
 
-async def rollback(dev_api: DevApi, depth: int) -> bool:
+async def rollback(dev_api: DevApi, depth: int) -> None:
     """Drop the last blocks. Filters and subscriptions get their logs again, as `removed`."""
     _last_kept(dev_api, depth)
     await dev_api.order(Reorg(depth, keeps_height=False))
-    return True
 
 
-async def reorg(dev_api: DevApi, depth: int, pairs: Sequence[Pair]) -> bool:
+async def reorg(dev_api: DevApi, depth: int, pairs: Sequence[Pair]) -> None:
     """Replace the last blocks by as many new ones, with the given transactions. The old logs are `removed`."""
     if late := [each.block_index for each in pairs if each.block_index >= depth]:
         raise invalid_params(
-            f"a transaction is for block {late[0]}, but there are {depth} new blocks, counted from 0"
+            f"a transaction is for block {late[0]}, but the depth is {depth}, and they count from 0"
         )
     pairs = sorted(pairs, key=lambda each: each.block_index)
     async with dev_api.turn_to_sign:
@@ -55,7 +54,6 @@ async def reorg(dev_api: DevApi, depth: int, pairs: Sequence[Pair]) -> bool:
         placed = zip(pairs, await dev_api.submissions(raws), strict=True)
         new = [NewTransaction(pair.block_index, submission) for pair, submission in placed]
         await dev_api.order(Reorg(depth, keeps_height=True, transactions=tuple(new)))
-    return True
 
 
 def _last_kept(dev_api: DevApi, depth: int) -> Epoch:
@@ -129,7 +127,10 @@ METHODS: Final = (
     Method(
         "anvil_reorg",
         reorg,
-        (Argument("depth", parse_number), Argument("transactions", parse_pairs, ())),
+        (
+            Argument("depth", parse_number, member="depth"),
+            Argument("transactions", parse_pairs, (), member="tx_block_pairs"),
+        ),
         Cost.EXECUTION,
     ),
 )

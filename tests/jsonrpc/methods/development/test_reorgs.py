@@ -1,6 +1,7 @@
 """Rollbacks and reorgs, and the removed logs that filters and subscriptions get."""
 
 import pytest
+import requests
 
 from quarkparsec.development import reorg
 from quarkparsec.jsonrpc.pubsub import filter_positions
@@ -16,7 +17,7 @@ from tests.jsonrpc.methods.development.asking import (
     send,
     time_of,
 )
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 from tests.processes.listener import listening
 from tests.processes.test_wallets import counter_code, word
 
@@ -58,9 +59,9 @@ def test_a_rollback_drops_blocks_and_keeps_the_changes_of_accounts_before_them(c
     chain.request("anvil_setBalance", STRANGERS[2], "0x5")
     dropped = send(chain, to=STRANGERS[3], value="0x1")
     chain.request("anvil_setBalance", STRANGERS[2], "0x6")
-    assert chain.request("anvil_rollback", 0) is True
+    assert chain.request("anvil_rollback", 0) is None
     assert balance(chain, STRANGERS[2]) == 6
-    assert chain.request("anvil_rollback") is True
+    assert chain.request("anvil_rollback") is None
     assert block(chain)["hash"] == kept
     assert [balance(chain, each) for each in STRANGERS[2:]] == [5, 1]
     assert chain.request("eth_getTransactionByHash", dropped["transactionHash"]) is None
@@ -103,7 +104,7 @@ def test_each_reorg_gives_other_blocks_even_if_their_times_and_contents_stay(cha
         blocks = [block(chain, hex(each)) for each in (1, 2, 3)]
         assert [each["parentHash"] for each in blocks[1:]] == [each["hash"] for each in blocks[:2]]
         seen += [each["hash"] for each in blocks]
-        assert chain.request("anvil_reorg", 2, []) is True
+        assert chain.request("anvil_reorg", 2, []) is None
     assert (len(set(seen)), height(chain)) == (1 + 3 * 2, 3)
 
 
@@ -114,6 +115,14 @@ def test_new_blocks_have_the_given_transactions_in_the_given_order(chain):
     dear = emission(3, 1, maxPriorityFeePerGas=hex(10**10), **{"from": SECOND})
     chain.request("anvil_reorg", 3, [[emission(4), 2], [raw, 0], [emission(2), 0], [dear, 0]])
     assert [topics_in(chain, each) for each in (1, 2, 3)] == [[1, 2, 3], [], [4]]
+
+
+def test_a_reorg_takes_named_arguments_as_anvils_does(chain):
+    emit(chain, 1)
+    named = {"depth": 1, "tx_block_pairs": [[emission(2), 0]]}
+    asked = {"jsonrpc": "2.0", "id": 1, "method": "anvil_reorg", "params": named}
+    assert requests.post(chain.url, json=asked, timeout=PATIENCE_S).json()["result"] is None
+    assert topics_in(chain, 1) == [2]
 
 
 def test_a_reorg_can_create_a_contract_and_call_it(chain):
