@@ -85,7 +85,7 @@ class ChainThread:
                 if not was_untouched:
                     raise Rejected(
                         "the chain can't go back to where the isolation began: it was reset, or went back "
-                        f"to an earlier block, or {SNAPSHOTS_MAX:,} further snapshots were taken"
+                        f"to an earlier snapshot or block, or {SNAPSHOTS_MAX:,} further snapshots were taken"
                     )
                 self._order(wire.Restart())
             now = self._ask(wire.ReadSettings(), wire.Settings)

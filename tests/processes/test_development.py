@@ -220,6 +220,13 @@ def test_a_further_gateway_sees_and_changes_the_same_chain(cluster) -> None:
         assert further.request("evm_revert", snapshot) is True
         assert further.request("eth_blockNumber") == cluster.rpc("eth_blockNumber")
         assert further.request("eth_getBalance", STRANGERS[1], "latest") == hex(80)
+        logging = {"data": "0x" + assemble("0 0 LOG0").hex()}
+        sent = further.request("eth_sendTransaction", logging)
+        (old,) = further.request("eth_getTransactionReceipt", sent)["logs"]
+        filter_id = further.request("eth_newFilter", {})
+        further.request("anvil_reorg", 1, [[logging, 0]])
+        (new,) = further.request("eth_getLogs", {})
+        assert further.request("eth_getFilterChanges", filter_id) == [old | {"removed": True}, new]
 
 
 def test_a_chain_in_memory_prints_on_the_console_and_leaves_nothing_behind(tmp_path: Path) -> None:

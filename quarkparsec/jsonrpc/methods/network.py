@@ -11,7 +11,7 @@ from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.argument import REQUIRED, Argument
 from quarkparsec.jsonrpc.arguments.network import (
     parse_base64,
     parse_number,
@@ -192,8 +192,8 @@ def _text(value: bytes) -> str:
     return b64encode(value).decode()
 
 
-def _number(name: str, *default: int) -> Argument:
-    return Argument(name, parse_number, *default)
+def _number(name: str, default: object = REQUIRED) -> Argument:
+    return Argument(name, parse_number, default)
 
 
 METHODS: Final = (

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
-from quarkparsec.wire.development import SetMining
+from quarkparsec.wire.development import SetLogging, SetMining
 from tests.jsonrpc.methods.development.asking import (
     STRANGERS,
     balance,
@@ -111,6 +111,14 @@ def test_hardhats_interval_is_in_milliseconds_and_anvils_in_seconds(method, give
     owner = AsyncMock()
     assert asyncio.run(DEVELOPMENT_METHODS[method].run(owner, given)) is True
     assert owner.order.await_args.args == (SetMining(interval_ms=5_000),)
+
+
+@pytest.mark.parametrize("method", ["hardhat_setLoggingEnabled", "anvil_setLoggingEnabled"])
+@pytest.mark.parametrize("is_on", [False, True])
+def test_logging_is_turned_on_and_off(method, is_on):
+    owner = AsyncMock()
+    assert asyncio.run(DEVELOPMENT_METHODS[method].run(owner, is_on)) is True
+    assert owner.order.await_args.args == (SetLogging(is_on),)
 
 
 def test_one_block_has_all_that_waits(chain):
