@@ -1,8 +1,12 @@
 """Rollbacks and reorgs, and the removed logs that filters and subscriptions get."""
 
+import json
+
 import pytest
 import requests
 
+from cluster.genesis_file import DEVNET
+from cluster.testing import start_chain
 from quarkparsec.development import reorg
 from quarkparsec.jsonrpc.pubsub import filter_positions
 from tests.jsonrpc.methods.development.asking import (
@@ -88,6 +92,16 @@ def test_a_rollback_can_end_in_a_gap(chain, depth):
     chain.request("anvil_rollback", depth)
     assert (height(chain), time_of(chain)) == (1_000 - depth, time)
     assert emit(chain, 1)["blockNumber"] == hex(1_001 - depth)
+
+
+def test_a_rollback_ends_at_the_start_block_of_the_genesis_file(tmp_path):
+    genesis = tmp_path / "genesis.json"
+    genesis.write_text(json.dumps(json.loads(DEVNET.read_text()) | {"start_block": 502}))
+    with start_chain(genesis=genesis) as chain:
+        chain.request("evm_mine")
+        assert "starts at block 502" in refusal(chain, "anvil_rollback", 2).message
+        chain.request("anvil_rollback", 1)
+        assert height(chain) == 502
 
 
 def test_a_reorg_of_a_million_blocks_makes_a_gap(chain):
