@@ -16,7 +16,7 @@ from itertools import islice
 
 from quarkparsec.calls.execution import block_of, view_of
 from quarkparsec.calls.messages import ChainParameters, environment_in
-from quarkparsec.calls.past_shard import AskAny, PastShards
+from quarkparsec.calls.past_shard import AskAny, PastShards, ReplayedState
 from quarkparsec.calls.tracing import TIMED_OUT
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import TicketLeg
@@ -75,8 +75,9 @@ def replay_storage(
         raise Unavailable(f"shard {query.shard_id} has no block {epoch}")
     before = Epoch(epoch - 1)
     view = PastShards(view_of(reader, query, before), before, shard_count, ask).own
+    after = PastShards(view_of(reader, query, epoch), epoch, shard_count, ask)
     context = block_of(chain, reader, environment_in(block, shard_count))
-    draft = BlockDraft(Journal(view, view.place), context)
+    draft = BlockDraft(Journal(ReplayedState(view, block, after), view.place), context)
     if isinstance(query.until, Cut):
         return StorageWords(_changed_at(draft, block, query.until, query.holders, out_of_time))
     for _ in islice(_in_time(run_lanes(draft, block), out_of_time), query.until + 1):

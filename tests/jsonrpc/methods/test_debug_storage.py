@@ -178,6 +178,18 @@ def test_a_slot_that_often_changes_has_its_value_of_each_block(chain):
     assert paged(chain, "pending", 0, contract, 5) == shown({0: 40, 1: 5})
 
 
+def test_a_block_runs_again_although_it_has_borrowed_a_contract_without_its_code(chain):
+    contract, far = STRANGERS[:2]
+    chain.request("anvil_setCode", far, "0x" + assemble("0xc0de POP").hex())
+    chain.request("anvil_setBalance", far, "0x5")
+    chain.request("anvil_setCode", contract, "0x" + assemble(f"{far} BALANCE 0 SSTORE").hex())
+    chain.request("evm_setAutomine", False)
+    for _ in range(2):
+        chain.request("eth_sendTransaction", {"to": contract, "gas": hex(100_000)})
+    chain.request("evm_mine")
+    assert paged(chain, "latest", 1, contract, 5) == shown({0: 5})
+
+
 def test_the_history_contract_has_the_hashes_up_to_the_parent(chain):
     chain.request("anvil_mine", 3)
     hashes = {number: int(block(chain, hex(number))["hash"], 16) for number in range(3)}
