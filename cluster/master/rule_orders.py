@@ -14,7 +14,7 @@ from cluster.bus.connection import Connection, Credentials
 from cluster.config import ClusterConfig
 from cluster.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import ChainRules, RuleChange, revision_of
+from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
@@ -83,7 +83,7 @@ class RuleOrders:
 
     async def change(self, order: ChangeRules) -> RulesChanged:
         """Check a change, and unless it is a dry run, wait for the root block that records it. Raises Rejected."""
-        is_true = self._machine.is_upgraded or self._machine.head.rules is not None
+        is_true = self._machine.is_upgraded or self._machine.head.is_true
         if not is_true and (obstacle := self._obstacle()):
             raise Rejected(
                 f"rules can change once every process runs release {RELEASE} or a later one, but {obstacle}"
@@ -109,13 +109,13 @@ class RuleOrders:
             recorded.set_result(None)
         before, self.last = self.last, block
         if block.rules and (not before.rules or _values(block.rules) != _values(before.rules)):
-            news = "the rules have changed" if before.rules else "the chain makes true blocks"
+            news = "the rules have changed" if before.is_true else "the chain makes true blocks"
             log.info("from block %d on, %s: %s", block.rules.since, news, _describe(block.rules))
-        if block.rules and block.rules.revision > revision_of(before.rules):
+        if block.revision > before.revision:
             log.info(
                 "from block %d on, the chain has revision %d of the rules",
-                block.rules.since,
-                block.rules.revision,
+                block.number,
+                block.revision,
             )
         if block.upcoming != tuple(one for one in before.upcoming if one.block > block.number):
             changes = [f"{_describe(one)} from block {one.block}" for one in block.upcoming]

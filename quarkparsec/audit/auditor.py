@@ -259,7 +259,7 @@ class Auditor:
                         self._genesis, BlockStore(store), summaries[shard_id], report
                     )
                     audit.check(fees_allowed(root, parent, shard_id), root.rules)
-        if root.rules is not None:
+        if root.is_true:
             with self.findings.at(root.number, None, "root chain") as report:
                 stores = {each: BlockStore(self._stores[each]) for each in root.participants}
                 check_list_roots(root, stores, report)

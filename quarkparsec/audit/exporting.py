@@ -29,7 +29,7 @@ from quarkparsec.chain.genesis.system_contracts import (
     WITHDRAWAL_REQUESTS,
 )
 from quarkparsec.chain.genesis.values import COMMENT, read_address
-from quarkparsec.chain.rules import USUAL_PERMISSIONS
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, rules_in_force
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
 from quarkparsec.progress import Track
@@ -91,7 +91,7 @@ class Export:
         self.count = 0
         """The accounts that have been written."""
         self._genesis: Final = genesis
-        self._rules: Final = self.block.next_rules or genesis.rules
+        self._rules: Final = rules_in_force(self.block.next_rules, genesis.rules)
         self._shards: Final = shards
         self._for_geth: Final = for_geth
         self._added: Final = Counter({self._rules.coinbase: self.block.fees_pending})

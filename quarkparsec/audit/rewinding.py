@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected
@@ -174,7 +175,7 @@ class Rewind:
         for block in map(self._chain.require, self._directory.successions(self.block.number)):
             if appointed and block.number >= min(appointed):
                 return
-            producer = (block.rules or self._genesis.rules).producer
+            producer = rules_in_force(block.rules, self._genesis.rules).producer
             key = producer and self._settings.keys.get(producer)
             signature = self._chain.signature(block.number)
             if signature is None and key:

@@ -101,6 +101,6 @@ def _check_genesis(block: RootBlock, genesis: Genesis, report: ReportFinding) ->
 def fees_allowed(block: RootBlock, parent: RootBlock, shard_id: ShardId) -> set[Wei]:
     """What one shard may have credited. In a true block, only a replay shows where the coinbase lives."""
     due = fees_credited(block, parent)
-    if block.rules is not None:
+    if block.is_true:
         return {Wei(0), due}
     return {due if shard_id == coinbase_home(parent) else Wei(0)}

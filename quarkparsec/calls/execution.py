@@ -10,7 +10,7 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.chain.log import LogFilter
-from quarkparsec.chain.rules import ChainRules, decode_rules
+from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.errors import Elsewhere, Rejected
 from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.block_context import BlockContext
@@ -170,7 +170,7 @@ def block_of(
 
 
 def _rules_in(chain: ChainParameters, environment: queries.BlockEnvironment) -> ChainRules:
-    return decode_rules(environment.rules) or chain.rules
+    return rules_in_force(decode_rules(environment.rules), chain.rules)
 
 
 def _root_hash(reader: Reader, number: int, last: int) -> Hash32 | None:

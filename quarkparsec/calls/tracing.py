@@ -173,7 +173,7 @@ class _Replay:
         )
         self._state: Final = TracedState(journal, others)
         self._parties: TransferParties | None = None
-        if tracer_for(query.options).shows_accounts and block.rules and block.transfers:
+        if tracer_for(query.options).shows_accounts and block.is_true and block.transfers:
             self._parties = TransferParties(block, context.fork, after, ask)
 
     def run(self) -> Iterator[Due]:

@@ -32,7 +32,7 @@ from msgspec import Struct
 from quarkparsec.chain.block_order import BlockOrder, Offsets, check_outline, plain_outline
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs
-from quarkparsec.chain.rules import ChainRules, RuleChange, decode_rules, encode_rules
+from quarkparsec.chain.rules import ChainRules, RuleChange, decode_rules, encode_rules, revision_of
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
@@ -128,7 +128,12 @@ class ShardBlock:
     """The progress of lane 0: the first recipient that may still need sweeping, or SWEPT."""
 
     rules: ChainRules | None = None
-    """Those of its root block."""
+    """The rules that its root block names."""
+
+    @property
+    def is_true(self) -> bool:
+        """Whether it is a part of a true block (`rules`)."""
+        return self.rules is not None
 
     @property
     def hash(self) -> Hash32:
@@ -339,6 +344,26 @@ class RootBlock:
 
     upcoming: tuple[RuleChange, ...] = ()
     """The changes of rules in later blocks, in their order."""
+
+    @property
+    def is_true(self) -> bool:
+        """Whether it names its rules, and lists its transactions in the order of their execution."""
+        return self.rules is not None
+
+    @property
+    def begins_rules(self) -> bool:
+        """Whether it is the first block with the rules that it names."""
+        return self.rules is not None and self.rules.since == self.number
+
+    @property
+    def producer(self) -> Recipient | None:
+        """The producer that its rules name."""
+        return None if self.rules is None else self.rules.producer
+
+    @property
+    def revision(self) -> int:
+        """The revision of its rules."""
+        return revision_of(self.rules)
 
     @cached_property
     def next_rules(self) -> ChainRules | None:

@@ -8,13 +8,16 @@ A block that names its rules is a *true block*: its transactions are listed in t
 roots are Ethereum's over that list (`serial_order`). Block 0 and the blocks of data format 5 name none. They have the
 rules of the genesis file, and list their transactions by shard.
 
+To add a rule, give `ChainRules` a field for a number or a flag before `revision`, with the behaviour so far as its
+default. If operators may change it, give `RuleChange` the same field. Both encode it by its name (`_NAMED`).
+
 A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
 one than its parent.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -56,9 +59,6 @@ LATEST_REVISION: Final = ONLY_GAS_DECIDES
 
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The sender of calls that name none. No transaction comes from it."""
-
-_SPREAD: Final[tuple[rlp.Item, rlp.Item]] = [b"spread", b""], [b"spread", b"\1"]
-"""Off and on. Neither could be an allow-list."""
 
 
 class Permissions(NamedTuple):
@@ -177,7 +177,7 @@ class ChainRules(NamedTuple):
 
         Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
         always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
-        With spread contracts, ["spread", 1] follows. From revision 1 on, ["revision", its number] comes last.
+        Each later field that hasn't its default follows as [name, number], such as ["spread", 1] or ["revision", 1].
         """
         return _encode_rules(self)
 
@@ -185,22 +185,15 @@ class ChainRules(NamedTuple):
     def from_item(cls, item: rlp.Item) -> ChainRules:
         """Read decoded rules. Raises InvalidInput, and UnknownRules whatever comes before a later revision."""
         match item:
-            case [*earlier, [b"revision", number]]:
-                revision = rlp.scalar(number, bits=64)
-                if revision > LATEST_REVISION:
-                    raise UnknownRules(upgrade_advice(revision, LATEST_REVISION))
-                rules = cls.from_item(earlier)
-                if rules.revision or not revision:
-                    raise InvalidInput("the rules of a block name revision 0, or two revisions")
-                return rules._replace(revision=revision)
-        if isinstance(item, list) and item[-1:] == [_SPREAD[True]]:
-            return cls._without_spread(item[:-1])._replace(spread_contracts=True)
-        return cls._without_spread(item)
+            case [*_, [b"revision", number]] if rlp.scalar(number, bits=64) > LATEST_REVISION:
+                raise UnknownRules(upgrade_advice(rlp.scalar(number), LATEST_REVISION))
+        item, named = _split_named(item, cls._field_defaults)
+        return cls._from_positions(item)._replace(**named)
 
     @classmethod
-    def _without_spread(cls, item: rlp.Item) -> ChainRules:
+    def _from_positions(cls, item: rlp.Item) -> ChainRules:
         if isinstance(item, list) and len(item) in (7, 10) and item[-1] == b"\1":
-            return cls._without_spread(item[:-1])._replace(shares_gas=True)
+            return cls._from_positions(item[:-1])._replace(shares_gas=True)
         if not isinstance(item, list) or len(item) not in (6, 9, 12):
             raise InvalidInput("the rules of a block have six, nine or twelve fields")
         change = RuleChange.from_item(item[:5] + item[6:11])
@@ -243,20 +236,16 @@ class RuleChange(NamedTuple):
         """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
 
         If one of them changes, the code size limit, [sender …] and [deployer …] follow. If the producer or
-        the owner changes, all five do. If spread contracts begin or end, ["spread", 1 or 0] comes last.
+        the owner changes, all five do. Each later field that changes follows as [name, number].
         """
         keys = _encode_keys(self.producer, self.owner)
         rest = _encode_rest(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
-        spread = (
-            b"" if self.spread_contracts is None else rlp.encode(_SPREAD[self.spread_contracts])
-        )
-        return rlp.wrap_list(_encode_fields(*self[:5]) + rest + keys + spread)
+        return rlp.wrap_list(_encode_fields(*self[:5]) + rest + keys + _encode_named(self))
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
         """Read a decoded change. Raises InvalidInput."""
-        if isinstance(item, list) and len(item) in (6, 9, 11) and item[-1] in _SPREAD:
-            return cls.from_item(item[:-1])._replace(spread_contracts=item[-1] == _SPREAD[True])
+        item, named = _split_named(item, cls._field_defaults)
         if not isinstance(item, list) or len(item) not in (5, 8, 10):
             raise InvalidInput("a change of rules has five, eight or ten fields")
         if item[5:] == [b""] * 3 or item[8:] == [b""] * 2:
@@ -278,7 +267,20 @@ class RuleChange(NamedTuple):
             _decode_allowed(deployers),
             _decode_account(producer, "a producer"),
             _decode_account(owner, "an owner"),
+            **named,
         )
+
+
+_NAMED: Final = {
+    name: b"spread" if name == "spread_contracts" else name.encode()
+    for name in ChainRules._fields[ChainRules._fields.index("shares_gas") + 1 :]
+}
+"""The fields that are encoded with a name, in their order. No name may have 20 bytes, as an allowed account has."""
+
+
+def rules_in_force(named: ChainRules | None, first: ChainRules) -> ChainRules:
+    """The rules of any block: those that it names, or else the first ones, which the genesis file gives."""
+    return first if named is None else named
 
 
 def revision_of(rules: ChainRules | None) -> int:
@@ -361,14 +363,37 @@ def _encode_rules(rules: ChainRules) -> bytes:
     keys = _encode_keys(rules.producer, rules.owner)
     is_usual = not keys and rules.permissions == USUAL_PERMISSIONS
     rest = b"" if is_usual else _encode_rest(*rules.permissions)
-    rest += keys and keys + rlp.encode_bytes(rules.appointment)
-    rest += b"\1" * rules.shares_gas
-    rest += rlp.encode(_SPREAD[True]) * rules.spread_contracts
-    if rules.revision:
-        rest += rlp.encode([b"revision", rlp.scalar_bytes(rules.revision)])
+    if keys:
+        rest += keys + rlp.encode_bytes(rules.appointment)
+    if rules.shares_gas:
+        rest += b"\1"
+    rest += _encode_named(rules)
     return rlp.wrap_list(
         _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )
+
+
+def _encode_named(values: ChainRules | RuleChange) -> bytes:
+    defaults = values._field_defaults
+    return b"".join(
+        rlp.encode([tag, rlp.scalar_bytes(int(getattr(values, name)))])
+        for name, tag in _NAMED.items()
+        if name in defaults and getattr(values, name) != defaults[name]
+    )
+
+
+def _split_named(item: rlp.Item, defaults: Mapping[str, Any]) -> tuple[rlp.Item, dict[str, Any]]:
+    """A list without the named fields at its end, and their values. `defaults`: by field. Raises InvalidInput."""
+    values: dict[str, Any] = {}
+    for name, tag in reversed(_NAMED.items()):
+        match item:
+            case [*earlier, [found, number]] if found == tag and name in defaults:
+                is_flag = isinstance(ChainRules._field_defaults[name], bool)
+                value = rlp.scalar(number, bits=64)
+                if value == defaults[name] or (is_flag and value > 1):
+                    raise InvalidInput(f"the rules can't name {name} {value}")
+                item, values[name] = earlier, bool(value) if is_flag else value
+    return item, values
 
 
 def _encode_rest(

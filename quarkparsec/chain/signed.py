@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, recover_hash, sign_hash
@@ -84,12 +84,12 @@ class SignedBlock(NamedTuple):
 
 def rules_after(genesis: Genesis, parent: RootBlock) -> ChainRules:
     """The rules of the block after `parent`, unless the owner appoints another producer."""
-    return parent.next_rules or genesis.rules
+    return rules_in_force(parent.next_rules, genesis.rules)
 
 
 def is_appointed(block: RootBlock) -> bool:
     """Whether a block claims to be the first of a producer that the owner has appointed."""
-    return bool(block.rules and block.rules.appointment and block.rules.since == block.number)
+    return block.begins_rules and bool(block.rules and block.rules.appointment)
 
 
 def is_succession(block: RootBlock) -> bool:
@@ -102,7 +102,7 @@ def is_succession(block: RootBlock) -> bool:
 
 def is_bound(block: RootBlock) -> bool:
     """Whether the hash of a block covers every byte of its shards' bodies (`block.hash_body`)."""
-    return block.rules is not None and block.rules.producer is not None
+    return block.producer is not None
 
 
 def appointment_text(

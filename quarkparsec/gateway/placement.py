@@ -36,6 +36,7 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.gateway.mentions import mentions
 from quarkparsec.limits import DEPENDENCIES_MAX, LOCATION_CACHE_MAX, SUBMITTED_CACHE_MAX
@@ -173,7 +174,7 @@ class Placement:
         if block.number != self._head + 1:
             self._locations = Cache(LOCATION_CACHE_MAX)
         self._head = block.number
-        rules = block.next_rules or self._genesis.rules
+        rules = rules_in_force(block.next_rules, self._genesis.rules)
         self._everywhere = self._genesis.everywhere | PRECOMPILES[rules.fork]
         if rules.history_since:
             self._everywhere |= {HISTORY_ADDRESS}

@@ -12,7 +12,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import revision_of, upgrade_advice
+from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import SignedBlock, rules_after
 from quarkparsec.network.evidence import Evidence, invalid_block
 from quarkparsec.network.sources import PAUSE_MS_MAX, Answer, Request, Sources, nearest
@@ -120,7 +120,7 @@ class Follower:
         blocks: Sequence[SignedBlock],
     ) -> list[Effect]:
         """A source has answered with these authentic blocks. This is a step of the machine."""
-        revision = max((revision_of(each.root.rules) for each in blocks), default=0)
+        revision = max((each.root.revision for each in blocks), default=0)
         if revision > self.revision:
             self.fail(now_ms, url, upgrade_advice(revision, self.revision))
             return []

@@ -69,8 +69,8 @@ class Producers:
     def add(self, block: RootBlock) -> None:
         """The same for a block that is known to be valid."""
         after = rules_after(self._genesis, block)
-        if block.rules and block.rules.producer and is_appointed(block):
-            self._since.append((block.number, block.rules.producer))
+        if block.producer and is_appointed(block):
+            self._since.append((block.number, block.producer))
         if after.producer is not None:
             self._since.append((block.number + 1, after.producer))
         self.tenure = self.tenure.after(block)

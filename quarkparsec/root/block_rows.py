@@ -151,7 +151,7 @@ def _pack(kind: bytes, body: bytes) -> bytes:
 
 def _is_landmark(block: RootBlock) -> bool:
     rules = block.rules
-    if rules is not None and (rules.since == block.number or block.next_rules != rules):
+    if block.begins_rules or block.next_rules != rules:
         return True
     return not block.number or any(
         each.created or each.sweep == SWEEP_BEGINS for each in block.summaries

@@ -76,7 +76,7 @@ def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tip
         "coinbase": (header.coinbase, (plan.rules or parent.header).coinbase),
         "gas limit": (header.gas_limit, (plan.rules or previous.shard_header()).gas_limit),
         "tips": (summary.tips, tips),
-        "outline": (bool(summary.outline), bool(plan.rules and summary.transaction_count)),
+        "outline": (bool(summary.outline), plan.is_true and summary.transaction_count > 0),
     }
     for name, (found, wanted) in expected.items():
         if found != wanted:

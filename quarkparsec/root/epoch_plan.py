@@ -74,6 +74,11 @@ class EpochPlan(NamedTuple):
     """The gas that every shard keeps free for it."""
 
     @property
+    def is_true(self) -> bool:
+        """Whether the epoch makes a true block."""
+        return self.rules is not None
+
+    @property
     def present(self) -> tuple[ShardId, ...]:
         """The shards that can be reached in this epoch, in ascending order."""
         return tuple(sorted(self.tickets))

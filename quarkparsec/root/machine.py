@@ -238,7 +238,7 @@ class RootMachine:
     def check_change(self, change: RuleChange) -> Outlook:
         """What a change of rules would do if it were asked for now. Raises Rejected."""
         now = self._state
-        is_old = isinstance(now, InRound) and now.plan.rules is None
+        is_old = isinstance(now, InRound) and not now.plan.is_true
         return self._rule_changes.check(self.last_block, change, is_old=is_old)
 
     def change_rules(self, now_ms: int, change: RuleChange) -> list[Effect]:

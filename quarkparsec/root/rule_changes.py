@@ -19,7 +19,6 @@ from quarkparsec.chain.rules import (
     LATEST_REVISION,
     ChainRules,
     RuleChange,
-    revision_of,
     with_change,
 )
 from quarkparsec.effects import Effects
@@ -90,7 +89,7 @@ class RuleChanges:
 
     def revision_max(self, head: RootBlock) -> int:
         """The highest revision that all processes of this cluster know."""
-        return LATEST_REVISION if self._is_marked else revision_of(head.rules)
+        return LATEST_REVISION if self._is_marked else head.revision
 
     @property
     def is_awaited(self) -> bool:

@@ -284,8 +284,7 @@ def block_batch(block: RootBlock) -> Batch:
         _NUMBER + block.hash: number,
         HEAD_ROW: number,
     }
-    has_new_rules = block.rules is not None and block.rules.since == block.number
-    return rows | mark_for(block.rules) if has_new_rules else rows
+    return rows | mark_for(block.rules) if block.begins_rules else rows
 
 
 def signature_batch(signature: BlockSignature | None) -> Batch:

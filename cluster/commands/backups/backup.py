@@ -147,7 +147,7 @@ def _write(identity: Identity, draft: Path, track: Track) -> None:
         of_root = ((key, without_urls(key, row)) for key, row in portable_rows(root))
         rows = [of_root, *(store.scan(b"", b"\xff") for store in shards.values())]
         databases = (rows[number] for number in track("writing", range(len(rows))))
-        has_summary = head.rules is not None and path.stat().st_size >= SUMMARISED_BYTES_MIN
+        has_summary = head.is_true and path.stat().st_size >= SUMMARISED_BYTES_MIN
         summary = load_summary(path) if has_summary else None
         write_backup(draft, description, pieces_of(genesis), databases, summary)
 

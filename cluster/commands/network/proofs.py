@@ -127,7 +127,7 @@ class LightClient:
                 "the node has no receipt for this transaction, which can't be proved"
             )
         block = await self.block(int(place.block_number, 16))
-        if block.rules is None:
+        if not block.is_true:
             raise Unavailable(
                 f"block {block.number} is older than true blocks, whose roots prove receipts"
             )

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
 
-from quarkparsec.chain.rules import revision_of, upgrade_advice
+from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
@@ -173,9 +173,9 @@ async def _other_block(node: Node, client: Client, known: BlockSignature) -> byt
 async def _check_knows(node: Node, number: Epoch, known: int) -> None:
     """Raise Rejected if a follower's next block is too new for it. Even an old follower shows these words."""
     head = node.last_seen_head()
-    if revision_of(head.rules) > known and node.first_kept <= number <= head.number:
+    if head.revision > known and node.first_kept <= number <= head.number:
         (block,) = await node.root_blocks([number])
-        if (revision := revision_of(block.rules)) > known:
+        if (revision := block.revision) > known:
             raise Rejected(f"from block {number} on, {upgrade_advice(revision, known)}")
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import ClusterView
 from quarkparsec.network.urls import shown_url
@@ -14,7 +14,7 @@ from quarkparsec.wire.network import TenureStatus
 
 def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules) -> dict[str, Any]:
     """The role, the sources and the lag."""
-    status, producer = cluster.network, (head.next_rules or first_rules).producer
+    status, producer = cluster.network, rules_in_force(head.next_rules, first_rules).producer
     return {
         "genesisHash": data(cluster.genesis_hash),
         "genesisShardCount": quantity(cluster.genesis_shard_count),

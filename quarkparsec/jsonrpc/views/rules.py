@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import AllowList, ChainRules, RuleChange
+from quarkparsec.chain.rules import AllowList, ChainRules, RuleChange, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 
 
 def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
     """The rules of a block, and the changes that it knows of. `first_rules` are those of the genesis file."""
-    rules = block.rules or first_rules
+    rules = rules_in_force(block.rules, first_rules)
     return {
         "since": quantity(rules.since),
-        "trueBlocks": block.rules is not None,
+        "trueBlocks": block.is_true,
         "revision": quantity(rules.revision),
         **values_view(rules),
         "upcoming": [

@@ -14,7 +14,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import LATEST_REVISION, revision_of
+from quarkparsec.chain.rules import LATEST_REVISION, rules_in_force
 from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
@@ -132,7 +132,7 @@ class SignedChain:
         """The last of some blocks that has the revision of the first."""
 
         def revision(number: int) -> int:
-            return revision_of(self.chain.require(number).rules)
+            return self.chain.require(number).revision
 
         if last <= first or (own := revision(first)) == LATEST_REVISION:
             return last
@@ -145,7 +145,7 @@ class SignedChain:
 
     def _producer_of(self, block: RootBlock) -> Recipient | None:
         """Blocks from before the first producer are signed by that one."""
-        if (named := (block.rules or self.genesis.rules).producer) is not None:
+        if (named := rules_in_force(block.rules, self.genesis.rules).producer) is not None:
             return named
         first = next(self._directory.successions(Epoch(0)), None)
         return (

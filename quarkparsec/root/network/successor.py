@@ -86,7 +86,7 @@ def _check_rules(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
     rules = block.rules
-    is_first_true = parent.rules is None and (rules or genesis.producer) is not None
+    is_first_true = not parent.is_true and (rules or genesis.producer) is not None
     due = genesis.rules.made_true(block.number) if is_first_true else parent.next_rules
     if due and rules and rules.producer and is_appointed(block):
         if due.owner is None or appointer(genesis, rules, parent.hash) != due.owner:
@@ -96,7 +96,7 @@ def _check_rules(
         if rules.revision < due.revision:
             report(f"the revision of the rules falls from {due.revision} to {rules.revision}")
         due = due.revised(block.number, rules.revision)
-    is_chosen = genesis.development and rules is not None and rules.since == block.number
+    is_chosen = genesis.development and block.begins_rules
     if rules != due and not is_chosen:
         report("the block's rules aren't those that the blocks before it have recorded")
     if rules is None:

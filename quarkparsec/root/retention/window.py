@@ -87,7 +87,7 @@ class Window:
         if self._leaps is not None:
             self._leaps.follow(now_ms, chain, head)
             retention = retention._replace(seconds=self._leaps.span_s())
-        if head.rules is None or not is_whole:
+        if not (head.is_true and is_whole):
             return {}
         first = retention.first_kept(chain, head)
         has_moved = first > max(chain.first_kept(), self._first_block + 1)

@@ -79,7 +79,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         created=sealed.created,
         sweep=sealed.sweep,
         minted=Wei(draft.minted),
-        outline=draft.outline if opening.rules else b"",
+        outline=draft.outline if opening.is_true else b"",
     )
     return BuiltBlock(
         block,

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
-from quarkparsec.chain.rules import ChainRules, decode_rules
+from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.types import Gas, Hash32, Wei
 from quarkparsec.wire import epoch as wire
@@ -33,7 +33,12 @@ class Opening(NamedTuple):
     """The seed that shuffles lane 1; None keeps the pool's order. A replay needs none: the body is ordered."""
 
     rules: ChainRules | None = None
-    """Those that a true block names."""
+    """The rules that a true block names."""
+
+    @property
+    def is_true(self) -> bool:
+        """Whether the block is a part of a true block."""
+        return self.rules is not None
 
 
 def open_block(
@@ -73,7 +78,7 @@ def _context(
     genesis: Genesis, named: ChainRules | None, shard_count: int, block_hash: BlockHash
 ) -> BlockContext:
     """What all blocks with these rules have in common."""
-    rules = named or genesis.rules
+    rules = rules_in_force(named, genesis.rules)
     return BlockContext(
         chain_id=genesis.chain_id,
         number=0,

@@ -162,7 +162,7 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     wants = tuple([lane for lane in _wanted(open_round) if lane > number])
     reaches = tuple(sorted(_reached(open_round))) if wants else ()
     may_be_last = number != Lane.TICKETS and not wants
-    outline = draft.outline if may_be_last and open_round.opening.rules else b""
+    outline = draft.outline if may_be_last and open_round.opening.is_true else b""
     demand, elsewhere = open_round.time.demand, _coinbase_shard(open_round)
     return LaneEnded(
         shard_id,
@@ -185,7 +185,7 @@ def _coinbase_shard(open_round: OpenRound) -> ShardId | None:
     """The other shard in which the coinbase lives. Only its home knows, even if it has just been created."""
     lane_router, coinbase = open_round.lane_router, open_round.draft.context.coinbase
     is_home = lane_router.shard_of_key(home_key(coinbase)) == lane_router.shard_id
-    is_asked = is_home and open_round.opening.rules is not None
+    is_asked = is_home and open_round.opening.is_true
     contract = open_round.draft.journal.contract(coinbase) if is_asked else None
     shard_id = None if contract is None else lane_router.shard_of_key(contract.shard_key)
     return None if shard_id == lane_router.shard_id else shard_id

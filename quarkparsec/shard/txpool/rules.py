@@ -13,7 +13,7 @@ from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import intrinsic_and_floor_gas
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions
+from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions, rules_in_force
 from quarkparsec.chain.transaction import (
     NATIVE,
     SET_CODE,
@@ -51,7 +51,7 @@ class AdmissionRules(NamedTuple):
 
 def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
     """The rules for a block that names these, or none."""
-    rules = named or genesis.rules
+    rules = rules_in_force(named, genesis.rules)
     return AdmissionRules(
         genesis.chain_id,
         rules.fork,

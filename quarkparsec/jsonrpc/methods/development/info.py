@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import DevApi
@@ -33,7 +34,7 @@ async def node_info(dev_api: DevApi) -> dict[str, Any]:
     head = dev_api.head()
     plan = await dev_api.next_plan()
     header, base_fee = head.header, quantity(plan.base_fee)
-    rules = plan.rules or dev_api.first_rules
+    rules = rules_in_force(plan.rules, dev_api.first_rules)
     return {
         "currentBlockNumber": quantity(head.number),
         "currentBlockTimestamp": header.timestamp,

@@ -12,6 +12,7 @@ from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.impersonation import impersonated_in, stand_in_for
+from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.signer import Unsigned
 from quarkparsec.chain.transaction import ACCESS_LIST, decode_transaction
 from quarkparsec.codec.quantities import data, quantity
@@ -95,7 +96,7 @@ async def _complete(
     skips = False
     if gas_limit is None:
         # A block of its own has room for the most gas. That saves an estimate, which costs several runs.
-        gas_limit = (plan.rules or dev_api.first_rules).transaction_gas_limit
+        gas_limit = rules_in_force(plan.rules, dev_api.first_rules).transaction_gas_limit
         cost = gas_limit * fee_cap + sending.call.request.value
         can_pay = account is not None and cost <= account.balance
         skips = may_skip_estimate and can_pay and (await dev_api.settings()).at_once

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import PRECOMPILES, Fork
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
@@ -59,7 +59,7 @@ async def config(node: Node) -> dict[str, Any]:
     """The present fork and the scheduled ones, with their precompiled and system contracts (EIP-7910)."""
     head = node.head()
     (genesis,) = await node.root_blocks([Epoch(0)])
-    rules, starts = head.rules or node.first_rules, await _fork_blocks(node, head)
+    rules, starts = rules_in_force(head.rules, node.first_rules), await _fork_blocks(node, head)
     numbers = [block.number for block in starts]
     time = starts[-1].header.timestamp if starts else 0
     current = _fork_view(node, rules, genesis.hash, numbers, time)
@@ -84,7 +84,7 @@ async def _fork_blocks(node: Node, block: RootBlock) -> list[RootBlock]:
             await node.last_kept_block(Epoch(since - 1)),
             await node.root_blocks([since]),
         )
-        if (block.rules or node.first_rules).fork != fork:
+        if rules_in_force(block.rules, node.first_rules).fork != fork:
             found.insert(0, first)
     return found
 
