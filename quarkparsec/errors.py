@@ -24,7 +24,7 @@ InvariantBroken stops, because it can't know what is true.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Final, TypeVar
 
 from msgspec import MsgspecError
 
@@ -33,6 +33,8 @@ MALFORMED: Final = (MsgspecError, UnicodeDecodeError, RecursionError)
 
 ReportFinding = Callable[[str], None]
 """Takes what a check has found wrong, in words."""
+
+_Answer = TypeVar("_Answer")
 
 
 class QuarkparsecError(Exception):
@@ -100,3 +102,29 @@ def invariant(condition: object, words: str, **values: object) -> None:
     if not condition:
         detail = ", ".join(f"{name}={value!r}" for name, value in values.items())
         raise InvariantBroken(f"{words} ({detail})" if detail else words)
+
+
+def answer_of(
+    source: str, answer: object, kind: type[_Answer], error: type[QuarkparsecError] = InvalidInput
+) -> _Answer:
+    """Another process's answer, which must be of a kind. Raises `error` if it isn't."""
+    if not isinstance(answer, kind):
+        raise error(f"{source} answered with {type(answer).__name__}")
+    return answer
+
+
+class malformed_as:  # noqa: N801 - it is used like a function, as contextlib.suppress is
+    """A context that turns MALFORMED into one of our errors. The message begins with `what`."""
+
+    __slots__ = ("_error", "_what")
+
+    def __init__(self, error: type[QuarkparsecError], what: str) -> None:
+        self._error: Final = error
+        self._what: Final = what
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, cause: BaseException | None, traceback: object) -> None:
+        if isinstance(cause, MALFORMED):
+            raise self._error(f"{self._what}: {cause}") from cause

@@ -30,9 +30,6 @@ SHARDS_MAX: Final = 256
 TRANSACTION_BYTES_MAX: Final = 131_072
 """The largest encoded transaction; geth's pool has the same limit (txMaxSize)."""
 
-INITCODE_BYTES_MAX: Final = 49_152
-"""EIP-3860. A chain's rules may allow more."""
-
 NONCE_MAX: Final = 2**64 - 2
 """EIP-2681: the next nonce must still fit in 64 bits."""
 

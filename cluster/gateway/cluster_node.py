@@ -35,9 +35,9 @@ from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.errors import (
-    InvalidInput,
     Rejected,
     Unavailable,
+    answer_of,
 )
 from quarkparsec.gateway.history_account import with_history
 from quarkparsec.jsonrpc.arguments.block import is_committed
@@ -387,10 +387,7 @@ class ClusterNode:
     # --- within
 
     async def _order(self, order: Message, kind: type[Result]) -> Result:
-        answer = await self._router.root.order(order)
-        if not isinstance(answer, kind):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
-        return answer
+        return answer_of("the master", await self._router.root.order(order), kind)
 
     async def _size(self, shard_id: ShardId) -> int:
         try:

@@ -6,7 +6,7 @@ import time
 
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import answer_of
 from quarkparsec.jsonrpc.next_block import plan_after
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.wire.development import ReadPending, ReadSettings, Settings
@@ -18,8 +18,7 @@ async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
     settings = (
         await router.root.request(ReadSettings()) if router.genesis.development else Settings()
     )
-    if not isinstance(settings, Settings):
-        raise InvalidInput(f"the master answered with {type(settings).__name__}")
+    settings = answer_of("the master", settings, Settings)
     # The chain doesn't follow a clock that is in doubt, so the parent's time is the better guess.
     clock_ms = 0 if router.root.trouble.clock else int(1_000 * time.time())
     return plan_after(parent, router.genesis.rules, clock_ms, settings)

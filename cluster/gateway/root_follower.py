@@ -27,7 +27,7 @@ from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import InvalidInput, Unavailable, answer_of
 from quarkparsec.gateway.resubmission import that_returned
 from quarkparsec.limits import SUCCESSOR_POLL_MS
 from quarkparsec.root.health import NOBODY
@@ -357,8 +357,7 @@ class RootFollower:
         answer = await self.request(query)
         if isinstance(answer, Nothing):
             return None
-        if not isinstance(answer, Encoded):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
+        answer = answer_of("the master", answer, Encoded)
         block = RootBlock.decode(answer.value)
         by_number.put(block.number, block)
         by_hash.put(block.hash, block)

@@ -24,7 +24,7 @@ from cluster.gateway.start import Start
 from cluster.identity import Identity
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
+from quarkparsec.errors import Elsewhere, Unavailable, answer_of
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
@@ -240,9 +240,9 @@ class Router:
         return account is not None and account.is_taken and account.shard_key == key
 
     async def _ask_directory(self, recipients: list[Recipient]) -> dict[Recipient, Location]:
-        answer = await self.root.request(Locate(list(recipients)))
-        if not isinstance(answer, Located):
-            raise InvalidInput(f"the master answered with {type(answer).__name__}")
+        answer = answer_of(
+            "the master", await self.root.request(Locate(list(recipients))), Located
+        )
         return dict(zip(recipients, answer.locations, strict=True))
 
     def _take_block(self, block: RootBlock) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import Final, Protocol, TypeVar
 
 from cluster.gateway.start import Start
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import Unavailable, answer_of
 from quarkparsec.gateway.resubmission import with_new_leaders
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.types import ShardId
@@ -112,7 +112,4 @@ class Slaves:
         link = self._links.link(name)
         if link is None:
             raise Unavailable(f"there is no slave {name} any more")
-        answer = await link.request(message)
-        if not isinstance(answer, kind):
-            raise InvalidInput(f"{name} answered with {type(answer).__name__}")
-        return answer
+        return answer_of(name, await link.request(message), kind)

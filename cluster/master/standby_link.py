@@ -16,7 +16,7 @@ from cluster.driver import awake_or_asleep_ms
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.metrics.master_meter import MasterMeter
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.root.health import NOBODY
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import (
@@ -64,9 +64,7 @@ class StandbyLink:
             answer = await self._master.request(ReadRootChain(self._head()))
         except Rejected as refusal:
             raise Unavailable(f"the root chain can't be copied: {refusal}") from refusal
-        if not isinstance(answer, RootChain):
-            raise Unavailable(f"the leading master answered with {type(answer).__name__}")
-        return answer
+        return answer_of("the leading master", answer, RootChain, Unavailable)
 
     # --- what the bus calls
 

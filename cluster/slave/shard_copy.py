@@ -23,7 +23,7 @@ from cluster.slave.pooled import to_candidates
 from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, Unavailable
+from quarkparsec.errors import Corrupt, Unavailable, answer_of
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.sync.block_follower import BEFORE_ALL, BlockFollower
 from quarkparsec.sync.snapshot import SnapshotClient
@@ -234,10 +234,7 @@ class ShardCopy:
             await self._in_thread(store.close)
 
     async def _ask(self, query: Message, kind: type[Response]) -> Response:
-        answer = await self._ask_source(query)
-        if not isinstance(answer, kind):
-            raise Corrupt(f"the source answered with {type(answer).__name__}")
-        return answer
+        return answer_of("the source", await self._ask_source(query), kind, Corrupt)
 
     async def _in_thread(self, work: Callable[..., Response], *arguments: Any) -> Response:
         """Run something in the copy's thread. A cancelled caller waits until it has ended."""

@@ -23,7 +23,7 @@ from cluster.identity import Identity
 from cluster.limits import THREAD_STACK_BYTES
 from cluster.local.chosen_chain import new_chain
 from quarkparsec.crypto.checksum import with_checksum
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, answer_of
 from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.limits import SNAPSHOTS_MAX
 from quarkparsec.progress import untracked
@@ -104,9 +104,7 @@ class ChainThread:
             return self._host.answer("", message)
 
         answer = asyncio.run_coroutine_threadsafe(ask(), self._loop).result()
-        if not isinstance(answer, kind):
-            raise TypeError(f"the chain answered with {type(answer).__name__}")
-        return answer
+        return answer_of("the chain", answer, kind)
 
     def _run(self) -> None:
         try:

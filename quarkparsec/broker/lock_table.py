@@ -36,9 +36,7 @@ from msgspec import Struct
 
 from quarkparsec.broker.ticket_states import (
     TRANSITIONS,
-    Command,
     CommandRefused,
-    Finish,
     Granted,
     Reason,
     Reply,
@@ -53,6 +51,7 @@ from quarkparsec.wire.lanes import (
     Needs,
     Prepared,
     RolledBack,
+    TicketCommand,
     TicketCommitted,
     TryLock,
     Wounded,
@@ -134,13 +133,12 @@ class LockTable:
 
     # --- commands and queries
 
-    def apply(self, command: Command) -> tuple[Reply, ...]:
+    def apply(self, command: TicketCommand) -> tuple[Reply, ...]:
         """Do what the table of states says. Every command is allowed at any time."""
         ticket = self._tickets.get(command.ticket)
         if ticket is None:
-            attempt = 0 if isinstance(command, Finish) else command.attempt
-            ticket = _Ticket(command.ticket, attempt)
-        if isinstance(command, Finish) or command.attempt == ticket.attempt:
+            ticket = _Ticket(command.ticket, command.attempt)
+        if command.attempt == ticket.attempt:
             self._follow(ticket, command)
         elif command.attempt > ticket.attempt:
             self._supersede(ticket, command, command.attempt)
@@ -194,7 +192,7 @@ class LockTable:
 
     # --- tickets
 
-    def _supersede(self, ticket: _Ticket, command: Command, attempt: int) -> None:
+    def _supersede(self, ticket: _Ticket, command: TicketCommand, attempt: int) -> None:
         """A newer attempt ends the older one."""
         if ticket.state is TicketState.COMMITTED:
             self._replies.append(CommandRefused(ticket.number, attempt, Reason.COMMITTED))
@@ -202,10 +200,10 @@ class LockTable:
         self._move(ticket, TicketState.ABSENT)
         self._follow(_Ticket(ticket.number, attempt), command)
 
-    def _follow(self, ticket: _Ticket, command: Command) -> None:
+    def _follow(self, ticket: _Ticket, command: TicketCommand) -> None:
         """One step through the table."""
         transition = TRANSITIONS[ticket.state][type(command)]
-        if self._is_barred(ticket, command, transition):
+        if transition.unless and self._is_barred(ticket, command, transition):
             self._respond(ticket, transition.unless)
             return
         self._move(ticket, transition.to)
@@ -216,7 +214,7 @@ class LockTable:
         else:
             self._respond(ticket, transition.answer)
 
-    def _is_barred(self, ticket: _Ticket, command: Command, transition: Transition) -> bool:
+    def _is_barred(self, ticket: _Ticket, command: TicketCommand, transition: Transition) -> bool:
         """Whether the condition in `transition.unless` is met."""
         if transition.unless is Reason.LOCK_QUEUED:
             return bool(ticket.places)
@@ -234,10 +232,7 @@ class LockTable:
             "lock rule 4: a ticket is prepared only once all its batches are answered",
         )
         ticket.state = to
-        if to is TicketState.ABSENT:
-            del self._tickets[ticket.number]
-        else:
-            self._tickets[ticket.number] = ticket
+        self._tickets[ticket.number] = ticket
 
     def _respond(self, ticket: _Ticket, answer: Response) -> None:
         number, attempt = ticket.number, ticket.attempt

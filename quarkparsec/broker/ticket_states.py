@@ -4,15 +4,15 @@ A ticket's agent sends commands, and the shard's lock table replies. A ticket ke
 each try is an *attempt*. TRANSITIONS says what a command of the current attempt does. Each entry is the reply, and
 the new state if it changes. Refusals are in lower case:
 
-                 TryLock          Prepare              CommitTicket                 Rollback                  Finish
-    absent       Granted → begun  unknown_ticket       unknown_ticket               RolledBack → rolled_back  –
-    begun        Granted          Prepared → prepared  not_prepared                 RolledBack → rolled_back  not_committed
+                 TryLock          Prepare              CommitTicket                 Rollback
+    absent       Granted → begun  unknown_ticket       unknown_ticket               RolledBack → rolled_back
+    begun        Granted          Prepared → prepared  not_prepared                 RolledBack → rolled_back
                                   or lock_queued
-    wounded      Wounded          Wounded              not_prepared                 RolledBack → rolled_back  not_committed
-    prepared     Granted          Prepared             TicketCommitted → committed  RolledBack → rolled_back  not_committed
+    wounded      Wounded          Wounded              not_prepared                 RolledBack → rolled_back
+    prepared     Granted          Prepared             TicketCommitted → committed  RolledBack → rolled_back
                  or prepared
-    committed    committed        committed            TicketCommitted              committed                 → absent
-    rolled_back  unknown_ticket   unknown_ticket       unknown_ticket               RolledBack                → absent
+    committed    committed        committed            TicketCommitted              committed
+    rolled_back  unknown_ticket   unknown_ticket       unknown_ticket               RolledBack
 
 - Every state takes every command, so agents may repeat messages, and messages may be late or out of order.
 - A command of an older attempt is ignored: that attempt is over, whatever it wanted.
@@ -24,7 +24,7 @@ the new state if it changes. Refusals are in lower case:
 - Only *begun* and *prepared* tickets hold locks. Leaving these states releases all of them.
 - *rolled_back* remembers the attempt, so that a late TryLock can't take locks that are never released.
 - *committed* can't be rolled back: it may be the only evidence of the decision.
-- Rollback and Finish of an unknown ticket are not errors, because they may be repetitions.
+- Rollback of an unknown ticket is no error, because it may be a repetition.
 
 Source: PArSEC's runtime locking shard, with the commands made repeatable.
 """  # noqa: E501 - the table
@@ -63,15 +63,6 @@ class TicketState(Enum):
     ROLLED_BACK = auto()
 
 
-class Finish(NamedTuple):
-    """No more commands will come for the ticket: forget it."""
-
-    ticket: int
-
-
-Command = TicketCommand | Finish
-
-
 class Reason(Enum):
     """Why a command is refused; PArSEC's names."""
 
@@ -80,7 +71,6 @@ class Reason(Enum):
     NOT_PREPARED = auto()
     PREPARED = auto()
     COMMITTED = auto()
-    NOT_COMMITTED = auto()
 
 
 class Granted(NamedTuple):
@@ -101,7 +91,7 @@ class CommandRefused(NamedTuple):
 
 Reply = Granted | Wounded | Prepared | TicketCommitted | RolledBack | CommandRefused
 
-Response = type[Granted | Wounded | Prepared | TicketCommitted | RolledBack] | Reason | None
+Response = type[Granted | Wounded | Prepared | TicketCommitted | RolledBack] | Reason
 
 
 class Transition(NamedTuple):
@@ -120,48 +110,42 @@ _PREPARED: Final = TicketState.PREPARED
 _COMMITTED: Final = TicketState.COMMITTED
 _ROLLED_BACK: Final = TicketState.ROLLED_BACK
 
-TRANSITIONS: Final[Mapping[TicketState, Mapping[type[Command], Transition]]] = {
+TRANSITIONS: Final[Mapping[TicketState, Mapping[type[TicketCommand], Transition]]] = {
     _ABSENT: {
         TryLock: Transition(_BEGUN, Granted),
         Prepare: Transition(_ABSENT, Reason.UNKNOWN_TICKET),
         CommitTicket: Transition(_ABSENT, Reason.UNKNOWN_TICKET),
         Rollback: Transition(_ROLLED_BACK, RolledBack),
-        Finish: Transition(_ABSENT, None),
     },
     _BEGUN: {
         TryLock: Transition(_BEGUN, Granted),
         Prepare: Transition(_PREPARED, Prepared, unless=Reason.LOCK_QUEUED),
         CommitTicket: Transition(_BEGUN, Reason.NOT_PREPARED),
         Rollback: Transition(_ROLLED_BACK, RolledBack),
-        Finish: Transition(_BEGUN, Reason.NOT_COMMITTED),
     },
     _WOUNDED: {
         TryLock: Transition(_WOUNDED, Wounded),
         Prepare: Transition(_WOUNDED, Wounded),
         CommitTicket: Transition(_WOUNDED, Reason.NOT_PREPARED),
         Rollback: Transition(_ROLLED_BACK, RolledBack),
-        Finish: Transition(_WOUNDED, Reason.NOT_COMMITTED),
     },
     _PREPARED: {
         TryLock: Transition(_PREPARED, Granted, unless=Reason.PREPARED),
         Prepare: Transition(_PREPARED, Prepared),
         CommitTicket: Transition(_COMMITTED, TicketCommitted),
         Rollback: Transition(_ROLLED_BACK, RolledBack),
-        Finish: Transition(_PREPARED, Reason.NOT_COMMITTED),
     },
     _COMMITTED: {
         TryLock: Transition(_COMMITTED, Reason.COMMITTED),
         Prepare: Transition(_COMMITTED, Reason.COMMITTED),
         CommitTicket: Transition(_COMMITTED, TicketCommitted),
         Rollback: Transition(_COMMITTED, Reason.COMMITTED),
-        Finish: Transition(_ABSENT, None),
     },
     _ROLLED_BACK: {
         TryLock: Transition(_ROLLED_BACK, Reason.UNKNOWN_TICKET),
         Prepare: Transition(_ROLLED_BACK, Reason.UNKNOWN_TICKET),
         CommitTicket: Transition(_ROLLED_BACK, Reason.UNKNOWN_TICKET),
         Rollback: Transition(_ROLLED_BACK, RolledBack),
-        Finish: Transition(_ABSENT, None),
     },
 }
 
@@ -180,13 +164,9 @@ def draw() -> str:
 
 
 def _entry(state: TicketState, cell: Transition) -> str:
-    name = ""
-    if isinstance(cell.answer, Reason):
-        name = cell.answer.name.lower()
-    elif cell.answer is not None:
-        name = cell.answer.__name__
+    name = cell.answer.name.lower() if isinstance(cell.answer, Reason) else cell.answer.__name__
     arrow = f"→ {cell.to.name.lower()}" if cell.to is not state else ""
-    return f"{name} {arrow}".strip() or "–"
+    return f"{name} {arrow}".strip()
 
 
 def _condition(cell: Transition) -> str:

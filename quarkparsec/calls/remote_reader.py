@@ -30,7 +30,7 @@ from quarkparsec.calls.messages import (
     Value,
     Words,
 )
-from quarkparsec.errors import InvalidInput, InvariantBroken, PrunedHistory
+from quarkparsec.errors import InvariantBroken, PrunedHistory, answer_of
 from quarkparsec.limits import (
     ANSWERED_BYTES_PER_MS,
     ASKED_BYTES_PER_MS,
@@ -101,9 +101,7 @@ class RemoteReader:
         """Most scans need few rows, but some need thousands, so each query asks for more than the last one."""
         rows_max = SCANNED_ROWS_MIN
         while True:
-            answer = self._ask(Scan(start, stop, rows_max))
-            if not isinstance(answer, Scanned):
-                raise InvalidInput(f"a scan was answered with {type(answer).__name__}")
+            answer = answer_of("the slave", self._ask(Scan(start, stop, rows_max)), Scanned)
             yield from answer.rows
             if answer.are_all:
                 return
@@ -114,9 +112,7 @@ class RemoteReader:
         """The words after an epoch, by recipient ‖ slot. That takes far fewer queries than one for each."""
         words: list[bytes] = []
         while len(words) < len(keys):
-            answer = self._ask(GetWords(epoch, keys[len(words) :]))
-            if not isinstance(answer, Words):
-                raise InvalidInput(f"reads were answered with {type(answer).__name__}")
+            answer = answer_of("the slave", self._ask(GetWords(epoch, keys[len(words) :])), Words)
             words += answer.words
         return {key: int.from_bytes(word, "big") for key, word in zip(keys, words, strict=True)}
 
@@ -132,18 +128,14 @@ class RemoteReader:
     def _old_hash(self, key: bytes) -> bytes:
         """Raises Unavailable, PrunedHistory."""
         number = epoch_of(key, ROOT)
-        answer = self._ask(ReadRootHashes(number, number))
-        if not isinstance(answer, RootHashes):
-            raise InvalidInput(f"a block hash was answered with {type(answer).__name__}")
+        answer = answer_of("the slave", self._ask(ReadRootHashes(number, number)), RootHashes)
         if not answer.hashes:
             raise PrunedHistory(f"the hash of block {number} is no longer kept")
         self._hashes[key] = answer.hashes[0]
         return answer.hashes[0]
 
     def _get(self, key: bytes) -> bytes | None:
-        answer = self._ask(Get(key))
-        if not isinstance(answer, Value):
-            raise InvalidInput(f"a read was answered with {type(answer).__name__}")
+        answer = answer_of("the slave", self._ask(Get(key)), Value)
         return answer.value
 
 
@@ -168,9 +160,11 @@ class RemoteShards:
         if not isinstance(key, int):
             raise InvariantBroken("only a gateway knows where an account lives")
         shard_id = shard_of(key, self.shard_count)
-        answer = self._ask(QueryRequest(shard_id, self.shard_count, encode_query(query)))
-        if not isinstance(answer, Response):
-            raise InvalidInput(f"a query was answered with {type(answer).__name__}")
+        answer = answer_of(
+            "the slave",
+            self._ask(QueryRequest(shard_id, self.shard_count, encode_query(query))),
+            Response,
+        )
         # The cache counts entries, and these may have megabytes.
         if not isinstance(query, ReadBlock | LendMany):
             self._cache_of(query).put(self._name_of(query), answer.value)

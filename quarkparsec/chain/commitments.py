@@ -39,7 +39,7 @@ from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.trie.building import rebuild
 from quarkparsec.trie.lists import Part, hash_parts, join_parts
 from quarkparsec.trie.nodes import NodeCache, hash_reference
@@ -146,10 +146,8 @@ def whole_lists(block: ShardBlock) -> bytes:
 
 def list_roots(count: int, parts_of_shards: Iterable[bytes]) -> ListRoots:
     """Join the parts of all shards, which have `count` transactions. Raises InvalidInput."""
-    try:
+    with malformed_as(InvalidInput, "the parts of a block's roots are malformed"):
         pairs = [_PARTS.decode(each) for each in parts_of_shards if each]
-    except MALFORMED as error:
-        raise InvalidInput(f"the parts of a block's roots are malformed: {error}") from error
     return ListRoots(
         join_parts(count, [part for parts, _ in pairs for part in parts]),
         join_parts(count, [part for _, parts in pairs for part in parts]),

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import MALFORMED, Corrupt
+from quarkparsec.errors import Corrupt, malformed_as
 from quarkparsec.root.store import AMENDMENT
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.journal import Journal
@@ -67,12 +67,8 @@ def flat_rows(amendments: Iterable[Amendment], place: Place) -> Batch:
 def read_amendments(root: Reader, epoch: int) -> list[Amendment]:
     """Those that were made after a block, in order. Raises Corrupt."""
     rows = root.scan(_key(epoch, 0), _key(epoch + 1, 0))
-    try:
+    with malformed_as(Corrupt, f"a change of an account after block {epoch} is malformed"):
         return [msgspec.msgpack.decode(row, type=Amendment) for _, row in rows]
-    except MALFORMED as error:
-        raise Corrupt(
-            f"a change of an account after block {epoch} is malformed: {error}"
-        ) from error
 
 
 def amendment_rows(epoch: int, first: int, amendments: Iterable[Amendment]) -> Batch:

@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import MALFORMED, Corrupt, InvariantBroken, Rejected
+from quarkparsec.errors import Corrupt, InvariantBroken, Rejected, malformed_as
 from quarkparsec.limits import IMPERSONATED_MAX, SNAPSHOTS_MAX
 from quarkparsec.root.store import DEVELOPMENT_ROW
 from quarkparsec.store import Batch, Reader
@@ -97,10 +97,8 @@ def read_record(reader: Reader) -> Record:
     row = reader.get(DEVELOPMENT_ROW)
     if row is None:
         return Record()
-    try:
+    with malformed_as(Corrupt, "the record of the development chain is malformed"):
         return msgspec.msgpack.decode(row, type=Record)
-    except MALFORMED as error:
-        raise Corrupt(f"the record of the development chain is malformed: {error}") from error
 
 
 def changed(settings: Settings, head: RootBlock, order: Order) -> Settings:

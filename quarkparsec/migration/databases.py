@@ -11,7 +11,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Entries, Genesis, edited_since
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import MALFORMED, Corrupt
+from quarkparsec.errors import Corrupt, malformed_as
 from quarkparsec.migration import blocks
 from quarkparsec.migration.last_block import complete
 from quarkparsec.progress import Track
@@ -88,10 +88,8 @@ def is_old_topology(encoded: bytes) -> bool:
 
 def _topology(encoded: bytes) -> Topology:
     kind = tuple[int, tuple[SlavePlace, ...], tuple[str, ...]]
-    try:
+    with malformed_as(Corrupt, "the topology is malformed"):
         version, slaves, holders = msgspec.msgpack.decode(encoded, type=kind)
-    except MALFORMED as error:
-        raise Corrupt(f"the topology is malformed: {error}") from error
     return Topology(version, slaves, tuple([ShardGroup(1, name, (name,)) for name in holders]))
 
 

@@ -13,7 +13,7 @@ import msgspec
 from quarkparsec.codec.json_text import genesis_limits, read_typed_json
 from quarkparsec.codec.quantities import parse_data, parse_quantity
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import MALFORMED, InvalidInput, malformed_as
 
 MASTER: Final = "master-0"
 """The name that the only master gets."""
@@ -73,10 +73,8 @@ def current_genesis(text: bytes) -> bytes:
     fields = _fields(text)
     if "universal" not in fields or "well_known" in fields:
         return text
-    try:
+    with malformed_as(InvalidInput, "genesis"):
         old = read_typed_json(text, _OldGenesis, genesis_limits(text))
-    except MALFORMED as error:
-        raise InvalidInput(f"genesis: {error}") from error
     gas_limit = hex(min(old_gas_limit(text), _GAS_LIMIT_MAX))
     del fields["history"], fields["universal"]
     added = {

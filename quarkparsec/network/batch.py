@@ -31,7 +31,7 @@ from quarkparsec.chain.signed import (
     rules_after,
 )
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.limits import BATCH_UNSIGNED_MAX, FRAME_BYTES_MAX, SHARDS_MAX
 from quarkparsec.root.block_rows import header_in
 from quarkparsec.types import Demand, Recipient
@@ -61,10 +61,8 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
     @classmethod
     def unpack(cls, packed: bytes, bytes_max: int = FRAME_BYTES_MAX) -> Batch:
         """Raises InvalidInput."""
-        try:
+        with malformed_as(InvalidInput, "a malformed batch"):
             return msgspec.msgpack.decode(inflate(packed, bytes_max), type=cls)
-        except MALFORMED as error:
-            raise InvalidInput(f"a malformed batch: {error}") from error
 
     @classmethod
     def of(cls, blocks: Sequence[SignedBlock], with_bodies: int) -> Batch:

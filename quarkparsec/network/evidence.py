@@ -18,7 +18,7 @@ from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.network.batch import Batch, vouch
 from quarkparsec.types import Recipient
 
@@ -48,10 +48,8 @@ class Evidence(msgspec.Struct, frozen=True):
     @classmethod
     def decode(cls, text: bytes) -> Evidence:
         """Raises InvalidInput."""
-        try:
+        with malformed_as(InvalidInput, "this is no file of evidence"):
             return read_typed_json(plain_json(text), cls)
-        except MALFORMED as error:
-            raise InvalidInput(f"this is no file of evidence: {error}") from error
 
 
 def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) -> Evidence:

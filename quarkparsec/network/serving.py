@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final, Protocol
 
-from quarkparsec.errors import InvalidInput, TooManyResults
+from quarkparsec.errors import TooManyResults, answer_of
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.network.batch import Batch
 from quarkparsec.queries.network import ReadBodies
@@ -32,10 +32,9 @@ class Serving(Protocol):
 
 async def read_roots(cluster: Serving, first: int, count: int) -> SignedRoots:
     """The root blocks from `first` up to a signature. Raises PrunedHistory, Unavailable."""
-    roots = await cluster.ask_master(ReadSignedRoots(first, count))
-    if not isinstance(roots, SignedRoots):
-        raise InvalidInput(f"the master answered with {type(roots).__name__}")
-    return roots
+    return answer_of(
+        "the master", await cluster.ask_master(ReadSignedRoots(first, count)), SignedRoots
+    )
 
 
 def without_bodies(roots: SignedRoots) -> bytes:

@@ -23,7 +23,13 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, recover_hash, sign_hash
-from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput, PrunedHistory, Unavailable
+from quarkparsec.errors import (
+    Corrupt,
+    InvalidInput,
+    PrunedHistory,
+    Unavailable,
+    malformed_as,
+)
 from quarkparsec.limits import FRAME_BYTES_MAX, HISTORY_WINDOW, STATE_PAGE_ROWS
 from quarkparsec.network.batch import inflate
 from quarkparsec.network.producers import Producers
@@ -135,10 +141,8 @@ class RootDownload:
         signer = recover_hash(_page_hash(self._genesis, encoded), signature)
         if signer not in producers:
             raise InvalidInput(f"the landmarks are signed by {data(signer)}, who is no producer")
-        try:
+        with malformed_as(InvalidInput, "malformed landmarks"):
             page = msgspec.msgpack.decode(encoded, type=Landmarks)
-        except MALFORMED as error:
-            raise InvalidInput(f"malformed landmarks: {error}") from error
         producers.check(page.pivot, signer)
         pivot, first = self.place
         if pivot not in (0, page.pivot) or not first == page.first < page.stop:
@@ -177,10 +181,8 @@ class ShardDownload:
 
         Raises InvalidInput. If the rows don't give the state root, they are deleted first.
         """
-        try:
+        with malformed_as(InvalidInput, "malformed rows"):
             rows = msgspec.msgpack.decode(inflate(packed, FRAME_BYTES_MAX), type=_Rows)
-        except MALFORMED as error:
-            raise InvalidInput(f"malformed rows: {error}") from error
         start = self.start
         if (
             not all(start <= key and is_state_row(key, value) for key, value in rows)

@@ -21,7 +21,6 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections import deque
 from collections.abc import Collection, Iterable, Sequence
-from enum import Enum, auto
 from operator import attrgetter
 from typing import Any, Final
 
@@ -49,21 +48,13 @@ Reply = KVSLockAcquired | KVSRead | ProtocolViolation
 _fingerprint = attrgetter("fingerprint")
 
 
-class Marker(Enum):
-    """The three states of a write marker."""
-
-    PENDING = auto()
-    VALUE = auto()
-    NOWRITE = auto()
-
-
 class Markers(Struct):
     """What one strand has in the timeline."""
 
     fingerprint: Fingerprint
     label: Label
     values: Values | None = None
-    """None while its write markers are PENDING."""
+    """None while its write markers are pending."""
     released: set[Key] | None = None
     """Lazy reads that are no longer may-read markers."""
     is_open: bool = False
@@ -153,30 +144,12 @@ class Timeline:
                 self._request(message)
         return acquired + self._replies()
 
-    def marker(self, key: Key, fingerprint: Fingerprint) -> Marker | None:
-        """The write marker of a transaction that isn't collected, if its label has one."""
-        markers = self._markers.get(fingerprint)
-        if markers is None or not markers.label.may_write(key):
-            return None
-        if markers.values is None:
-            return Marker.PENDING
-        return Marker.VALUE if key in markers.values else Marker.NOWRITE
-
     def newest(self, key: Key) -> Value:
         """The value from the last resolved write of a key."""
         for markers in reversed(self._rows.get(key, ())):
             if markers.values is not None and key in markers.values:
                 return markers.values[key]
         return self._empty
-
-    def version_count(self, key: Key) -> int:
-        """How many writers of a key are kept."""
-        return len(self._rows.get(key, ()))
-
-    @property
-    def lock_count(self) -> int:
-        """How many transactions are kept."""
-        return len(self._markers)
 
     # --- locks
 

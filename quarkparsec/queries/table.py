@@ -7,7 +7,7 @@ from typing import Any, Final, Union, get_type_hints
 
 import msgspec
 
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.queries.accounts import (
     Lend,
     LendMany,
@@ -75,10 +75,8 @@ def encode_query(query: Query[Any, Any]) -> bytes:
 
 def decode_query(encoded: bytes) -> Query[Any, Any]:
     """Read a query. Raises InvalidInput."""
-    try:
+    with malformed_as(InvalidInput, "a malformed query"):
         return _decoder.decode(encoded)
-    except MALFORMED as error:
-        raise InvalidInput(f"a malformed query: {error}") from error
 
 
 def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
@@ -88,10 +86,8 @@ def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
 
 def read_response(query: Query[Any, Result], encoded: bytes) -> Result:
     """Read an answer. Raises InvalidInput."""
-    try:
+    with malformed_as(InvalidInput, "a malformed answer"):
         return query.read(_answer_decoder(type(query)).decode(encoded))
-    except MALFORMED as error:
-        raise InvalidInput(f"a malformed answer: {error}") from error
 
 
 @cache

@@ -31,7 +31,7 @@ import msgspec
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import MALFORMED, Corrupt
+from quarkparsec.errors import MALFORMED, Corrupt, malformed_as
 from quarkparsec.root.store import (
     HEAD_ROW,
     POSITION_ROW,
@@ -204,10 +204,8 @@ def _digest(content: bytes) -> bytes:
 
 
 def _stored(value: bytes) -> _Stored:
-    try:
+    with malformed_as(Corrupt, "an entry of the root log is malformed"):
         return msgspec.msgpack.decode(value, type=_Stored)
-    except MALFORMED as error:
-        raise Corrupt(f"an entry of the root log is malformed: {error}") from error
 
 
 def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:

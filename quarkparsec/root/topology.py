@@ -18,7 +18,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Struct
 
-from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput, Rejected
+from quarkparsec.errors import Corrupt, InvalidInput, Rejected, malformed_as
 from quarkparsec.types import ShardId
 
 
@@ -190,10 +190,8 @@ class Topology(Struct, frozen=True, array_like=True):
     @classmethod
     def decode(cls, encoded: bytes) -> Topology:
         """Read what `encode` wrote. Raises Corrupt for anything else."""
-        try:
+        with malformed_as(Corrupt, "the topology is malformed"):
             return msgspec.msgpack.decode(encoded, type=cls)
-        except MALFORMED as error:
-            raise Corrupt(f"the topology is malformed: {error}") from error
 
     def _group(self, shard_id: ShardId) -> ShardGroup:
         if not 0 <= shard_id < self.shard_count:

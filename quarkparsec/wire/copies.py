@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.queries import AtShard, BusMessage
@@ -110,7 +110,5 @@ def pack_rows(rows: Sequence[Row]) -> bytes:
 
 def unpack_rows(packed: bytes) -> list[Row]:
     """Decode rows. Raises InvalidInput."""
-    try:
+    with malformed_as(InvalidInput, "malformed rows"):
         return _unpacker.decode(packed)
-    except MALFORMED as error:
-        raise InvalidInput(f"malformed rows: {error}") from error

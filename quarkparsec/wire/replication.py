@@ -19,7 +19,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
+from quarkparsec.errors import Corrupt, InvalidInput, malformed_as
 from quarkparsec.store import Batch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import PooledTransaction
@@ -139,10 +139,8 @@ def pack_batch(batch: Batch) -> bytes:
 
 def unpack_batch(packed: bytes) -> Batch:
     """Decode a batch. Raises InvalidInput."""
-    try:
+    with malformed_as(InvalidInput, "malformed batch"):
         return _decoder.decode(packed)
-    except MALFORMED as error:
-        raise InvalidInput(f"malformed batch: {error}") from error
 
 
 def encode_reached(reached: Reached) -> bytes:
@@ -152,7 +150,5 @@ def encode_reached(reached: Reached) -> bytes:
 
 def decode_reached(encoded: bytes) -> Reached:
     """The inverse of `encode_reached`. Raises Corrupt."""
-    try:
+    with malformed_as(Corrupt, "a follower's place is malformed"):
         return _reached_decoder.decode(encoded)
-    except MALFORMED as error:
-        raise Corrupt(f"a follower's place is malformed: {error}") from error

@@ -7,9 +7,7 @@ import pytest
 from quarkparsec.broker.lock_table import LockTable
 from quarkparsec.broker.ticket_states import (
     TRANSITIONS,
-    Command,
     CommandRefused,
-    Finish,
     Granted,
     Reason,
     TicketState,
@@ -20,6 +18,7 @@ from quarkparsec.wire.lanes import (
     Prepared,
     Rollback,
     RolledBack,
+    TicketCommand,
     TicketCommitted,
     TryLock,
     Wounded,
@@ -105,11 +104,10 @@ def test_an_older_ticket_cannot_wound_a_prepared_one(table: LockTable) -> None:
         (Prepare(1, 1), CommandRefused(1, 1, Reason.UNKNOWN_TICKET)),
         (CommitTicket(1, 1, 0, ()), CommandRefused(1, 1, Reason.UNKNOWN_TICKET)),
         (Rollback(1, 1), RolledBack(1, 1)),
-        (Finish(1), None),
     ],
 )
 def test_an_unknown_ticket_can_only_end(
-    table: LockTable, command: Command, answer: object
+    table: LockTable, command: TicketCommand, answer: object
 ) -> None:
     assert table.apply(command) == (() if answer is None else (answer,))
 
@@ -190,15 +188,13 @@ def test_consecutive_readers_get_the_lock_together(table: LockTable) -> None:
     assert table.waiters(A) == {3: WRITE, 4: READ}
 
 
-def test_commit_and_finish_may_be_repeated(table: LockTable) -> None:
+def test_a_commit_may_be_repeated(table: LockTable) -> None:
     hold(table, 1, write(A))
     table.apply(Prepare(1, 1))
     table.apply(CommitTicket(1, 1, 0, ()))
     hold(table, 2, write(A))
     assert table.apply(CommitTicket(1, 1, 0, ())) == (TicketCommitted(1, 1),)
     assert table.holders(A) == {2: WRITE}
-    assert table.apply(Finish(1)) == table.apply(Finish(1)) == ()
-    assert table.tickets() == {2: TicketState.BEGUN}
 
 
 def test_a_committed_ticket_is_never_rolled_back(table: LockTable) -> None:
@@ -296,14 +292,6 @@ def test_a_wounded_ticket_restarts_with_a_newer_attempt(table: LockTable) -> Non
     assert table.apply(Prepare(1, 2)) == (Prepared(1, 2, 0),)
 
 
-def test_forgetting_a_ticket_sends_no_message(table: LockTable) -> None:
-    hold(table, 1, write(A))
-    lock(table, 0, write(A))
-    table.apply(Rollback(1, 1))
-    assert table.apply(Finish(1)) == ()
-    assert table.tickets() == {0: TicketState.BEGUN}
-
-
 def test_a_lock_request_that_arrives_after_its_rollback_is_ignored(table: LockTable) -> None:
     assert table.apply(Rollback(1, 1)) == (RolledBack(1, 1),)
     assert lock(table, 1, write(A)) == (CommandRefused(1, 1, Reason.UNKNOWN_TICKET),)
@@ -318,7 +306,7 @@ def _bring_to(table: LockTable, state: TicketState) -> None:
     if state is TicketState.ABSENT:
         return
     hold(table, 5, write(A))
-    steps: dict[TicketState, tuple[Command, ...]] = {
+    steps: dict[TicketState, tuple[TicketCommand, ...]] = {
         TicketState.BEGUN: (),
         TicketState.WOUNDED: (TryLock(4, 1, write(A)),),
         TicketState.PREPARED: (Prepare(5, 1),),
@@ -331,20 +319,18 @@ def _bring_to(table: LockTable, state: TicketState) -> None:
 
 @pytest.mark.parametrize(
     "command",
-    [TryLock(5, 1, write(A)), Prepare(5, 1), CommitTicket(5, 1, 0, ()), Rollback(5, 1), Finish(5)],
+    [TryLock(5, 1, write(A)), Prepare(5, 1), CommitTicket(5, 1, 0, ()), Rollback(5, 1)],
 )
 @pytest.mark.parametrize("state", TicketState)
 def test_every_command_acts_as_the_table_says(
-    table: LockTable, state: TicketState, command: Command
+    table: LockTable, state: TicketState, command: TicketCommand
 ) -> None:
     _bring_to(table, state)
     assert table.tickets().get(5, TicketState.ABSENT) is state
     expected = TRANSITIONS[state][type(command)]
     replies = table.apply(command)
     assert table.tickets().get(5, TicketState.ABSENT) is expected.to
-    if expected.answer is None:
-        assert replies == ()
-    elif isinstance(expected.answer, Reason):
+    if isinstance(expected.answer, Reason):
         assert replies == (CommandRefused(5, 1, expected.answer),)
     else:
         assert [type(reply) for reply in replies] == [expected.answer]

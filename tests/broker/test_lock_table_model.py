@@ -9,9 +9,17 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from quarkparsec.broker.lock_table import LockTable, Verdict
-from quarkparsec.broker.ticket_states import Command, Finish, Granted, Reply, TicketState
+from quarkparsec.broker.ticket_states import Granted, Reply, TicketState
 from quarkparsec.types import LockType
-from quarkparsec.wire.lanes import CommitTicket, Needs, Prepare, Rollback, TryLock, Wounded
+from quarkparsec.wire.lanes import (
+    CommitTicket,
+    Needs,
+    Prepare,
+    Rollback,
+    TicketCommand,
+    TryLock,
+    Wounded,
+)
 from tests.broker.lock_keys import WRITE, key_of, need
 
 KEYS = [key_of(letter) for letter in "ABC"]
@@ -27,7 +35,7 @@ def _is_conflict(first: LockType, second: LockType) -> bool:
     return WRITE in (first, second)
 
 
-def _answers(command: Command, replies: tuple[Reply, ...]) -> Iterator[Reply]:
+def _answers(command: TicketCommand, replies: tuple[Reply, ...]) -> Iterator[Reply]:
     """The answers to the command itself, not to other tickets or earlier commands."""
     for reply in replies:
         is_earlier = isinstance(reply, Granted) and reply.needs != getattr(command, "needs", None)
@@ -65,10 +73,6 @@ class LockTableMachine(RuleBasedStateMachine):
     def roll_back(self, ticket: int, attempt: int) -> None:
         self.say(Rollback(ticket, attempt))
 
-    @rule(ticket=tickets)
-    def finish(self, ticket: int) -> None:
-        self.say(Finish(ticket))
-
     @rule(ticket=tickets, accessed=accesses)
     def judge(self, ticket: int, accessed: dict[bytes, LockType]) -> None:
         before = self.table.tickets()
@@ -79,7 +83,7 @@ class LockTableMachine(RuleBasedStateMachine):
             assert replies == ()
             assert self.table.judge(ticket, accessed) == (verdict, ())
 
-    def say(self, command: Command) -> None:
+    def say(self, command: TicketCommand) -> None:
         """Apply a command twice. The second time gives the same answer and has no other effect."""
         before = self.table.tickets()
         ticket, attempt = command.ticket, getattr(command, "attempt", 0)

@@ -6,13 +6,14 @@ import inspect
 from typing import get_args
 
 from quarkparsec.broker import ticket_states
-from quarkparsec.broker.ticket_states import TRANSITIONS, Command, TicketState, draw
+from quarkparsec.broker.ticket_states import TRANSITIONS, TicketState, draw
+from quarkparsec.wire.lanes import TicketCommand
 
 
 def test_every_state_handles_every_command() -> None:
     assert set(TRANSITIONS) == set(TicketState)
     for row in TRANSITIONS.values():
-        assert set(row) == set(get_args(Command))
+        assert set(row) == set(get_args(TicketCommand))
 
 
 def test_the_documentation_shows_the_current_table() -> None:

@@ -15,7 +15,7 @@ from random import Random
 from typing import Final, NamedTuple
 
 from quarkparsec.broker.lock_table import LockTable, Verdict
-from quarkparsec.broker.ticket_states import Command, Granted, Reply
+from quarkparsec.broker.ticket_states import Granted, Reply
 from quarkparsec.types import LockType
 from quarkparsec.wire.lanes import (
     CommitTicket,
@@ -24,6 +24,7 @@ from quarkparsec.wire.lanes import (
     Prepared,
     Rollback,
     RolledBack,
+    TicketCommand,
     TryLock,
     Wounded,
 )
@@ -67,7 +68,7 @@ class Message(NamedTuple):
     """A message to a shard, or from it to the ticket's agent."""
 
     shard: int
-    item: Command | Execute | Reply | Executed | Retry
+    item: TicketCommand | Execute | Reply | Executed | Retry
 
 
 @dataclass
@@ -148,7 +149,7 @@ class Shard:
         self._ended: Final[dict[int, int]] = {}
         """Deciders' tickets → the last attempt that was decided or had to retry."""
 
-    def hear(self, item: Command | Execute) -> Iterator[Reply | Executed | Retry]:
+    def hear(self, item: TicketCommand | Execute) -> Iterator[Reply | Executed | Retry]:
         if isinstance(item, Execute):
             yield from self._judge(item)
         else:
@@ -156,7 +157,7 @@ class Shard:
         for execute in sorted(self._waiting.values()):
             yield from self._judge(execute)
 
-    def _apply(self, command: Command) -> Iterator[Reply]:
+    def _apply(self, command: TicketCommand) -> Iterator[Reply]:
         if isinstance(command, CommitTicket):
             for key in KEYS:
                 self._record(command.ticket, {key: self.table.holders(key).get(command.ticket)})
@@ -232,7 +233,7 @@ class World:
 
     def _deliver(self, message: Message) -> None:
         shard, item = message
-        if isinstance(item, Command | Execute):
+        if isinstance(item, TicketCommand | Execute):
             self.net.extend(Message(shard, reply) for reply in self.shards[shard].hear(item))
         else:
             self.net.extend(self.agents[item.ticket].hear(shard, item))

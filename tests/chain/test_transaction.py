@@ -24,7 +24,7 @@ from quarkparsec.chain.transaction import (
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.limits import INITCODE_BYTES_MAX, TRANSACTION_BYTES_MAX
+from quarkparsec.limits import TRANSACTION_BYTES_MAX
 from quarkparsec.types import Recipient, ShardKey, home_key
 from tests.chain.signed import (
     CHAIN_ID,
@@ -215,7 +215,7 @@ def test_an_unknown_type_is_refused(kind: int) -> None:
         ({"tip": 3, "cap": 2}, "max priority fee per gas higher than max fee per gas"),
         ({"cap": 2**255, "gas": 4}, "required balance exceeds 256 bits"),
         ({"value": 2**256 - 1}, "required balance exceeds 256 bits"),
-        ({"to": b"", "data": bytes(INITCODE_BYTES_MAX + 1)}, "max initcode size exceeded"),
+        ({"to": b"", "data": bytes(49_152 + 1)}, "max initcode size exceeded"),
         ({"data": bytes(TRANSACTION_BYTES_MAX)}, "oversized data: transaction size"),
     ],
 )
@@ -230,7 +230,7 @@ def test_what_no_state_can_make_valid_is_rejected(changes: dict[str, Any], words
         {"nonce": 2**64 - 2},
         {"tip": 2, "cap": 2},
         {"cap": 2**256 - 1, "gas": 1, "value": 0},
-        {"to": b"", "data": bytes(INITCODE_BYTES_MAX)},
+        {"to": b"", "data": bytes(49_152)},
         {"chain_id": 2**64 - 1},
     ],
     ids=str,

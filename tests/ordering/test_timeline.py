@@ -12,7 +12,7 @@ from quarkparsec.ordering.messages import (
     ProtocolViolation,
 )
 from quarkparsec.ordering.program import WHOLE_SHARD, Label
-from quarkparsec.ordering.timeline import Marker, Timeline
+from quarkparsec.ordering.timeline import Timeline
 from tests.ordering.places import at, finished, lock, readings, seen, write
 
 A, B = b"a", b"b"
@@ -21,6 +21,26 @@ LAZY_A = Label(lazy={A})
 WRITE_A = Label(will={A})
 MAY_A = Label(may={A})
 READ_WRITE_A = Label(eager={A}, will={A})
+
+
+def marker(line, key, fingerprint):
+    """The write marker of a transaction that isn't collected, if its label has one."""
+    markers = line._markers.get(fingerprint)
+    if markers is None or not markers.label.may_write(key):
+        return None
+    if markers.values is None:
+        return "pending"
+    return "value" if key in markers.values else "no write"
+
+
+def version_count(line, key):
+    """How many writers of a key a timeline keeps."""
+    return len(line._rows.get(key, ()))
+
+
+def lock_count(line):
+    """How many transactions a timeline keeps."""
+    return len(line._markers)
 
 
 def timeline(*messages: Any, workers: tuple[int, ...] = (0,)) -> Timeline:
@@ -40,8 +60,8 @@ def ask(n: int, key: bytes = A, *, actual: bool = True) -> KVSReadRequest:
 
 def test_r6_a_lock_records_all_its_keys() -> None:
     line = timeline(lock(0, Label(will={A}, may={B})))
-    assert line.marker(A, at(0)) is line.marker(B, at(0)) is Marker.PENDING
-    assert line.marker(b"c", at(0)) is None
+    assert marker(line, A, at(0)) is marker(line, B, at(0)) == "pending"
+    assert marker(line, b"c", at(0)) is None
 
 
 def test_r7_a_lock_is_acknowledged_while_others_are_pending() -> None:
@@ -52,7 +72,7 @@ def test_r7_a_lock_is_acknowledged_while_others_are_pending() -> None:
 def test_a_repeated_lock_is_only_acknowledged_again() -> None:
     line = timeline(lock(0, WRITE_A), write(0, a=5))
     assert line.step(lock(0, WRITE_A)) == [KVSLockAcquired((at(0),))]
-    assert line.marker(A, at(0)) is Marker.VALUE
+    assert marker(line, A, at(0)) == "value"
     assert readings([*line.step(lock(1, READ_A)), *line.step(seen(1))]) == {1: {"a": 5}}
 
 
@@ -61,15 +81,15 @@ def test_r22_a_lock_below_its_workers_watermark_is_refused_and_changes_nothing()
     acquired, violation = line.step(lock(1, WRITE_A))
     assert acquired == KVSLockAcquired(())
     assert isinstance(violation, ProtocolViolation)
-    assert line.marker(A, at(1)) is None
+    assert marker(line, A, at(1)) is None
     assert readings(line.step(write(0, a=5))) == {2: {"a": 5}}
 
 
 def test_a_lock_repeated_after_it_was_forgotten_changes_nothing() -> None:
     line = timeline(lock(0, WRITE_A), seen(0), write(0, a=5), finished(0))
-    assert line.lock_count == 0
+    assert lock_count(line) == 0
     assert line.step(lock(0, WRITE_A)) == [KVSLockAcquired(())]
-    assert line.lock_count == 0
+    assert lock_count(line) == 0
 
 
 def test_r22_a_watermark_never_decreases() -> None:
@@ -103,7 +123,7 @@ def test_r11_a_read_waits_for_the_newest_earlier_writer() -> None:
 def test_r10_a_will_write_hides_earlier_writes() -> None:
     line = timeline(lock(0, WRITE_A), lock(1, WRITE_A), lock(2, READ_A), seen(2))
     assert readings(line.step(write(1, a=2))) == {2: {"a": 2}}
-    assert line.marker(A, at(0)) is Marker.PENDING
+    assert marker(line, A, at(0)) == "pending"
 
 
 @pytest.mark.parametrize(("written", "read"), [({}, 1), ({"a": 2}, 2)], ids=["nowrite", "value"])
@@ -159,7 +179,7 @@ def test_the_slowest_of_several_workers_opens_the_gate() -> None:
 def test_r13_a_write_does_not_wait_for_earlier_reads() -> None:
     line = timeline(lock(0, WRITE_A), lock(3, READ_A), lock(9, WRITE_A), seen(9))
     line.step(write(9, a=9))
-    assert line.marker(A, at(9)) is Marker.VALUE
+    assert marker(line, A, at(9)) == "value"
     assert line.newest(A) == 9
     assert readings(line.step(write(0, a=1))) == {3: {"a": 1}}
 
@@ -167,20 +187,20 @@ def test_r13_a_write_does_not_wait_for_earlier_reads() -> None:
 def test_r8_a_message_that_overtakes_its_lock_is_held() -> None:
     line = timeline(write(0, a=1), ask(1), lock(1, LAZY_A))
     assert readings([*line.step(lock(0, WRITE_A)), *line.step(seen(1))]) == {1: {"a": 1}}
-    assert line.marker(A, at(0)) is Marker.VALUE
+    assert marker(line, A, at(0)) == "value"
 
 
 def test_r15_readers_of_a_failed_write_see_the_previous_value() -> None:
     line = timeline(lock(0, WRITE_A), lock(1, WRITE_A), lock(2, READ_A), seen(2), write(0, a=1))
     assert readings(line.step(write(1, aborted=True))) == {2: {"a": 1}}
-    assert line.marker(A, at(1)) is Marker.NOWRITE
+    assert marker(line, A, at(1)) == "no write"
 
 
 def test_only_a_failed_transaction_may_skip_a_will_write() -> None:
     line = timeline(lock(0, WRITE_A), seen(0))
     (violation,) = line.step(write(0))
     assert isinstance(violation, ProtocolViolation)
-    assert line.marker(A, at(0)) is Marker.PENDING
+    assert marker(line, A, at(0)) == "pending"
 
 
 def test_a_resolved_marker_never_changes() -> None:
@@ -208,8 +228,8 @@ def test_later_transactions_wait_for_the_whole_shard() -> None:
     assert readings(line.step(seen(2))) == {0: {}}
     assert readings(line.step(write(0, a=1))) == {1: {"a": 1}}
     assert readings(line.step(write(1))) == {2: {}}
-    assert line.marker(A, at(0)) is Marker.VALUE
-    assert line.marker(B, at(0)) is Marker.NOWRITE
+    assert marker(line, A, at(0)) == "value"
+    assert marker(line, B, at(0)) == "no write"
 
 
 def test_earlier_writes_still_count_after_a_failed_whole_shard() -> None:
@@ -227,7 +247,7 @@ def test_r21_few_versions_of_a_key_are_kept() -> None:
     for n in range(100_000):
         for message in (lock(n, READ_WRITE_A), seen(n), write(n, a=n), finished(n)):
             line.step(message)
-        most = max(most, line.version_count(A), line.lock_count)
+        most = max(most, version_count(line, A), lock_count(line))
     assert most <= 2
     assert line.newest(A) == 99_999
 
@@ -241,18 +261,18 @@ def test_r21_a_slow_reader_still_gets_its_version() -> None:
     assert readings(line.step(ask(1))) == {1: {"a": 1}}
     line.step(write(1))
     line.step(finished(49))
-    assert line.version_count(A) == 1
+    assert version_count(line, A) == 1
 
 
 def test_r21_a_released_read_allows_garbage_collection() -> None:
     line = timeline(lock(0, WRITE_A), lock(1, LAZY_A), lock(2, WRITE_A), seen(2))
     for message in (write(0, a=1), write(2, a=2), finished(2)):
         line.step(message)
-    assert line.version_count(A) == 2
+    assert version_count(line, A) == 2
     line.step(ask(1, actual=False))
     line.step(write(1))
     line.step(finished(2))
-    assert line.version_count(A) == 1
+    assert version_count(line, A) == 1
 
 
 def test_r21_the_version_before_a_pending_write_is_kept() -> None:
@@ -274,7 +294,7 @@ def test_the_slowest_of_several_workers_delays_garbage_collection() -> None:
     for n in range(5):
         for message in (lock(n, WRITE_A), seen(n), seen(n, worker=1), write(n, a=n), finished(n)):
             line.step(message)
-    assert line.version_count(A) == 5
+    assert version_count(line, A) == 5
     for message in (finished(4, worker=1), write(5, a=5), lock(5, WRITE_A), finished(4)):
         line.step(message)
-    assert line.version_count(A) == 1
+    assert version_count(line, A) == 1

@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 from cluster.bus.connection import Connection, connect
 from cluster.config import MasterConfig
 from cluster.identity import Identity
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import InvalidInput, Unavailable, answer_of
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
@@ -90,9 +90,7 @@ class BusClient:
     ) -> Response:
         asking = self._request(place, role, query)
         answer = asyncio.run_coroutine_threadsafe(asking, self._loop).result()
-        if not isinstance(answer, kind):
-            raise Unavailable(f"{place.name} answered with {type(answer).__name__}")
-        return answer
+        return answer_of(place.name, answer, kind, Unavailable)
 
     async def _request(
         self, place: MasterConfig | SlavePlace, role: Role, query: Message

@@ -9,7 +9,7 @@ from typing import Any, Final
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import quantity
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import answer_of
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number, parse_short_bytes
 from quarkparsec.jsonrpc.arguments.rule_change import WantedChange, parse_rule_change
@@ -66,9 +66,11 @@ async def hand_over(
     operator: Operator, producer: Recipient, url: str, block: int, is_dry_run: bool
 ) -> dict[str, Any]:
     """Make the follower with this address and URL the producer from a block on, and follow it. 0 is the earliest."""
-    done = await operator.change_producer(HandOverTo(producer, url, block, is_dry_run))
-    if not isinstance(done, RulesChanged):
-        raise InvalidInput(f"the master answered with {type(done).__name__}")
+    done = answer_of(
+        "the master",
+        await operator.change_producer(HandOverTo(producer, url, block, is_dry_run)),
+        RulesChanged,
+    )
     return _changed_view(done)
 
 
@@ -80,9 +82,9 @@ async def resume(operator: Operator) -> bool:
 
 async def appoint(operator: Operator, signature: bytes, is_forced: bool) -> str:
     """Let a follower produce, with the owner's signature. Returns the message to sign; without one, that is all."""
-    text = await operator.change_producer(Appoint(signature, is_forced))
-    if not isinstance(text, Encoded):
-        raise InvalidInput(f"the master answered with {type(text).__name__}")
+    text = answer_of(
+        "the master", await operator.change_producer(Appoint(signature, is_forced)), Encoded
+    )
     return text.value.decode()
 
 

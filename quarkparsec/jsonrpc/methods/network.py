@@ -10,7 +10,7 @@ from typing import Any, Final
 from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED, Argument
 from quarkparsec.jsonrpc.arguments.network import (
     parse_base64,
@@ -92,9 +92,7 @@ async def get_signed_blocks(
 
 async def get_tenure(node: Node, known: bytes) -> list[str]:
     """Some of the signed root blocks that prove the highest tenure, after the one with a hash or from the first."""
-    found = await node.network.ask_master(ReadTenure(known))
-    if not isinstance(found, TenureProof):
-        raise InvalidInput(f"the master answered with {type(found).__name__}")
+    found = answer_of("the master", await node.network.ask_master(ReadTenure(known)), TenureProof)
     return list(map(_text, found.successions))
 
 
@@ -111,9 +109,9 @@ async def get_signed_root(node: Node, number: int) -> str | None:
 
 async def get_producers(node: Node, after: int) -> list[str]:
     """Some of the signed root blocks after a number that change the producer or the owner."""
-    found = await node.network.ask_master(ReadSuccessions(after))
-    if not isinstance(found, Successions):
-        raise InvalidInput(f"the master answered with {type(found).__name__}")
+    found = answer_of(
+        "the master", await node.network.ask_master(ReadSuccessions(after)), Successions
+    )
     return [_text(without_bodies(each)) for each in found.blocks]
 
 
@@ -121,9 +119,9 @@ async def get_landmarks(node: Node, pivot: int, first: int) -> Any:
     """A page of the root blocks that snap sync needs, signed by the producer. With pivot 0, it chooses one."""
     if node.upstream is not None:
         return await node.upstream.relay("qp_getLandmarks", pivot, first)
-    found = await node.network.ask_master(ReadLandmarks(pivot, first))
-    if not isinstance(found, Encoded):
-        raise InvalidInput(f"the master answered with {type(found).__name__}")
+    found = answer_of(
+        "the master", await node.network.ask_master(ReadLandmarks(pivot, first)), Encoded
+    )
     return _text(found.value)
 
 

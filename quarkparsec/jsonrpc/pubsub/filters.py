@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from quarkparsec.errors import MALFORMED, Corrupt
+from quarkparsec.errors import Corrupt, malformed_as
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 
@@ -54,7 +54,5 @@ def encode_filter(state: Filter) -> bytes:
 
 def decode_filter(encoded: bytes) -> Filter:
     """The inverse of `encode_filter`."""
-    try:
+    with malformed_as(Corrupt, "a slave has a malformed filter"):
         return _decoder.decode(encoded)
-    except MALFORMED as error:
-        raise Corrupt(f"a slave has a malformed filter: {error}") from error

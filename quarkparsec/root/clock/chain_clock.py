@@ -28,7 +28,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.effects import Effects
-from quarkparsec.errors import MALFORMED, Corrupt, Rejected
+from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.root.clock import warnings
 from quarkparsec.root.network.importer import Importer
 from quarkparsec.root.states import ClockRead
@@ -70,10 +70,8 @@ class StoredClock(msgspec.Struct, frozen=True):
     @classmethod
     def read(cls, reader: Reader) -> StoredClock:
         """The row of a root chain. Raises Corrupt."""
-        try:
+        with malformed_as(Corrupt, "the state of the chain's clock"):
             return read_typed_json(reader.get(CLOCK_ROW) or b"{}", cls)
-        except MALFORMED as error:
-            raise Corrupt(f"the state of the chain's clock: {error}") from error
 
 
 class ChainClock:

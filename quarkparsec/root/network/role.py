@@ -38,7 +38,7 @@ from quarkparsec.chain.signed import (
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.effects import Effects
-from quarkparsec.errors import MALFORMED, Corrupt, Rejected
+from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.root.network.importer import Importer
 from quarkparsec.root.network.tenures import Tenures
 from quarkparsec.root.store import ROLE_ROW, RootStore
@@ -89,10 +89,8 @@ class StoredRole(msgspec.Struct, frozen=True):
     @classmethod
     def read(cls, reader: Reader) -> StoredRole:
         """The role in a root chain. Raises Corrupt."""
-        try:
+        with malformed_as(Corrupt, "the role of the cluster"):
             return read_typed_json(reader.get(ROLE_ROW) or b"{}", cls)
-        except MALFORMED as error:
-            raise Corrupt(f"the role of the cluster: {error}") from error
 
 
 def without_urls(key: bytes, row: bytes) -> bytes:

@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
 from quarkparsec.codec.json_text import read_typed_json
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.call import CALL_MEMBERS, CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.members import Members, optional
@@ -124,10 +124,8 @@ def parse_typed_data(value: object) -> Hash32:
     """Read structured data, or the text of its JSON, and return what is to be signed."""
     if type(value) is not str:
         return hash_typed_data(value)
-    try:
+    with malformed_as(InvalidInput, "typed data"):
         return hash_typed_data(read_typed_json(value.encode(), object))
-    except MALFORMED as error:
-        raise InvalidInput(f"typed data: {error}") from error
 
 
 def parse_wei(value: object) -> int:
