@@ -4,11 +4,18 @@ It locks the data directory, reserves the ports, writes the configuration, start
 and prints where everything is once the cluster answers. From then on it restarts any process that exits. It takes no
 part in the work of the cluster. If the launcher is killed, its processes end with it, and nothing that was
 acknowledged is lost.
+
+How a cluster on this machine goes back to a single master.
+
+The first master remains. It must have the whole log before it goes on without etcd. So etcd is started once more, and
+that master catches up. Then the log and the other masters' copies of the chain are deleted, because they would be out
+of date from then on.
 """
 
 from __future__ import annotations
 
 import asyncio
+import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack
 from functools import partial
@@ -24,7 +31,7 @@ from rich.console import Console
 
 from cluster.advice import as_typed
 from cluster.command import Command
-from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig
+from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.engine import wanted_engine
@@ -41,7 +48,6 @@ from cluster.local.joining.followers import prepare_followers
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, check_options
-from cluster.local.leaving import leave_log, leaves_log
 from cluster.local.log_files import open_console
 from cluster.local.ports import PortReservations, reserve_ports
 from cluster.local.readiness import Readiness
@@ -472,3 +478,33 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
 
         await until_synced(console, read_heads)
         await follow_blocks(console, head, read_blocks)
+
+
+def leaves_log(directory: DataDirectory, options: Options) -> bool:
+    """Whether the options ask a cluster with several masters to go on with one."""
+    return (
+        options.replicas == 1
+        and directory.config.exists()
+        and load_config(directory.config).etcd is not None
+    )
+
+
+async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions) -> None:
+    """Let the first master go on alone. Raises Rejected if it can't; then nothing has changed."""
+    check_installed()
+    config = load_config(directory.config)
+    name = config.masters[0].name
+    console.print(
+        f"{name} copies the last blocks from etcd before it goes on alone…", highlight=False
+    )
+    members = [Child(member, ("etcd", "--name", member)) for member in member_names(config)]
+    async with Watchdog(console, directory, members, logs) as watchdog:
+        ended = await watchdog.run(Child(name, ("log", "leave", "--name", name)))
+    if ended.status:
+        raise Rejected(f"{name} {ended.describe()}")
+    _delete_log(directory, config)
+
+
+def _delete_log(directory: DataDirectory, config: ClusterConfig) -> None:
+    for name in (*member_names(config), *(master.name for master in config.masters[1:])):
+        shutil.rmtree(directory.path / name, ignore_errors=True)

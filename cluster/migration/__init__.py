@@ -2,5 +2,4 @@
 
 directory   the steps, in an order that is safe to interrupt
 building    makes the new databases beside the old ones, and verifies them
-report      says what was done
 """

@@ -23,13 +23,13 @@ from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, wr
 from cluster.disk.json_files import read_json_text
 from cluster.disk.topology_file import TOPOLOGY_FILE
 from cluster.genesis_file import read_genesis
-from cluster.migration.building import OLD_MASTER, build
-from cluster.migration.report import REPORT_FILE, details, summary
+from cluster.migration.building import OLD_MASTER, Migrated, build
 from cluster.progress import progress_bars
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
 from quarkparsec.migration.databases import is_old_topology
 from quarkparsec.migration.files import is_old_config
+from quarkparsec.migration.transition import JoinedContract
 from quarkparsec.versions import MIGRATED_MARK, check_format
 
 GENESIS_FILE: Final = "genesis.json"
@@ -38,6 +38,9 @@ ORIGINAL: Final = "format-2"
 _DRAFT: Final = "migration"
 _VERIFIED: Final = "verified"
 """A file in the draft that says that it is complete. It has the summary for the operator."""
+
+
+REPORT_FILE: Final = "migration.txt"
 
 
 def needs_migration(folder: Path, config_name: str = CONFIG_FILE) -> bool:
@@ -174,3 +177,48 @@ def _switch(folder: Path) -> None:
     if (folder / OLD_MASTER).exists():
         rename(folder / OLD_MASTER, original / OLD_MASTER)
     _discard(draft)
+
+
+def summary(result: Migrated, original: Path, report: Path) -> str:
+    """The lines for the operator."""
+    return "\n".join(
+        [
+            *_overview(result),
+            *map(_headline, result.joined),
+            f"The details are in {report}.",
+            f"The old data is in {original}; delete it once you no longer want to go back.",
+        ]
+    )
+
+
+def details(result: Migrated) -> str:
+    """Every balance and every slot that was joined."""
+    lines = list(_overview(result))
+    for contract in result.joined:
+        lines += ["", _headline(contract)]
+        lines += [f"  key {key:#010x} owned {wei} wei" for key, wei in contract.balances.items()]
+        for slot, words, word, rule in contract.slots:
+            lines.append(f"  slot 0x{slot.hex()} is {word:#x} ({rule})")
+            lines += [f"    key {key:#010x} had {each:#x}" for key, each in words.items()]
+    return "\n".join([*lines, ""])
+
+
+def _overview(result: Migrated) -> Iterator[str]:
+    chain = result.chain
+    yield (
+        f"Migrated and verified. Blocks 0 to {chain.first_block - 1} are as they were; "
+        f"today's rules begin with block {chain.first_block}."
+    )
+    yield "Contracts can now call those with other shard keys."
+    if chain.gas_limit != result.old_gas_limit:
+        yield (
+            f"The gas limit of a shard's block is now {chain.gas_limit:,}, "
+            f"the highest possible; it was {result.old_gas_limit:,}."
+        )
+
+
+def _headline(contract: JoinedContract) -> str:
+    return (
+        f"Joined the states of 0x{contract.recipient.hex()}: keys {len(contract.balances):,}, "
+        f"wei {sum(contract.balances.values()):,}, slots used under several keys {len(contract.slots):,}."
+    )

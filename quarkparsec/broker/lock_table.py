@@ -242,7 +242,7 @@ class LockTable:
             self._replies.append(ticket.wound)
         elif answer is Prepared:
             self._replies.append(Prepared(number, attempt, self.position))
-        elif answer is not None and issubclass(answer, TicketCommitted | RolledBack):
+        elif issubclass(answer, TicketCommitted | RolledBack):
             self._replies.append(answer(number, attempt))
 
     # --- locks

@@ -20,11 +20,13 @@ def test_the_documentation_shows_the_current_table() -> None:
     assert draw() in inspect.cleandoc(ticket_states.__doc__ or "").replace("\n    ", "\n")
 
 
-def test_every_state_can_be_reached_and_left() -> None:
+def test_every_state_can_be_reached_and_all_but_the_last_ones_left() -> None:
     reached = {(state, cell.to) for state, row in TRANSITIONS.items() for cell in row.values()}
-    for state in set(TicketState) - {TicketState.WOUNDED}:  # caused by other tickets
+    # Other tickets cause a wound.
+    for state in set(TicketState) - {TicketState.ABSENT, TicketState.WOUNDED}:
         assert any(to is state and begin is not state for begin, to in reached)
-    for state in TicketState:
+    # A table lasts for one epoch. Only a newer attempt leaves rolled_back.
+    for state in set(TicketState) - {TicketState.COMMITTED, TicketState.ROLLED_BACK}:
         assert any(begin is state and to is not state for begin, to in reached)
 
 

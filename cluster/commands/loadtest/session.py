@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import Any, Final, NamedTuple
 
 import aiohttp
 from rich.progress import Progress
 
-from cluster.commands.loadtest import checking
 from cluster.commands.loadtest.following import follow
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.preparation import ChainInfo, Load, ask_chain, prepare
@@ -20,7 +19,8 @@ from cluster.commands.loadtest.sending import probe, send_streams
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Stream
 from cluster.local.rpc_client import RpcClient
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.network.urls import shown_url
 
 REQUEST_TIMEOUT_S: Final = 30.0
@@ -113,8 +113,8 @@ async def _report(
     checked, blocks = tally.committed, measured.blocks
     if plan.sampled_receipts is not None:
         checked, blocks = set(sorted(checked)[: plan.sampled_receipts]), []
-    failed = await checking.failed_transactions(client, checked, blocks)
-    wrong_nonces = await checking.wrong_nonces(client, load.streams, tally.committed)
+    failed = await failed_transactions(client, checked, blocks)
+    wrong_nonces = await _count_wrong_nonces(client, load.streams, tally.committed)
     return LoadReport(
         url=shown_url(plan.url),
         client=found.client_version,
@@ -145,3 +145,41 @@ async def _report(
 def _seconds(start: float, end: float) -> float:
     """From start to end; 0 if the end never came."""
     return round(max(0.0, end - start), 4)
+
+
+async def failed_transactions(
+    client: RpcClient, hashes: set[str], blocks: Sequence[int]
+) -> set[str]:
+    """The transactions of `hashes` without a successful receipt. They are expected in `blocks`."""
+    unproven = set(hashes)
+    try:
+        for number in blocks:
+            unproven -= _succeeded(await client.call("eth_getBlockReceipts", hex(number)))
+    except QuarkparsecError:
+        pass  # the node lacks the method, or the answer is too large: ask for each receipt below
+    ordered = sorted(unproven)
+    receipts = await client.all(("eth_getTransactionReceipt", [each]) for each in ordered)
+    return unproven - _succeeded(receipts)
+
+
+async def _count_wrong_nonces(
+    client: RpcClient, streams: Sequence[Stream], committed: set[str]
+) -> int:
+    """The number of senders whose nonce differs from the number of their committed transactions."""
+    counts = await client.all(
+        ("eth_getTransactionCount", [data(stream.sender), "latest"]) for stream in streams
+    )
+    expected = [
+        stream.first_nonce
+        + sum(data(transaction.hash) in committed for transaction in stream.transactions)
+        for stream in streams
+    ]
+    return sum(int(count, 16) != wanted for count, wanted in zip(counts, expected, strict=True))
+
+
+def _succeeded(receipts: Iterable[dict[str, Any] | None]) -> set[str]:
+    return {
+        receipt["transactionHash"]
+        for receipt in receipts
+        if receipt is not None and receipt["status"] == "0x1"
+    }

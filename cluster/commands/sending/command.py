@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 import time
 from pathlib import Path
@@ -18,12 +19,13 @@ from cluster.command import Command, NotTried
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from cluster.commands.sending.asking import wait_for_receipt
 from cluster.commands.sending.order import Order, SignedOrder, sign_order
-from cluster.commands.sending.private_key import VARIABLE, read_private_key
 from cluster.local.rpc_client import RpcClient
 from cluster.options import url_options
-from quarkparsec.codec.quantities import data
+from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import ShardKey, shard_of
 
 POLL_S: Final = 0.05
@@ -32,6 +34,10 @@ STATUS_INTERVAL_S: Final = 0.5
 
 DEVNET_ACCOUNTS: Final = 10
 WEI_PER_ETHER: Final = 10**18
+
+
+VARIABLE: Final = "QUARKPARSEC_PRIVATE_KEY"
+PRIVATE_KEY_BYTES: Final = 32
 
 
 @click.command(cls=Command)
@@ -162,3 +168,22 @@ def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int) -> Ta
 
 def _place(key: ShardKey, shard_count: int) -> str:
     return f"key {key:08x}, shard {shard_of(key, shard_count)} of {shard_count}"
+
+
+def read_private_key(file: Path | None, devnet_account: int | None) -> bytes:
+    """The key of a development account, from a file, from the environment or from a prompt. Raises InvalidInput."""
+    if devnet_account is not None:
+        return derive_keys(TEST_MNEMONIC, devnet_account + 1)[devnet_account]
+    if file is not None:
+        return _parse(as_utf8(file.read_bytes()).decode(errors="replace"))
+    if VARIABLE in os.environ:
+        return _parse(os.environ[VARIABLE])
+    return _parse(click.prompt("Private key", hide_input=True))
+
+
+def _parse(text: str) -> bytes:
+    digits = text.strip().removeprefix("0x")
+    try:
+        return parse_data(f"0x{digits}", size=PRIVATE_KEY_BYTES)
+    except InvalidInput:
+        raise InvalidInput("a private key is 64 hexadecimal digits") from None

@@ -4,17 +4,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc.node import ClusterView
+from quarkparsec.jsonrpc.node import ClusterView, SlaveStatus
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
-from quarkparsec.jsonrpc.views.member_status import processes_view, replicas_view, starving_view
-from quarkparsec.jsonrpc.views.network import network_view
 from quarkparsec.jsonrpc.views.rules import rules_view
+from quarkparsec.network.urls import shown_url
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
+from quarkparsec.wire.member_status import ProcessView, ReplicaView, Starving
+from quarkparsec.wire.network import TenureStatus
 from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
 
 
@@ -116,3 +118,88 @@ def shard_key_view(key: ShardKey, shard_count: int) -> dict[str, str]:
 def address_view(address: Address, shard_count: int) -> dict[str, str]:
     """A 24-byte address, its shard key and its current shard."""
     return {"address": data(address.encode()), **shard_key_view(address.shard_key, shard_count)}
+
+
+def processes_view(processes: Iterable[ProcessView]) -> list[dict[str, Any]]:
+    """All processes that the leading master knows of, the members of etcd included."""
+    return [
+        {
+            "kind": each.kind,
+            "name": each.name,
+            "leads": each.leads,
+            "lag": quantity(each.lag),
+            "awaySince": _moment(each.away_since_s),
+            "release": each.release or None,
+        }
+        for each in processes
+    ]
+
+
+def replicas_view(
+    replicas: Iterable[SlaveStatus], seen: Iterable[ReplicaView]
+) -> list[dict[str, Any]]:
+    """A shard's replicas, in the order of the topology. The leading master may not have `seen` all of them yet."""
+    by_slave = {each.slave: each for each in seen}
+    return [_replica_view(each, by_slave.get(each.name)) for each in replicas]
+
+
+def starving_view(starving: Starving | None) -> dict[str, str] | None:
+    """A transaction that could run, and how long it has waited."""
+    if starving is None:
+        return None
+    return {
+        "transactionHash": data(starving.transaction_hash),
+        "seconds": quantity(starving.waited_s),
+    }
+
+
+def _replica_view(slave: SlaveStatus, seen: ReplicaView | None) -> dict[str, Any]:
+    return {
+        "name": slave.name,
+        "connected": slave.is_connected,
+        "state": None if seen is None else seen.stage.value,
+        "lag": quantity(0 if seen is None else seen.lag),
+        "since": None if seen is None else _moment(seen.since_s),
+        "reason": (seen and seen.words) or None,
+    }
+
+
+def _moment(seconds: int | None) -> str | None:
+    """Seconds since 1970, as in the timestamp of a block."""
+    return None if seconds is None else quantity(seconds)
+
+
+def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules) -> dict[str, Any]:
+    """The role, the sources and the lag."""
+    status, producer = cluster.network, rules_in_force(head.next_rules, first_rules).producer
+    return {
+        "genesisHash": data(cluster.genesis_hash),
+        "genesisShardCount": quantity(cluster.genesis_shard_count),
+        "role": "follower" if status.follows else "producer",
+        "producer": producer and data(producer),
+        "candidate": status.candidate and data(status.candidate),
+        "sources": [
+            {
+                "url": shown_url(each.url),
+                "current": each.is_current,
+                "block": quantity(each.head),
+                "trouble": each.trouble or None,
+            }
+            for each in status.sources
+        ],
+        "followers": quantity(cluster.follower_count),
+        "lag": quantity(max(0, status.highest - head.number)),
+        "syncing": status.is_syncing,
+        "trouble": status.trouble or None,
+        "evidence": status.has_evidence,
+        "tenure": status.tenure and _tenure_view(status.tenure),
+        "lostFrom": quantity(status.lost_from) if status.lost_from else None,
+    }
+
+
+def _tenure_view(tenure: TenureStatus) -> dict[str, Any]:
+    return {
+        "number": f"{tenure.appointments}.{tenure.handovers}",
+        "producer": tenure.producer and data(tenure.producer),
+        "since": quantity(tenure.since),
+    }

@@ -5,7 +5,7 @@ hears of it with the commit. From then on, nothing shows an earlier block. Each 
 background, by itself: `pruner` for the root chain, and `shard.blocks.expiry` for a shard. No root and no replica
 depends on how far that has come.
 
-A wall clock alone makes no block old enough to be deleted: see `leaps`.
+A wall clock alone makes no block old enough to be deleted: see `window`.
 
 The state and the root block before the first kept block stay, so that it can be run again.
 """

@@ -10,12 +10,25 @@ from typing import Any, Final
 
 from quarkparsec.crypto.signatures import recover
 from quarkparsec.errors import InvalidInput
+from quarkparsec.runners.host import CallReturn
 from quarkparsec.runners.lua.abi import AbiType
-from quarkparsec.runners.lua.calls import balance, call, pay, try_call
-from quarkparsec.runners.lua.conversion import address_of, decode, encode, line_of
-from quarkparsec.runners.lua.failures import DIVISION_BY_ZERO, Mistake, panic
-from quarkparsec.runners.lua.interface import types_of
-from quarkparsec.runners.lua.reports import emit, fail_assertion, revert
+from quarkparsec.runners.lua.conversion import (
+    address_of,
+    decode,
+    encode,
+    line_of,
+    recipient_of,
+    unsigned,
+)
+from quarkparsec.runners.lua.failures import (
+    ASSERTION,
+    DIVISION_BY_ZERO,
+    Mistake,
+    ProgramReverted,
+    error_data,
+    panic,
+)
+from quarkparsec.runners.lua.interface import Signature, signature_of, types_of
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.storage import credit, get, hash_of, put, read, write
 from quarkparsec.runners.lua.values import (
@@ -28,6 +41,114 @@ from quarkparsec.runners.lua.values import (
     word_of,
 )
 from quarkparsec.types import Hash32
+
+CAUGHT_BYTES_MAX: Final = 1_024
+"""What a program gets of the revert data of a call that it tries. With more, the called contract could use up its
+caller's gas."""
+
+
+def balance(running: Running, owner: LuaValue = None) -> LuaValue:
+    """An account's balance, in wei."""
+    return to_lua(running.host.balance(recipient_of(owner)))
+
+
+def call(running: Running, *target_and_values: LuaValue) -> tuple[LuaValue, ...]:
+    """Call a function of another contract. If it fails, the program fails in the same way."""
+    function, result = _call(running, *target_and_values)
+    if not result.succeeded:
+        raise ProgramReverted(result.output)
+    return decode(running, function.outputs, result.output)
+
+
+def try_call(running: Running, *target_and_values: LuaValue) -> tuple[LuaValue, ...]:
+    """Call a function of another contract. Returns true and its results, or false and its revert data."""
+    function, result = _call(running, *target_and_values)
+    if not result.succeeded:
+        return False, text_to_lua(result.output[:CAUGHT_BYTES_MAX])
+    return True, *decode(running, function.outputs, result.output)
+
+
+def pay(running: Running, to: LuaValue = None, amount: LuaValue = None) -> None:
+    """Send wei. If the recipient refuses it, the program fails in the same way."""
+    running.check_may_change()
+    result = running.host.call(recipient_of(to), b"", value=unsigned(amount))
+    if not result.succeeded:
+        raise ProgramReverted(result.output)
+
+
+def _call(
+    running: Running,
+    to: LuaValue,
+    value: LuaValue,
+    gas: LuaValue,
+    line: LuaValue = None,
+    *values: LuaValue,
+) -> tuple[Signature, CallReturn]:
+    function = _function(line_of(running, line))
+    data = function.selector + encode(running, function.inputs, values)
+    amount = 0 if value is None else unsigned(value)
+    if amount:
+        running.check_may_change()
+        if function.is_view:
+            raise Mistake("a view function takes no ether")
+    limit = None if gas is None else unsigned(gas)
+    is_static = function.is_view or running.is_view
+    recipient = recipient_of(to)
+    result = running.host.call(recipient, data, value=amount, gas=limit, is_static=is_static)
+    if result.succeeded and not result.output and not running.host.has_code(recipient):
+        raise Mistake(f"there is no contract at 0x{recipient.hex()}")
+    return function, result
+
+
+def _function(line: str) -> Signature:
+    try:
+        function = signature_of(line)
+    except InvalidInput as error:
+        raise Mistake(str(error)) from None
+    if function.kind != "function":
+        raise Mistake(f"this isn't a function: {line}")
+    return function
+
+
+def emit(running: Running, name: LuaValue = None, *values: LuaValue) -> None:
+    """Log an event of the interface."""
+    running.check_may_change()
+    event = running.interface.events.get(line_of(running, name))
+    if event is None:
+        raise Mistake("the interface has no such event")
+    if len(values) != len(event.inputs):
+        raise Mistake(f"{event.name} has {len(event.inputs)} values, not {len(values)}")
+    topics, types, data = [event.topic], [], []
+    for kind, is_indexed, value in zip(event.inputs, event.indexed, values, strict=True):
+        if not is_indexed:
+            types.append(kind)
+            data.append(value)
+        elif kind.is_text:
+            topics.append(hash_of(running, value))
+        else:
+            topics.append(Hash32(encode(running, (kind,), (value,))))
+    running.host.log(tuple(topics), encode(running, tuple(types), tuple(data)))
+
+
+def revert(running: Running, reason: LuaValue = None, *values: LuaValue) -> None:
+    """End the program: with an error of the interface and its values, with a text, or with nothing."""
+    if reason is None:
+        raise ProgramReverted
+    text = text_of(reason)
+    error = running.interface.errors.get(text.decode("latin-1"))
+    if error is not None:
+        raise ProgramReverted(error.selector + encode(running, error.inputs, values))
+    if values:
+        raise Mistake("the interface has no such error")
+    raise ProgramReverted(error_data(text))
+
+
+def fail_assertion(running: Running, *reason: LuaValue) -> None:
+    """End the program as `revert`, but with a panic if there is no reason."""
+    if not reason:
+        raise panic(ASSERTION)
+    revert(running, *reason)
+
 
 _PARITY_BASE: Final = 27
 """Signatures say 27 or 28 where transactions say 0 or 1."""

@@ -3,20 +3,32 @@
 Creating a contract pays 200 gas for each byte, but later it is called in processes that don't know it. So every
 transaction pays for the translation, whether or not it takes place: the price must not depend on what a process
 remembers. The transaction then keeps the script, so its further calls cost less.
+
+The parts in translation/ do the work, in a Lua runtime of their own in which no program ever runs.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SCRIPTS_MAX
 from quarkparsec.runners.host import Host
+from quarkparsec.runners.lua.bridge import Bridge
 from quarkparsec.runners.lua.failures import ProgramReverted, error_data
 from quarkparsec.runners.lua.interface import NAMELESS, Interface, interface_of
-from quarkparsec.runners.lua.prices import INCLUDED_TOKENS, PRICES, TOKEN, Prices, prices_in
-from quarkparsec.runners.lua.translator import TRANSLATORS, Refusal, Translation
+from quarkparsec.runners.lua.parts import EXECUTION, TRANSLATION, Lua
+from quarkparsec.runners.lua.prices import (
+    FIRST_PRICES,
+    INCLUDED_TOKENS,
+    PRICES,
+    TOKEN,
+    Prices,
+    prices_in,
+)
+from quarkparsec.runners.lua.spares import Spares
 from quarkparsec.runners.py_evm import OutOfGas
 
 
@@ -101,3 +113,63 @@ def _check_names(interface: Interface, translation: Translation) -> None:
         raise InvalidInput(f"the interface has no line for the {name}")
     for name in sorted(translation.hidden - announced):
         raise InvalidInput(f"the library has a function {name}, too; choose another name")
+
+
+class Translation(NamedTuple):
+    """A source that has become a program."""
+
+    tokens: int
+    """How many the source has: the measure of its translation."""
+    program: bytes
+    """In the Lua that the runtimes run."""
+    lines: tuple[str, ...]
+    """What the contract says about itself."""
+    functions: frozenset[str]
+    """The names of the contract's functions."""
+    hidden: frozenset[str]
+    """Those of them that the contract can't call itself, because the library has the same names."""
+
+
+class Refusal(NamedTuple):
+    """A source that isn't a program."""
+
+    tokens: int
+    """How many were read."""
+    reason: str
+
+
+class Translator:
+    """One Lua runtime that translates. It writes its prices into the programs."""
+
+    def __init__(self, prices: Prices = PRICES) -> None:
+        self._lua: Final = Lua(Bridge().host(prices), EXECUTION + TRANSLATION)
+        self._translate: Final = self._lua.parts[b"statements"]
+        self._compile: Final = self._lua.parts[b"program"][b"compile"]
+
+    @property
+    def bytes_used(self) -> int:
+        """What Lua has allocated."""
+        return self._lua.bytes_used
+
+    def translate(self, source: bytes, tokens_max: int) -> Translation | Refusal | None:
+        """Translate a source. None if it has too many tokens."""
+        tokens, program, lines, functions, hidden = self._translate(source, tokens_max)
+        if program is None:
+            return None
+        if program is False:
+            reason, line = lines, functions
+            return Refusal(tokens, f"line {line}: {reason.decode('latin-1')}")
+        if self._compile(program) is None:
+            return Refusal(tokens, "a function has too many values at once")
+        return Translation(
+            tokens,
+            program,
+            tuple(lines.decode("latin-1").split("\n")) if lines else (),
+            frozenset(functions.decode().split()),
+            frozenset(hidden.decode().split()),
+        )
+
+
+TRANSLATORS: Final = {
+    prices: Spares(partial(Translator, prices)) for prices in (FIRST_PRICES, PRICES)
+}

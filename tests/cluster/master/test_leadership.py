@@ -7,8 +7,7 @@ import asyncio
 import pytest
 
 from cluster.master.etcd_log import Deposed
-from cluster.master.leadership import Leadership
-from cluster.master.lease import LEASE_S
+from cluster.master.leadership import LEASE_S, Leadership
 from quarkparsec.errors import Unavailable
 from tests.cluster.running_etcd import RunningEtcd
 from tests.patience import PATIENCE_S

@@ -15,9 +15,8 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.limits import SPARE_RUNTIME_BYTES_MAX
 from quarkparsec.runners.lua.prices import PRICES
 from quarkparsec.runners.lua.runtime import Runtime
-from quarkparsec.runners.lua.script import _SCRIPTS, translate
+from quarkparsec.runners.lua.script import _SCRIPTS, Translation, Translator, translate
 from quarkparsec.runners.lua.spares import Spares
-from quarkparsec.runners.lua.translator import Translation, Translator
 from quarkparsec.types import Hash32
 from tests.runners.lua.small_world import GAS, SmallHost, SmallWorld, evaluate, outcome
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from quarkparsec.runners.lua.translator import Refusal, Translator
+from quarkparsec.runners.lua.script import Refusal, Translator
 from tests.settings import amount
 
 ROOT = Path(__file__).parents[3]

@@ -17,7 +17,7 @@ from quarkparsec.runners.lua.interface import types_of
 from quarkparsec.runners.lua.library import FACTS, SERVICES
 from quarkparsec.runners.lua.prices import PRICES
 from quarkparsec.runners.lua.runtime import Runtime
-from quarkparsec.runners.lua.translator import Translator
+from quarkparsec.runners.lua.script import Translator
 from tests.runners.lua.small_world import ALICE, BOB, CAROL, SmallWorld, number
 
 GUIDE = (ROOT / "docs/how-to/lua.md").read_text().split("## Examples")[0]

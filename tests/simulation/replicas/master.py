@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX, LEASE_RENEWAL_MS
 from cluster.master.etcd_log import STANDBY_WAIT_MS, Deposed, EtcdLog, LogStore
-from cluster.master.lease import LeaderLease
+from cluster.master.leadership import LeaderLease
 from cluster.master.shard_failover import (
     FAILOVER_POLL_MS,
     HANDOVER_MS,

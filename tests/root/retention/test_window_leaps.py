@@ -2,7 +2,7 @@
 
 import pytest
 
-from quarkparsec.root.retention.leaps import LEAPS_MAX, Leaps
+from quarkparsec.root.retention.window import LEAPS_MAX, Leaps
 from tests.root.idle_chain import IdleChain
 
 YEAR_S = 365 * 86_400

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands.sending.private_key import VARIABLE, read_private_key
+from cluster.commands.sending.command import VARIABLE, read_private_key
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import InvalidInput
 
