@@ -15,6 +15,7 @@ tracing        runs transactions again, and shows their course with one of trace
 storage_range  lists a contract's storage before a transaction
 cluster_state  the accounts of all shards as one state
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
+past_epoch     the blocks and the states of an epoch that runs again
 past_shard     the state of a shard from before a split
 remote_reader  reads the slave's database and other shards from the sandbox, and limits the slave's time for that
 fair_queue     which client's query runs next

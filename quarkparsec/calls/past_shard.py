@@ -8,15 +8,11 @@ earlier epoch is the entry itself, a form of it that names its key, or nothing. 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from typing import Any, Final, Protocol
 
-from quarkparsec.chain.block import ShardBlock
-from quarkparsec.errors import Corrupt
 from quarkparsec.queries.accounts import READ_ACCOUNTS_MAX, Lend, ReadAccounts
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.state.account import Account
-from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.place import Place
 from quarkparsec.state.view import StateView
 from quarkparsec.types import Address, Epoch, Hash32, Recipient, ShardId, ShardKey, Slot, shard_of
@@ -131,34 +127,3 @@ class PastShard:
         if successor == self._here.place or not recipients:
             return list(map(self._here.account, recipients))
         return self._ask(ReadAccounts(successor.shard_id, self._epoch, recipients))
-
-
-class ReplayedState:
-    """The `StateSource` on which a shard's block runs again.
-
-    A shard keeps the codes that it has borrowed, so its block has each only the first time. It may also have borrowed
-    a contract without its code, and then has never had that.
-    """
-
-    def __init__(self, shard: PastShard, block: ShardBlock, after: PastShards) -> None:
-        """`shard`: before the block. `after`: all shards after it."""
-        self._shard: Final = shard
-        self._after: Final = after
-        self.account: Final = shard.account
-        self.storage: Final = shard.storage
-        calls = () if shard.is_at_hand else block.legs.calls
-        self._borrowed: Final = {
-            account.code_hash: Address(copy.recipient, account.shard_key)
-            for call in calls
-            for copy in call.borrowed
-            if (account := account_of(copy)) is not None
-        }
-        self._codes: Final[dict[Hash32, bytes]] = {}
-
-    def code(self, code_hash: Hash32) -> bytes | None:
-        if self._shard.is_at_hand or self._shard.knows_code(code_hash):
-            with suppress(Corrupt):  # the journal knows whether the shard must have it
-                return self._shard.code(code_hash)
-        if code_hash not in self._codes and code_hash in self._borrowed:
-            self._codes[code_hash] = self._after.code(self._borrowed[code_hash])
-        return self._codes.get(code_hash)

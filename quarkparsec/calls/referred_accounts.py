@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 from typing import Final, NamedTuple
 
-from quarkparsec.calls.past_shard import AskAny, PastShards, ReplayedState
+from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.tracers.opcode_names import NAMES
 from quarkparsec.calls.tracers.state import BalanceAndNonce
 from quarkparsec.chain.block import ShardBlock
@@ -21,8 +21,6 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.queries.accounts import Lend
-from quarkparsec.queries.blocks import ReadBlock
-from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.replay import run_lanes
@@ -30,7 +28,6 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
-from quarkparsec.state.journal import Journal
 from quarkparsec.types import Address, Epoch, Lane, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -61,28 +58,21 @@ class ReferredAccounts:
 
     def __init__(
         self,
+        past: PastEpoch,
         draft: BlockDraft,
-        block: ShardBlock,
-        shards: tuple[PastShards, PastShards],
         participants: Collection[int],
-        ask: AskAny,
-        context_of: Callable[[ShardBlock], BlockContext],
         out_of_time: Callable[[], bool],
     ) -> None:
-        """`draft`: where the block runs again. `shards`: all of them, before and after the block's epoch."""
+        """`draft`: where the epoch's own block runs again."""
+        self._past: Final = past
         self._draft: Final = draft
-        self._block: Final = block
-        self._before, self._after = shards
         self._participants: Final = participants
-        self._ask: Final = ask
-        self._context_of: Final = context_of
         self._out_of_time: Final = out_of_time
         self._ends: Final[dict[Address, tuple[BalanceAndNonce, BalanceAndNonce, bool]]] = {}
-        self._blocks: Final = {self._before.own.place.shard_id: block}
-        self._replays: Final[dict[ShardId, _Replay]] = {}
+        self._replays: Final[dict[ShardId, _OtherBlock]] = {}
 
     def code(self, contract: Address) -> bytes:
-        return self._after.code(contract)
+        return self._past.after.code(contract)
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
         """An account before the transaction that runs next in the draft; None if that would have borrowed it."""
@@ -90,16 +80,15 @@ class ReferredAccounts:
         if address is None:
             return None
         first, last, may_pay = self._at_both_ends(address)
-        owner = self._before.shard(address.shard_key).place.shard_id
+        owner = self._past.before.shard(address.shard_key).place.shard_id
         has_block = owner in self._participants if self._participants else first != last
         if not has_block or (first == last and not may_pay):
             return first
-        own = self._before.own.place.shard_id
-        now = _order(self._block, own, len(self._draft.entries))
+        now = _order(self._past.own_block, self._past.own_id, len(self._draft.entries))
         changes = [(_START, first), *self._changes_by(owner, recipient, now)]
-        changes += _returned(self._block_of(owner), recipient, now)
+        changes += _returned(self._past.block(owner), recipient, now)
         for shard_id in map(ShardId, self._participants if now.lane == Lane.TICKETS else ()):
-            for since, account in _borrowed(self._block_of(shard_id), recipient, now):
+            for since, account in _borrowed(self._past.block(shard_id), recipient, now):
                 # The owner's block has only the end of that batch.
                 changes = [(since, account), *self._changes_by(shard_id, recipient, now)]
         return max(reversed(changes), key=lambda change: change[0])[1]
@@ -112,23 +101,16 @@ class ReferredAccounts:
     def _at_both_ends(self, address: Address) -> tuple[BalanceAndNonce, BalanceAndNonce, bool]:
         """An account before and after the block, and whether its code can pay."""
         if address not in self._ends:
-            epoch = self._block.number
-            first = self._before.lend(Lend(*address, Epoch(epoch - 1)))
-            last = self._after.lend(Lend(*address, epoch, with_code=True))
+            epoch = self._past.number
+            first = self._past.before.lend(Lend(*address, Epoch(epoch - 1)))
+            last = self._past.after.lend(Lend(*address, epoch, with_code=True))
             self._ends[address] = _lent(first), _lent(last), can_pay(last.code)
         return self._ends[address]
-
-    def _block_of(self, shard_id: ShardId) -> ShardBlock:
-        if shard_id not in self._blocks:
-            self._blocks[shard_id] = self._ask(ReadBlock(shard_id, self._block.number))
-        return self._blocks[shard_id]
 
     def _changes_by(self, shard_id: ShardId, recipient: Recipient, now: _Order) -> list[_Change]:
         """The last change to an account by an earlier transaction of one shard, if there is one."""
         if shard_id not in self._replays:
-            block, shard = self._block_of(shard_id), self._before.shard(ShardKey(shard_id))
-            journal = Journal(ReplayedState(shard, block, self._after), shard.place)
-            self._replays[shard_id] = _Replay(journal, self._context_of(block), block, shard_id)
+            self._replays[shard_id] = _OtherBlock(self._past, shard_id)
         replay = self._replays[shard_id]
         while replay.step_towards(now):
             if self._out_of_time():
@@ -136,17 +118,15 @@ class ReferredAccounts:
         return [replay.changes[recipient]] if recipient in replay.changes else []
 
 
-class _Replay(BlockDraft):
+class _OtherBlock(BlockDraft):
     """Another shard's block that runs again, and the last change that it has made to each account so far."""
 
-    def __init__(
-        self, journal: Journal, context: BlockContext, block: ShardBlock, shard_id: ShardId
-    ) -> None:
-        super().__init__(journal, context)
+    def __init__(self, past: PastEpoch, shard_id: ShardId) -> None:
+        super().__init__(*past.start_of(shard_id))
         self.changes: Final[dict[Recipient, _Change]] = {}
-        self._block: Final = block
+        self._block: Final = past.block(shard_id)
         self._shard_id: Final = shard_id
-        self._steps: Final = run_lanes(self, block)
+        self._steps: Final = run_lanes(self, self._block)
         self._due = next(self._steps, None)
 
     def step_towards(self, end: _Order) -> bool:

@@ -14,18 +14,18 @@ from collections.abc import Iterable, Iterator
 from heapq import nsmallest
 from itertools import islice
 
-from quarkparsec.calls.execution import block_of, view_of
-from quarkparsec.calls.messages import ChainParameters, environment_in
-from quarkparsec.calls.past_shard import AskAny, PastShards, ReplayedState
+from quarkparsec.calls.execution import view_of
+from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.past_epoch import PastEpoch
+from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.tracing import TIMED_OUT
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import TicketLeg
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.blocks.replay import Due, run_lanes
-from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.journal import Journal
 from quarkparsec.store import Reader
@@ -65,19 +65,8 @@ def replay_storage(
     out_of_time: OutOfTime,
 ) -> StorageWords:
     """The words that a shard's block has changed before a transaction."""
-    epoch, shard_count = Epoch(query.environment.epoch), query.environment.shard_count
-    if epoch < chain.first_block:
-        raise Rejected(
-            f"block {epoch} ran under the rules of an earlier release, so it can't run again"
-        )
-    block = BlockStore(reader).block(epoch)
-    if block is None:
-        raise Unavailable(f"shard {query.shard_id} has no block {epoch}")
-    before = Epoch(epoch - 1)
-    view = PastShards(view_of(reader, query, before), before, shard_count, ask).own
-    after = PastShards(view_of(reader, query, epoch), epoch, shard_count, ask)
-    context = block_of(chain, reader, environment_in(block, shard_count))
-    draft = BlockDraft(Journal(ReplayedState(view, block, after), view.place), context)
+    past = PastEpoch(chain, reader, ask, query)
+    block, draft = past.own_block, BlockDraft(*past.start_of(past.own_id))
     if isinstance(query.until, Cut):
         return StorageWords(_changed_at(draft, block, query.until, query.holders, out_of_time))
     for _ in islice(_in_time(run_lanes(draft, block), out_of_time), query.until + 1):

@@ -20,9 +20,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from quarkparsec.calls.execution import block_of, scene_of, view_of
-from quarkparsec.calls.messages import ChainParameters, environment_in
-from quarkparsec.calls.past_shard import AskAny, PastShards, ReplayedState
+from quarkparsec.calls.execution import scene_of
+from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.past_epoch import PastEpoch
+from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.referred_accounts import ReferredAccounts
 from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.table import tracer_for
@@ -45,7 +46,6 @@ from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.journal import Journal
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.borrowing import EntryCopy
@@ -142,39 +142,16 @@ class _Replay:
     ) -> None:
         self._query: Final = query
         self._out_of_time: Final = out_of_time
-        epoch, blocks = Epoch(query.environment.epoch), BlockStore(reader)
-        if 0 < epoch < chain.first_block:
-            raise Rejected(
-                f"block {epoch} ran under the rules of an earlier release, so it can't be traced; "
-                f"traces begin with block {chain.first_block}"
-            )
-        block = blocks.block(epoch)
-        if block is None:
-            raise Unavailable(f"shard {query.shard_id} has no block {epoch}")
-        self._block: Final[ShardBlock] = block
-        self._receipts: Final = blocks.receipts(epoch)
-        self._before: Final = Epoch(epoch - 1)
-        here = view_of(reader, query, self._before)
-        self._shards: Final = PastShards(here, self._before, query.environment.shard_count, ask)
-        view = self._shards.own
-        view.expect(_parties(block, query.position))
-
-        def context_of(block: ShardBlock) -> BlockContext:
-            return block_of(chain, reader, environment_in(block, query.environment.shard_count))
-
-        context = context_of(block)
-        here = view_of(reader, query, epoch)
-        after = PastShards(here, epoch, query.environment.shard_count, ask)
-        journal = Journal(ReplayedState(view, block, after), view.place)
-        self._draft: Final = BlockDraft(journal, context)
-        shards, participants = (self._shards, after), query.environment.participants
-        others = ReferredAccounts(
-            self._draft, block, shards, participants, ask, context_of, out_of_time
-        )
-        self._state: Final = TracedState(journal, others)
+        past = self._past = PastEpoch(chain, reader, ask, query)
+        block = self._block = past.own_block
+        self._receipts: Final = BlockStore(reader).receipts(past.number)
+        past.before.own.expect(_parties(block, query.position))
+        self._draft: Final = BlockDraft(*past.start_of(past.own_id))
+        others = ReferredAccounts(past, self._draft, query.environment.participants, out_of_time)
+        self._state: Final = TracedState(self._draft.journal, others)
         self._parties: TransferParties | None = None
         if tracer_for(query.options).shows_accounts and block.is_true and block.transfers:
-            self._parties = TransferParties(block, context.fork, after, ask)
+            self._parties = TransferParties(block, self._draft.context.fork, past.after, ask)
 
     def run(self) -> Iterator[Due]:
         """Run all transactions. Stops before each one."""
@@ -218,7 +195,7 @@ class _Replay:
             return due.borrowed
         if self._parties:
             return (self._parties.recipient(Address(to, frame_key)),)
-        copy = self._shards.lend(Lend(to, frame_key, self._before))
+        copy = self._past.before.lend(Lend(to, frame_key, Epoch(self._past.number - 1)))
         return (EntryCopy(to, b"") if copy.is_reference else copy,)
 
 

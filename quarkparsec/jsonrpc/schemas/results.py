@@ -42,7 +42,6 @@ from quarkparsec.jsonrpc.schemas.notation import (
     any_of,
     list_of,
     map_of,
-    map_of,
     or_null,
     record,
     word,
