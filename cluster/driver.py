@@ -29,7 +29,7 @@ from quarkparsec.effects import (
     WakeAt,
 )
 from quarkparsec.errors import Corrupt, ExecutionFault, Rejected, Unavailable
-from quarkparsec.store import Batch, Store
+from quarkparsec.store import Store, WriteBatch
 
 log = logging.getLogger("driver")
 
@@ -75,7 +75,7 @@ class Driver:
         send: Callable[[Any], None],
         announce: Callable[[Any], None],
         stepped: Callable[[], None],
-        is_quick: Callable[[Batch], bool] = lambda _: False,
+        is_quick: Callable[[WriteBatch], bool] = lambda _: False,
     ) -> None:
         """`is_quick`: whether the store can take a batch without a sync at once."""
         self._loop: Final = asyncio.get_running_loop()

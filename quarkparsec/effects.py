@@ -25,7 +25,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 
 
 class Stopwatch(NamedTuple):
@@ -55,7 +55,7 @@ class Send(NamedTuple, Generic[Message]):
 class Persist(NamedTuple):
     """Write a batch. With `sync`, it must survive a power cut."""
 
-    batch: Batch
+    batch: WriteBatch
     sync: bool
     token: int
 
@@ -113,7 +113,7 @@ class Effects(Generic[Announced]):
         """Send a message."""
         self._gathered.append(Send(message))
 
-    def persist(self, batch: Batch, *, sync: bool) -> int:
+    def persist(self, batch: WriteBatch, *, sync: bool) -> int:
         """Write a batch. Returns the token that `Persisted` will have."""
         self._numbers += 1
         self._gathered.append(Persist(batch, sync, self._numbers))

@@ -17,7 +17,7 @@ from typing import Final, Protocol
 ROWS_AT_ONCE: Final = 10_000
 """Rows in one write of a long copy: a few megabytes."""
 
-Batch = dict[bytes, bytes | None]
+WriteBatch = dict[bytes, bytes | None]
 """Writes that become visible together. None deletes a key."""
 
 

@@ -13,7 +13,7 @@ from typing import Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import DISK_LOOK_MS
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 
 REST_FACTOR: Final = 2
 """After each piece, the pruner rests this many times as long: blocks need the same interpreter."""
@@ -33,7 +33,7 @@ InThread = Callable[[Callable[[], bool]], Awaitable[bool]]
 class Pruner(Protocol):
     """Decides what to delete."""
 
-    def next_batch(self) -> Batch:
+    def next_batch(self) -> WriteBatch:
         """The next rows to delete; empty if there are none at present."""
 
     def last_work(self) -> int:

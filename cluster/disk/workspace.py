@@ -16,7 +16,7 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.open_files import allow_open_files
 from quarkparsec.errors import DiskFull
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId
 
 BACKUP_RESERVE_BYTES: Final = 256 * 2**20
@@ -41,7 +41,7 @@ def new_databases(
         yield create(ROOT_FOLDER), {each: create(shard_folder(each)) for each in shard_ids}
 
 
-def put(store: LevelDBStore, batch: Batch) -> None:
+def put(store: LevelDBStore, batch: WriteBatch) -> None:
     """Write to one of these databases. Raises DiskFull."""
     leave_room(store.path)
     store.write(batch, sync=False)

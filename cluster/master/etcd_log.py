@@ -39,7 +39,7 @@ from quarkparsec.root.root_log import (
     read_entry,
     read_position,
 )
-from quarkparsec.store import Batch, Reader, Store
+from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Hash32
 from quarkparsec.versions import FIRST_MARK, check_format
 
@@ -93,7 +93,7 @@ class EtcdLog:
         first, stop = self._prefix + LAST, self._prefix + LEADER + "~"
         return self._etcd.wait_for_change(first, stop, STANDBY_WAIT_MS)
 
-    def batches_after(self, position: Position) -> Iterator[tuple[Position, Batch]]:
+    def batches_after(self, position: Position) -> Iterator[tuple[Position, WriteBatch]]:
         """Some of the next entries, with the position after each. None if they aren't kept, or don't fit.
 
         Raises Unavailable, Corrupt.

@@ -29,7 +29,7 @@ from quarkparsec.errors import (
     Unavailable,
     UnknownRules,
 )
-from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max, vouch
+from quarkparsec.network.batch import BlockRange, authenticate, batch_bytes_max, vouch
 from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.network.producers import Producers
 from quarkparsec.progress import Track
@@ -63,7 +63,7 @@ class Accusations:
         if evidence.chain != data(self._genesis.hash):
             raise Unavailable("the evidence is about another chain than this node's")
         try:
-            batch = Batch.unpack(evidence.batch, batch_bytes_max(len(self._shards)))
+            batch = BlockRange.unpack(evidence.batch, batch_bytes_max(len(self._shards)))
             producers = self._producers(trusted)
             if evidence.kind == "invalid block":
                 return self._check_block(batch, producers.of(0))
@@ -89,7 +89,7 @@ class Accusations:
             producers.add(block)
         return producers
 
-    def _check_block(self, batch: Batch, trusted: Recipient) -> Evidence:
+    def _check_block(self, batch: BlockRange, trusted: Recipient) -> Evidence:
         header = vouch(self._genesis, batch).headers[0]
         parent = self._chain.block_by_hash(header.parent_hash)
         if parent is None or parent.number < self._chain.oldest():

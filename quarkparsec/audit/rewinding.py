@@ -30,7 +30,7 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rewinding import rewind_shard
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import Batch, Store, prefix_stop
+from quarkparsec.store import Store, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, ShardId
 
 
@@ -145,7 +145,7 @@ class Rewind:
 
     # --- the writes
 
-    def _shard_batch(self, shard_id: ShardId) -> Batch:
+    def _shard_batch(self, shard_id: ShardId) -> WriteBatch:
         store, block = self._shards[shard_id], self.block
         state = open_shard(store, self._genesis, shard_id)
         try:
@@ -159,7 +159,7 @@ class Rewind:
             batch |= {key: None for key, _ in later}
         return batch | {rows.SEALED: None} | rows.rules_batch(block.next_rules)
 
-    def _root_batch(self) -> Batch:
+    def _root_batch(self) -> WriteBatch:
         chain, last = self._chain, self.block.number
         batch = root_rows.head_batch(last) | root_rows.forget_signatures_batch(self._root, last)
         for block in map(chain.require, range(last + 1, self.head.number + 1)):

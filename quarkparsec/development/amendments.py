@@ -18,7 +18,7 @@ from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import account_key, code_key, storage_key
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Address, Nonce, ShardKey, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.development import AccountChange
@@ -53,9 +53,9 @@ def amended(journal: Journal, change: AccountChange) -> EntryCopy:
     return EntryCopy(recipient, account.encode(), slots=change.words, code=change.code or b"")
 
 
-def flat_rows(amendments: Iterable[Amendment], place: Place) -> Batch:
+def flat_rows(amendments: Iterable[Amendment], place: Place) -> WriteBatch:
     """What a reader of one shard sees in place of the stored rows."""
-    rows: Batch = {}
+    rows: WriteBatch = {}
     for copy in (each.copy for each in amendments if place.owns(each.shard_key)):
         rows[account_key(copy.recipient)] = copy.account
         rows |= {storage_key(copy.recipient, slot): word or None for slot, word in copy.slots}
@@ -71,7 +71,7 @@ def read_amendments(root: Reader, epoch: int) -> list[Amendment]:
         return [msgspec.msgpack.decode(row, type=Amendment) for _, row in rows]
 
 
-def amendment_rows(epoch: int, first: int, amendments: Iterable[Amendment]) -> Batch:
+def amendment_rows(epoch: int, first: int, amendments: Iterable[Amendment]) -> WriteBatch:
     """The rows that store amendments after a block, which has `first` of them already."""
     numbered = enumerate(amendments, first)
     return {_key(epoch, index): msgspec.msgpack.encode(each) for index, each in numbered}

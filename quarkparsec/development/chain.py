@@ -48,7 +48,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.spreading import by_part
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visible_accounts import StateSource
-from quarkparsec.store import Batch, Overlay
+from quarkparsec.store import Overlay, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.amounts import from_amount
@@ -87,7 +87,7 @@ class DevChain:
         """Go on from the stored head, with new pools."""
         self._pending = None
         self._amendments: list[Amendment] = []
-        self.amended_rows: list[Batch] = [{} for _ in self.databases.states]
+        self.amended_rows: list[WriteBatch] = [{} for _ in self.databases.states]
         """What the amendments after the head put in place of each shard's rows."""
         self._minted = 0
         self._take_amendments(read_amendments(self.databases.root, self.head.number))
@@ -561,7 +561,7 @@ class DevChain:
             raise Rejected(f"a development chain has at most {MINED_BLOCKS_MAX} blocks")
 
     def _commit(
-        self, sealed: Sealed, record: Record | None = None, rows: Batch | None = None
+        self, sealed: Sealed, record: Record | None = None, rows: WriteBatch | None = None
     ) -> None:
         record, rules = record or self._record, self.head.next_rules
         self.databases.commit(

@@ -10,7 +10,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, Overlay, Reader, Store
+from quarkparsec.store import Overlay, Reader, Store, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.root_queries import RemovedLogs
 
@@ -45,7 +45,7 @@ class _Scratch(Overlay):
     """A `Store` that reads another one, and keeps its own writes in memory."""
 
     def __init__(self, reader: Reader) -> None:
-        self._written: Final[Batch] = {}
+        self._written: Final[WriteBatch] = {}
         super().__init__(reader, self._written)
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:

@@ -35,7 +35,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import ShardState, is_created
 from quarkparsec.state.stored import StateHead, read_head, read_place
 from quarkparsec.state.tables import CODE
-from quarkparsec.store import Batch, Store
+from quarkparsec.store import Store, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 
@@ -80,7 +80,7 @@ class DevDatabases:
         self._recent = Cache[Epoch, RootBlock](RECENT_BLOCKS)
         self._recent.put(self.head.number, self.head)
 
-    def commit(self, sealed: Sealed, extra: Batch) -> None:
+    def commit(self, sealed: Sealed, extra: WriteBatch) -> None:
         """Make a block the head. `extra` is written to the root chain with it."""
         block = sealed.root
         batch = root_rows.block_batch(block) | self.directory.take(block) | extra
@@ -98,7 +98,7 @@ class DevDatabases:
         if splits:
             self.open()
 
-    def go_back(self, epoch: Epoch, amendments: int, extra: Batch) -> None:
+    def go_back(self, epoch: Epoch, amendments: int, extra: WriteBatch) -> None:
         """Return to a block, and to so many of the amendments after it. Raises Rejected."""
         block = self._block(epoch)
         if block.shard_count != self.head.shard_count or not is_swept(block):
@@ -127,7 +127,7 @@ class DevDatabases:
     def _block(self, number: Epoch) -> RootBlock:
         return self._recent.get(number) or self.chain.require(number)
 
-    def _commit_durably(self, sealed: Sealed, batch: Batch) -> None:
+    def _commit_durably(self, sealed: Sealed, batch: WriteBatch) -> None:
         for shard_id, built in sealed.shards.items():
             record = SealedRecord(Round(sealed.root.number, 0, 0), built.block, built.summary, b"")
             self.stores[shard_id].write(rows.sealed_batch(record), sync=False)
@@ -192,7 +192,7 @@ def _way_back(
     block_at: Callable[[Epoch], RootBlock],
     epoch: Epoch,
     amendments: int,
-) -> Batch:
+) -> WriteBatch:
     chain = RootStore(root)
     batch = root_rows.head_batch(epoch) | root_rows.forget_gaps_batch(root, epoch)
     for number, _ in chain.rows(epoch + 1, chain.head_number() + 1):

@@ -29,7 +29,7 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.transaction_status import find_transaction, furthest, settled_status
 from quarkparsec.state.view import AmendedReader
-from quarkparsec.store import Batch, Overlay, Reader
+from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId, shard_of
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
@@ -183,7 +183,7 @@ class _ShardReader(AmendedReader):
     def size_bytes(self) -> int:
         return self._chain.databases.stores[self._shard_id].size_bytes()
 
-    def amended_rows(self, epoch: Epoch | None) -> Batch:
+    def amended_rows(self, epoch: Epoch | None) -> WriteBatch:
         chain, databases = self._chain, self._chain.databases
         if not self._is_amended:
             return {}

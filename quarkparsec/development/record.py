@@ -13,7 +13,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvariantBroken, Rejected, malformed_as
 from quarkparsec.limits import IMPERSONATED_MAX, SNAPSHOTS_MAX
 from quarkparsec.root.store import DEVELOPMENT_ROW
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 from quarkparsec.wire.development import (
     Impersonate,
@@ -87,7 +87,7 @@ class Record(Struct, frozen=True):
         kept = [each for each in self.snapshots if (each.epoch, each.amendments) <= last]
         return replace(self, snapshots=tuple(kept))
 
-    def batch(self) -> Batch:
+    def batch(self) -> WriteBatch:
         """The row that stores it."""
         return {DEVELOPMENT_ROW: msgspec.msgpack.encode(self)}
 

@@ -21,7 +21,7 @@ from quarkparsec.state.tables import (
     storage_key,
     storage_prefix,
 )
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardKey, Slot, Wei
 
@@ -76,7 +76,7 @@ class StateEdits:
             return 0
         return decode_word(self._reader.get(storage_key(recipient, slot)))
 
-    def seal(self, epoch: Epoch, sweep: bytes) -> tuple[Hash32, Batch]:
+    def seal(self, epoch: Epoch, sweep: bytes) -> tuple[Hash32, WriteBatch]:
         """The state root after these changes, and the rows that make them the head, with their history."""
         changes = {}
         for recipient, account in sorted(self.accounts.items()):

@@ -40,7 +40,7 @@ from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_sweep
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import (
     Hash32,
@@ -57,7 +57,7 @@ _EVERYTHING: Final = Place(ShardId(0), 1)
 """A transaction of format 2 borrowed nothing: whatever its shard didn't have didn't exist."""
 
 
-def complete(genesis: Genesis, reader: Reader, block: ShardBlock) -> Batch:
+def complete(genesis: Genesis, reader: Reader, block: ShardBlock) -> WriteBatch:
     """The rows that apply `block` to a shard's database. Raises Incompatible if they can't be found."""
     run, header = _BlockRun(genesis, reader, block), block.header
     try:

@@ -46,7 +46,7 @@ _FASTEST: Final = 1
 _Bodies = Annotated[list[bytes], Meta(max_length=SHARDS_MAX)]
 
 
-class Batch(msgspec.Struct, frozen=True, array_like=True):
+class BlockRange(msgspec.Struct, frozen=True, array_like=True):
     """Nothing in it has been checked."""
 
     roots: Annotated[list[bytes], Meta(min_length=1, max_length=BATCH_UNSIGNED_MAX)]
@@ -59,13 +59,13 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
         return zlib.compress(msgspec.msgpack.encode(self), _FASTEST)
 
     @classmethod
-    def unpack(cls, packed: bytes, bytes_max: int = FRAME_BYTES_MAX) -> Batch:
+    def unpack(cls, packed: bytes, bytes_max: int = FRAME_BYTES_MAX) -> BlockRange:
         """Raises InvalidInput."""
         with malformed_as(InvalidInput, "a malformed batch"):
             return msgspec.msgpack.decode(inflate(packed, bytes_max), type=cls)
 
     @classmethod
-    def of(cls, blocks: Sequence[SignedBlock], with_bodies: int) -> Batch:
+    def of(cls, blocks: Sequence[SignedBlock], with_bodies: int) -> BlockRange:
         """The batch of some blocks, with the bodies of the first few."""
         bodies = [list(each.bodies) for each in blocks[:with_bodies]]
         signature = blocks[-1].signature
@@ -101,7 +101,7 @@ def inflate(packed: bytes, bytes_max: int) -> bytes:
     return inflated
 
 
-def vouch(genesis: Genesis, batch: Batch) -> Vouched:
+def vouch(genesis: Genesis, batch: BlockRange) -> Vouched:
     """Check that the headers lead to the signature. Raises InvalidInput."""
     signature = BlockSignature.decode(batch.signature)
     if any(root[:1] < b"\xc0" for root in batch.roots):
@@ -132,7 +132,7 @@ def authenticate(
     genesis: Genesis,
     trusted: Recipient | None,
     parent: RootBlock,
-    batch: Batch,
+    batch: BlockRange,
     with_bodies: int = 0,
 ) -> list[SignedBlock]:
     """The blocks of a batch, if they are all the producer's and follow `parent`. Raises InvalidInput.
@@ -170,7 +170,7 @@ def _check_signer(
     trusted: Recipient | None,
     parent: RootBlock,
     signer: Recipient,
-    batch: Batch,
+    batch: BlockRange,
     first: Header,
 ) -> None:
     rules = rules_after(genesis, parent)

@@ -19,7 +19,7 @@ from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput, malformed_as
-from quarkparsec.network.batch import Batch, vouch
+from quarkparsec.network.batch import BlockRange, vouch
 from quarkparsec.types import Recipient
 
 
@@ -54,7 +54,7 @@ class Evidence(msgspec.Struct, frozen=True):
 
 def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) -> Evidence:
     """The evidence against the first of these blocks. The last one has the signature."""
-    batch = Batch.of(blocks, with_bodies=1)
+    batch = BlockRange.of(blocks, with_bodies=1)
     signer = vouch(genesis, batch).signer
     return Evidence(
         "invalid block",
@@ -66,11 +66,11 @@ def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) 
     )
 
 
-def two_histories(genesis: Genesis, ours: BlockSignature, theirs: Batch) -> Evidence:
+def two_histories(genesis: Genesis, ours: BlockSignature, theirs: BlockRange) -> Evidence:
     """The evidence that one key has signed both. Raises InvalidInput if it hasn't, or if they agree."""
     signer, other = common_signer(genesis, ours, theirs)
     reason = f"{data(ours.block_hash)} and {data(other)}"
-    packed = Batch(theirs.roots, [], theirs.signature).pack()
+    packed = BlockRange(theirs.roots, [], theirs.signature).pack()
     return Evidence(
         "two histories",
         data(genesis.hash),
@@ -83,7 +83,7 @@ def two_histories(genesis: Genesis, ours: BlockSignature, theirs: Batch) -> Evid
 
 
 def common_signer(
-    genesis: Genesis, ours: BlockSignature, theirs: Batch
+    genesis: Genesis, ours: BlockSignature, theirs: BlockRange
 ) -> tuple[Recipient, bytes]:
     """Who has signed two blocks of one number, and the hash of the second. Raises InvalidInput if nobody has."""
     headers, _, signer = vouch(genesis, theirs)

@@ -14,7 +14,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock, is_appointed, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
-from quarkparsec.network.batch import Batch, read_root, vouch
+from quarkparsec.network.batch import BlockRange, read_root, vouch
 from quarkparsec.network.tenure_exchange import read_succession
 from quarkparsec.root.network.tenures import Tenure
 from quarkparsec.types import Epoch, Recipient
@@ -81,7 +81,7 @@ class Producers:
         if ours <= theirs and self.tenure.last_hash != highest.last_hash:
             raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {highest}")
 
-    def first_of(self, batch: Batch) -> RootBlock:
+    def first_of(self, batch: BlockRange) -> RootBlock:
         """The first root block of a batch, if its producer vouches for it. Raises InvalidInput."""
         headers, _, signer = vouch(self._genesis, batch)
         self.check(headers[0].number, signer)

@@ -9,7 +9,7 @@ from typing import Any, Final, Protocol
 
 from quarkparsec.errors import TooManyResults, answer_of
 from quarkparsec.limits import FRAME_BYTES_MAX
-from quarkparsec.network.batch import Batch
+from quarkparsec.network.batch import BlockRange
 from quarkparsec.queries.network import ReadBodies
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.types import Epoch, ShardId
@@ -39,10 +39,10 @@ async def read_roots(cluster: Serving, first: int, count: int) -> SignedRoots:
 
 def without_bodies(roots: SignedRoots) -> bytes:
     """The packed batch of some root blocks; b"" if there are none."""
-    return Batch(roots.blocks, [], roots.signature).pack() if roots.blocks else b""
+    return BlockRange(roots.blocks, [], roots.signature).pack() if roots.blocks else b""
 
 
-async def read_batch(cluster: Serving, first: int, count: int) -> Batch | None:
+async def read_batch(cluster: Serving, first: int, count: int) -> BlockRange | None:
     """About `count` blocks from `first` on; None if no signature vouches for that one yet."""
     while (roots := await read_roots(cluster, first, count)).blocks:
         is_shortest = count == 1 or len(roots.blocks) == 1
@@ -57,7 +57,7 @@ async def read_batch(cluster: Serving, first: int, count: int) -> Batch | None:
             is_shortest
             or sum(len(body) for some in bodies for body in some) <= BATCH_BODY_BYTES_MAX
         ):
-            return Batch(roots.blocks, bodies, roots.signature)
+            return BlockRange(roots.blocks, bodies, roots.signature)
     return None
 
 

@@ -42,7 +42,7 @@ from quarkparsec.state.first_state import is_state_row, settle_state
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, encode_epoch
-from quarkparsec.store import Batch, Reader, Store, write_in_pieces
+from quarkparsec.store import Reader, Store, WriteBatch, write_in_pieces
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK
 
@@ -147,7 +147,7 @@ class RootDownload:
         pivot, first = self.place
         if pivot not in (0, page.pivot) or not first == page.first < page.stop:
             raise InvalidInput("it sent other landmarks than were asked for")
-        batch: Batch = {_PLACE: msgspec.msgpack.encode((page.pivot, page.stop))}
+        batch: WriteBatch = {_PLACE: msgspec.msgpack.encode((page.pivot, page.stop))}
         for block in map(RootBlock.decode, page.blocks):
             batch |= root_rows.block_batch(block)
         if page.stop > page.pivot:
@@ -204,7 +204,7 @@ class ShardDownload:
         if settle_state(store, pivot.number, last.number) != last.state_root:
             raise Corrupt(f"it doesn't give the state root of block {pivot.number}")
         born = chain.birth_of(self.shard_id)
-        marks: Batch = {
+        marks: WriteBatch = {
             _PLACE: None,
             FORMAT_ROW: TRUE_BLOCKS_MARK,
             GENESIS_KEY: self._genesis.hash,

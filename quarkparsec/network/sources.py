@@ -21,7 +21,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BATCH_BLOCKS_MAX
-from quarkparsec.network.batch import Batch, authenticate, batch_bytes_max
+from quarkparsec.network.batch import BlockRange, authenticate, batch_bytes_max
 from quarkparsec.network.evidence import Evidence, two_histories
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.network import SourceStatus
@@ -101,7 +101,7 @@ def read_answer(
     """The authentic blocks after `tip`, or the proof of a second history. Raises InvalidInput for rubbish."""
     if not answer.packed:
         return ()
-    batch = Batch.unpack(answer.packed, batch_bytes_max(tip.shard_count))
+    batch = BlockRange.unpack(answer.packed, batch_bytes_max(tip.shard_count))
     if answer.is_other and request.known is not None:
         return two_histories(genesis, request.known, batch)
     if not request.blocks:

@@ -12,7 +12,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock, is_succession
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
-from quarkparsec.network.batch import ROOT_BYTES_MAX, Batch, read_root, vouch
+from quarkparsec.network.batch import ROOT_BYTES_MAX, BlockRange, read_root, vouch
 from quarkparsec.root.network.tenures import Tenure
 from quarkparsec.types import Hash32, Recipient
 
@@ -66,12 +66,12 @@ def highest_of(
 
 def pack_succession(succession: SignedBlock) -> bytes:
     """The bytes that travel."""
-    return Batch.of([succession], with_bodies=0).pack()
+    return BlockRange.of([succession], with_bodies=0).pack()
 
 
 def read_succession(genesis: Genesis, packed: bytes) -> SignedBlock:
     """A succession with a signature, by whichever key. Raises InvalidInput."""
-    batch = Batch.unpack(packed, SUCCESSION_BYTES_MAX)
+    batch = BlockRange.unpack(packed, SUCCESSION_BYTES_MAX)
     headers, signature, _ = vouch(genesis, batch)
     block = read_root(batch.roots[-1], headers[-1])
     if not is_succession(block):

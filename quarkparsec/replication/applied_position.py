@@ -7,7 +7,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.state.tables import PLACE_KEY
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.replication import AppliedPosition, ReplicaState
 
@@ -29,7 +29,9 @@ def read_replica(reader: Reader) -> ReplicaState:
     return ReplicaState(applied_position.epoch, applied_position.shard_count, hashes)
 
 
-def applied_position_after(applied_position: AppliedPosition, batch: Batch) -> AppliedPosition:
+def applied_position_after(
+    applied_position: AppliedPosition, batch: WriteBatch
+) -> AppliedPosition:
     """The applied position once a batch is written. Most batches don't change it; a commit and a split do."""
     epoch, root_hash = applied_position.epoch, applied_position.root_hash
     for key, value in batch.items():

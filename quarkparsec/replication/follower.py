@@ -17,7 +17,7 @@ from quarkparsec.errors import invariant
 from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
 from quarkparsec.shard.blocks.rows import FOLLOWED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,
@@ -128,7 +128,7 @@ class Follower:
             self._parts.clear()
             self._write(batch, sync=event.sync)
 
-    def _write(self, batch: Batch, *, sync: bool) -> None:
+    def _write(self, batch: WriteBatch, *, sync: bool) -> None:
         """Write a batch, and with it the place in the stream.
 
         After a restart, the follower continues there. If it began the stream again, it would overwrite its sealed

@@ -24,7 +24,7 @@ from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Seal
 from quarkparsec.wire.replication import AppliedPosition, FollowerReport, StreamId
@@ -69,7 +69,7 @@ class Leader:
         shard_id: ShardId,
         stream: StreamId,
         applied_position: AppliedPosition,
-        sealed: Batch,
+        sealed: WriteBatch,
         replicas: frozenset[str],
     ) -> None:
         """`sealed` has the row of the sealed record on this disk, or its deletion. `replicas` includes this one."""
@@ -188,7 +188,7 @@ class Leader:
 def lead(machine: ShardMachine, reader: Reader, group: ShardGroup) -> Leader:
     """The leader of a group, with the database that `machine` was opened on. Raises Corrupt."""
     stream = StreamId(group.term, machine.incarnation)
-    sealed: Batch = {SEALED: reader.get(SEALED)}
+    sealed: WriteBatch = {SEALED: reader.get(SEALED)}
     replicas = frozenset(group.replicas)
     return Leader(
         machine, machine.shard_id, stream, read_applied_position(reader), sealed, replicas

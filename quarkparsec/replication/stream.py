@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from quarkparsec.errors import invariant
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.replication.applied_position import applied_position_after
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,
@@ -102,7 +102,7 @@ class WriteStream:
         """The leader's applied position once all writes are done."""
         return self._applied_position
 
-    def write(self, now_ms: int, batch: Batch, *, sync: bool) -> int:
+    def write(self, now_ms: int, batch: WriteBatch, *, sync: bool) -> int:
         """Add a batch. Returns its number."""
         number = self.next
         self._keep(now_ms, tuple(self._parts(number, pack_batch(batch), sync=sync)))

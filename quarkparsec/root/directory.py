@@ -15,7 +15,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import is_succession
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import SHARD_KEY_BYTES, Address, Epoch, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location
 
@@ -58,7 +58,7 @@ class Directory:
         if first <= head:
             yield chain.require(head)
 
-    def take(self, block: RootBlock) -> Batch:
+    def take(self, block: RootBlock) -> WriteBatch:
         """The rows to write when a root block is applied."""
         created = (address for summary in block.summaries for address in summary.created)
         number = block.number.to_bytes(_EPOCH_BYTES, "big")
@@ -71,10 +71,10 @@ class Directory:
         for key, _ in self._reader.scan(start, prefix_stop(_SUCCESSION)):
             yield Epoch(int.from_bytes(key[len(_SUCCESSION) :], "big"))
 
-    def forget(self, block: RootBlock, head: Epoch) -> Batch:
+    def forget(self, block: RootBlock, head: Epoch) -> WriteBatch:
         """The rows to write when `block` is deleted, and `head` is the last one again."""
         last = head.to_bytes(_EPOCH_BYTES, "big")
-        batch: Batch = {_HEAD: last}
+        batch: WriteBatch = {_HEAD: last}
         if is_succession(block):
             batch[_SUCCESSION + block.number.to_bytes(_EPOCH_BYTES, "big")] = None
         for summary in block.summaries:
@@ -84,8 +84,8 @@ class Directory:
                     batch[_KEY + recipient] = None
         return batch
 
-    def _register(self, created: Iterable[Address], number: bytes) -> Batch:
-        batch: Batch = {}
+    def _register(self, created: Iterable[Address], number: bytes) -> WriteBatch:
+        batch: WriteBatch = {}
         for recipient, shard_key in created:
             key = _KEY + recipient
             if key not in batch and not self._is_known(recipient):

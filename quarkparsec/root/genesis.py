@@ -15,7 +15,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.root.store import RootStore, block_batch, topology_batch
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.shard.blocks.genesis import genesis_header
-from quarkparsec.store import Batch, Store
+from quarkparsec.store import Store, WriteBatch
 from quarkparsec.types import Epoch, Gas, ShardId, Wei
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, check_format
 
@@ -37,7 +37,7 @@ def open_root_chain(
     return chain
 
 
-def first_batch(genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1) -> Batch:
+def first_batch(genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1) -> WriteBatch:
     """The first rows of a root chain."""
     topology = first_topology(slaves, genesis.shard_count, replicas)
     rows = block_batch(genesis_root_block(genesis)) | topology_batch(topology)

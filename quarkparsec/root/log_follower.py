@@ -35,7 +35,7 @@ from quarkparsec.root.store import (
     pruned_hashes,
     state_rows,
 )
-from quarkparsec.store import Batch, MemoryStore, Reader, Store
+from quarkparsec.store import MemoryStore, Reader, Store, WriteBatch
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.root_queries import RootChain
 
@@ -46,7 +46,7 @@ class RootLog(Protocol):
     def state(self) -> LogState:
         """The present state."""
 
-    def batches_after(self, position: Position) -> Iterator[tuple[Position, Batch]]:
+    def batches_after(self, position: Position) -> Iterator[tuple[Position, WriteBatch]]:
         """Some of the next entries, with the position after each. None if they aren't kept, or don't fit."""
 
 

@@ -27,7 +27,7 @@ from quarkparsec.root.membership import NO_JOIN_ATTEMPT, Hold, Member, Membershi
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.store import topology_batch
 from quarkparsec.root.topology import Move, SlavePlace, Topology
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId
 
 
@@ -57,7 +57,7 @@ class Rearrangement:
             raise Rejected(f"shards {list(away)} are away; try again when they have joined")
         self.splits = True
 
-    def divide(self, batch: Batch) -> int:
+    def divide(self, batch: WriteBatch) -> int:
         """Write `batch`, the root block that splits the shards, with the shards' new places. Returns the token."""
         return self._write(self._latest.divided(), batch)
 
@@ -157,7 +157,7 @@ class Rearrangement:
             member.begin_join_attempt(NO_JOIN_ATTEMPT)
         self._members.invite(now_ms, member)
 
-    def _write(self, topology: Topology, batch: Batch | None = None) -> int:
+    def _write(self, topology: Topology, batch: WriteBatch | None = None) -> int:
         token = self._effects.persist((batch or {}) | topology_batch(topology), sync=True)
         self._latest = self._writing[token] = topology
         return token

@@ -41,7 +41,7 @@ from quarkparsec.root.store import (
     state_rows,
 )
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, Overlay, Reader
+from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
@@ -162,7 +162,7 @@ def part_keys(number: int, value: bytes) -> list[str]:
 
 def read_entry(
     last: Position, value: bytes, parts: Sequence[bytes]
-) -> tuple[Position, Batch] | None:
+) -> tuple[Position, WriteBatch] | None:
     """The batch of the entry after `last`, and the position after it; None if it belongs after another position.
 
     Raises Corrupt.
@@ -190,7 +190,7 @@ def read_position(reader: Reader) -> Position | None:
     return None if text is None else Position.decode(text)
 
 
-def position_batch(position: Position | None) -> Batch:
+def position_batch(position: Position | None) -> WriteBatch:
     """The row that stores a position, or removes it."""
     return {POSITION_ROW: None if position is None else position.encode()}
 

@@ -26,7 +26,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.network.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW
 
@@ -67,7 +67,7 @@ class RuleChanges:
         if not self.is_upgraded and self._marking is None:
             self._marking = self._effects.persist(upgrade_batch(), sync=True)
 
-    def begin_term(self, batch: Batch, *, is_new_chain: bool) -> int:
+    def begin_term(self, batch: WriteBatch, *, is_new_chain: bool) -> int:
         """Write the batch that begins a term, for a new chain with the mark. Returns its token."""
         if not is_new_chain:
             return self._effects.persist(batch, sync=True)
@@ -78,7 +78,7 @@ class RuleChanges:
         """A batch is durable."""
         self.is_upgraded |= token == self._marking
 
-    def keep_mark(self, batch: Batch) -> Batch:
+    def keep_mark(self, batch: WriteBatch) -> WriteBatch:
         """The rows of a block, without the mark of its older rules if that would undo the upgrade."""
         return batch | upgrade_batch() if self._is_marked and FORMAT_ROW in batch else batch
 

@@ -40,7 +40,7 @@ from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
 from quarkparsec.root import block_rows
 from quarkparsec.root.gaps import Gap
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_MARK, FORMAT_ROW
 
@@ -276,10 +276,10 @@ class RootStore:
         return gap.block(self.require(gap.first - 1), epoch).encode()
 
 
-def block_batch(block: RootBlock) -> Batch:
+def block_batch(block: RootBlock) -> WriteBatch:
     """The rows that make `block` the head."""
     number = _encode(block.number)
-    rows: Batch = {
+    rows: WriteBatch = {
         _BLOCK + number: block_rows.encode_row(block),
         _NUMBER + block.hash: number,
         HEAD_ROW: number,
@@ -287,88 +287,88 @@ def block_batch(block: RootBlock) -> Batch:
     return rows | mark_for(block.rules) if block.begins_rules else rows
 
 
-def signature_batch(signature: BlockSignature | None) -> Batch:
+def signature_batch(signature: BlockSignature | None) -> WriteBatch:
     """The rows that store a signature, which is the last one."""
     if signature is None:
         return {}
     return dict.fromkeys((_SIGNED + _encode(signature.number), _LAST_SIGNED), signature.encode())
 
 
-def forget_signatures_batch(reader: Reader, head: Epoch) -> Batch:
+def forget_signatures_batch(reader: Reader, head: Epoch) -> WriteBatch:
     """The rows that delete the signatures after a block. The last signature is unknown until the next one comes."""
     later = reader.scan(_SIGNED + _encode(head + 1), prefix_stop(_SIGNED))
     return {key: None for key, _ in later} | {_LAST_SIGNED: reader.get(_SIGNED + _encode(head))}
 
 
-def copied_signatures(encoded: Iterable[bytes]) -> Batch:
+def copied_signatures(encoded: Iterable[bytes]) -> WriteBatch:
     """The rows of signatures from another database. Raises Corrupt."""
     found = filter(None, map(_signature_in, encoded))
     return {_SIGNED + _encode(each.number): each.encode() for each in found}
 
 
-def upgrade_batch() -> Batch:
+def upgrade_batch() -> WriteBatch:
     """The row that lets the chain have the latest rules. Older releases refuse it from then on."""
     return {FORMAT_ROW: FORMAT_MARK}
 
 
-def forget_batch(block: RootBlock) -> Batch:
+def forget_batch(block: RootBlock) -> WriteBatch:
     """The rows that delete a block. It must not be the head."""
     return {_BLOCK + _encode(block.number): None, _NUMBER + block.hash: None}
 
 
-def gap_batch(gap: Gap) -> Batch:
+def gap_batch(gap: Gap) -> WriteBatch:
     """The row of a gap."""
     return {_GAP + _encode(gap.last): _encode(gap.first) + _encode(gap.interval_s)}
 
 
-def forget_gaps_batch(reader: Reader, head: Epoch) -> Batch:
+def forget_gaps_batch(reader: Reader, head: Epoch) -> WriteBatch:
     """The rows that delete the gaps after a block."""
     return {_GAP + _encode(gap.last): None for gap in RootStore(reader).gaps(head)}
 
 
-def kept_batch(first_kept: Epoch) -> Batch:
+def kept_batch(first_kept: Epoch) -> WriteBatch:
     """The row that lets everything before a block be pruned."""
     return {KEPT_ROW: _encode(first_kept)}
 
 
-def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> Batch:
+def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> WriteBatch:
     """The rows that make a chain one that is pruned up to its head. `hashes` are those of the blocks before it."""
-    rows: Batch = {
+    rows: WriteBatch = {
         _HASH + _encode(number): each for number, each in enumerate(hashes, head - len(hashes))
     }
     return rows | kept_batch(Epoch(head + 1)) | upgrade_batch()
 
 
-def prune_batch(epoch: Epoch, row: bytes, *, keeps_hash: bool) -> Batch:
+def prune_batch(epoch: Epoch, row: bytes, *, keeps_hash: bool) -> WriteBatch:
     """The rows that delete a stored block, except perhaps its hash. Raises Corrupt."""
     number, block_hash = _encode(epoch), _hash_in(epoch, row)
-    batch: Batch = dict.fromkeys((_BLOCK + number, _NUMBER + block_hash, _SIGNED + number))
+    batch: WriteBatch = dict.fromkeys((_BLOCK + number, _NUMBER + block_hash, _SIGNED + number))
     return batch | {_HASH + number: block_hash} if keeps_hash else batch
 
 
-def expire_batch(reader: Reader, first: int, stop: int) -> tuple[Batch, int]:
+def expire_batch(reader: Reader, first: int, stop: int) -> tuple[WriteBatch, int]:
     """The rows that delete some hashes of pruned blocks from `first` to before `stop`, and where the rest begins."""
     rows = reader.scan(_HASH + _encode(first), _HASH + _encode(max(first, stop)))
-    batch: Batch = {key: None for key, _ in islice(rows, PRUNED_ROWS_MAX)}
+    batch: WriteBatch = {key: None for key, _ in islice(rows, PRUNED_ROWS_MAX)}
     return batch, _decode(max(batch)[len(_HASH) :]) + 1 if batch else first
 
 
-def head_batch(epoch: Epoch) -> Batch:
+def head_batch(epoch: Epoch) -> WriteBatch:
     """The row that makes an earlier block the head again."""
     return {HEAD_ROW: _encode(epoch)}
 
 
-def term_batch(term: int) -> Batch:
+def term_batch(term: int) -> WriteBatch:
     """The row that begins a term."""
     return {TERM_ROW: _encode(term)}
 
 
-def tickets_batch(bound: int) -> Batch:
+def tickets_batch(bound: int) -> WriteBatch:
     """The row that reserves all tickets below `bound`."""
     return {_TICKETS: _encode(bound)}
 
 
-def topology_batch(topology: Topology) -> Batch:
+def topology_batch(topology: Topology) -> WriteBatch:
     """The row that makes `topology` the last one."""
     return {TOPOLOGY_ROW: topology.encode()}
 
@@ -394,12 +394,12 @@ def pruning_rows(rows: Mapping[bytes, bytes]) -> dict[bytes, bytes]:
     return {key: value for key, value in rows.items() if key == KEPT_ROW or key.startswith(_HASH)}
 
 
-def copied_batch(rows: Iterable[bytes], head: int) -> Batch:
+def copied_batch(rows: Iterable[bytes], head: int) -> WriteBatch:
     """What the rows of blocks from another database add to a chain that ends with `head`.
 
     Raises Corrupt unless they come in order.
     """
-    batch: Batch = {}
+    batch: WriteBatch = {}
     for row in rows:
         try:
             header = block_rows.header_in(row)
@@ -424,7 +424,7 @@ def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
         yield from reader.scan(table, prefix_stop(table))
 
 
-def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Batch:
+def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> WriteBatch:
     """What the next of these rows add to a chain. Raises Corrupt for any others, and for blocks out of order.
 
     The audit finds blocks that are missing.

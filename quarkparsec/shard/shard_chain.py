@@ -34,7 +34,7 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.store import Batch, Reader, Store
+from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
@@ -168,7 +168,7 @@ class ShardChain:
 
     def batch(
         self, head: RootHead, root_hashes: tuple[Hash32, ...], built: BuiltBlock | None
-    ) -> Batch:
+    ) -> WriteBatch:
         """The writes for the root blocks up to `head`. `built` is this shard's block of that epoch."""
         last = self.root_head
         goes_on = last.since_ms is not None and last.epoch + len(root_hashes) == head.epoch
@@ -195,7 +195,7 @@ class ShardChain:
         """The id of the other half after a split."""
         return ShardId(self.state.shard_id + self.state.shard_count)
 
-    def split_batch(self) -> Batch:
+    def split_batch(self) -> WriteBatch:
         """The writes that turn this shard into one half of itself. The other half must exist already."""
         return parent_batch(self.state.place)
 
@@ -210,7 +210,7 @@ def commit_batch(
     hashes: Sequence[Hash32],
     built: BuiltBlock | None,
     goes_on: bool = False,
-) -> Batch:
+) -> WriteBatch:
     """Everything that the commit of root block `head` changes here. `built` is this shard's block of that epoch.
 
     A block also deletes some garbage of a split, except rows that this epoch has written again. `goes_on`: whether

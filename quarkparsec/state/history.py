@@ -29,7 +29,7 @@ from quarkparsec.state.tables import (
     diff_range,
     encode_epoch,
 )
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch
 
 PRUNED_EPOCHS_MAX: Final = 16
@@ -120,18 +120,18 @@ def _changed_after(reader: Reader, table: bytes, epoch: Epoch) -> set[bytes]:
     }
 
 
-def record(before: Mapping[bytes, bytes | None], epoch: Epoch) -> Batch:
+def record(before: Mapping[bytes, bytes | None], epoch: Epoch) -> WriteBatch:
     """The diffs of an epoch. `before` has the old value of every flat key that the epoch changes.
 
     Its order may differ between a block and its replay, because a lender loads slots as they are asked for.
     """
     values = (value or b"" for value in before.values())
-    batch: Batch = dict(zip(diff_keys(before, epoch), values, strict=True))
+    batch: WriteBatch = dict(zip(diff_keys(before, epoch), values, strict=True))
     batch[changed_key(epoch)] = rlp.wrap_list(b"".join(map(rlp.encode_bytes, sorted(before))))
     return batch
 
 
-def prune(reader: Reader, oldest: Epoch) -> Batch:
+def prune(reader: Reader, oldest: Epoch) -> WriteBatch:
     """Delete what only epochs before `oldest` need, at most PRUNED_EPOCHS_MAX epochs at a time."""
     kept = read_oldest(reader)
     if oldest <= kept:
@@ -141,7 +141,7 @@ def prune(reader: Reader, oldest: Epoch) -> Batch:
     lists = list(islice(past, PRUNED_EPOCHS_MAX))
     if len(lists) == PRUNED_EPOCHS_MAX:
         oldest = decode_epoch(lists[-1][0].removeprefix(CHANGED))
-    batch: Batch = {OLDEST_KEY: encode_epoch(oldest)}
+    batch: WriteBatch = {OLDEST_KEY: encode_epoch(oldest)}
     for key, encoded in lists:
         epoch = decode_epoch(key.removeprefix(CHANGED))
         batch[key] = None

@@ -18,7 +18,7 @@ from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
 from quarkparsec.state.stored import StateHead, decode_account, read_head, read_place
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import Hash32, Recipient, Slot
@@ -72,7 +72,7 @@ def prove(
 
 def _undo(
     snapshot: Reader, cache: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
-) -> Batch:
+) -> WriteBatch:
     refusal = f"proofs for block {then.epoch} are no longer available"
     if changes_exceed(snapshot, then.epoch, PROOF_CHANGES_BYTES_MAX):
         raise PrunedHistory(f"{refusal}: too much has changed since")

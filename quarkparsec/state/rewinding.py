@@ -34,7 +34,7 @@ from quarkparsec.state.tables import (
     diff_keys,
     storage_node_prefix,
 )
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient
@@ -47,7 +47,7 @@ class NoWayBack(Corrupt):
     """The history leads to another root than that of the earlier epoch."""
 
 
-def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead) -> Batch:
+def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead) -> WriteBatch:
     """The rows that bring the state back to `then`. `now` is the present state root.
 
     Raises PrunedHistory, or Corrupt if the result would have another state root.
@@ -61,7 +61,7 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
 
 def earlier_nodes(
     reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
-) -> Batch:
+) -> WriteBatch:
     """Only those of the rows that belong to the account trie, or to the storage trie of at most one account."""
     _, values = _forget_changes(reader, then.epoch)
     if recipient is None:
@@ -73,7 +73,7 @@ def earlier_nodes(
 
 def _rewind_accounts(
     reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, values: Values
-) -> Batch:
+) -> WriteBatch:
     accounts: dict[bytes, bytes | None] = {
         keccak(key[len(ACCOUNT) :]): value
         for key, value in values.items()
@@ -85,11 +85,11 @@ def _rewind_accounts(
     return {ACCOUNT_NODE + path: node for path, node in changed.items()}
 
 
-def _forget_changes(reader: Reader, epoch: Epoch) -> tuple[Batch, dict[bytes, bytes | None]]:
+def _forget_changes(reader: Reader, epoch: Epoch) -> tuple[WriteBatch, dict[bytes, bytes | None]]:
     """Delete what the history says of all later epochs. Returns the values that have changed since, as they were."""
     if epoch < read_oldest(reader):
         raise PrunedHistory(f"the state of block {epoch} is no longer kept")
-    batch: Batch = {}
+    batch: WriteBatch = {}
     values: dict[bytes, bytes | None] = {}
     for row, encoded in reader.scan(changed_key(Epoch(epoch + 1)), prefix_stop(CHANGED)):
         keys = decode_flat_keys(encoded)
@@ -120,7 +120,7 @@ def _rewind_storage(
     recipient: Recipient,
     leaves: Mapping[bytes, bytes | None],
     values: Values,
-) -> Batch:
+) -> WriteBatch:
     key, prefix = account_key(recipient), storage_node_prefix(recipient)
     present = reader.get(key)
     before, after = _storage_root(present), _storage_root(values.get(key, present))

@@ -33,7 +33,7 @@ from quarkparsec.state.tables import (
     storage_node_prefix,
     storage_prefix,
 )
-from quarkparsec.store import Batch, MemoryStore, Overlay, Reader, prefix_stop
+from quarkparsec.store import MemoryStore, Overlay, Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache, Read
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import Hash32, Recipient, Slot
@@ -46,7 +46,7 @@ class Sealing:
     """Collects the rows of one epoch."""
 
     def __init__(self, reader: Reader, nodes: NodeCache) -> None:
-        self.batch: Final[Batch] = {}
+        self.batch: Final[WriteBatch] = {}
         self.before: Final[dict[bytes, bytes | None]] = {}
         """The old value of every flat key in the batch."""
         self._reader: Final = reader
@@ -134,10 +134,10 @@ class Sealing:
 
 def seal_first_state(
     accounts: Mapping[Recipient, GenesisEntry], stage: str, track: Track
-) -> tuple[Hash32, Batch]:
+) -> tuple[Hash32, WriteBatch]:
     """The root and the rows of a state that has only these accounts."""
     root = EMPTY_TRIE_ROOT
-    rows: Batch = {}
+    rows: WriteBatch = {}
     # In the order of the trie, each part changes only one path of the earlier ones.
     left = iter(track_if_many(track, stage, sorted(accounts, key=keccak)))
     while changes := {each: accounts[each].change() for each in islice(left, _ACCOUNTS_AT_ONCE)}:

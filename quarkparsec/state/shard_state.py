@@ -60,7 +60,7 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visibility import seen_in
-from quarkparsec.store import Batch, Reader, Store, prefix_stop
+from quarkparsec.store import Reader, Store, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import (
     Address,
@@ -89,7 +89,7 @@ class SealedState(NamedTuple):
 
     epoch: Epoch
     root: Hash32
-    batch: Batch
+    batch: WriteBatch
     """All rows to write, atomically."""
     created: tuple[Address, ...]
     """Own entries that got code, including delegations (EIP-7702), ordered by recipient."""
@@ -250,7 +250,7 @@ class ShardState:
         for key, word in sealed.words.items():
             self._words.put(key, word)
 
-    def rewind(self, then: StateHead) -> Batch:
+    def rewind(self, then: StateHead) -> WriteBatch:
         """The rows that bring the state back to the end of an earlier epoch. Has no side effects.
 
         Raises PrunedHistory, Corrupt.

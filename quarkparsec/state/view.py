@@ -34,7 +34,7 @@ from quarkparsec.state.stored import (
 from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, code_key, storage_key
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.visible_accounts import StateSource
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 
 
@@ -53,7 +53,7 @@ class AmendedReader(ABC):
     """A database of a development chain, whose owner changes accounts between blocks (`development.amendments`)."""
 
     @abstractmethod
-    def amended_rows(self, epoch: Epoch | None) -> Batch:
+    def amended_rows(self, epoch: Epoch | None) -> WriteBatch:
         """What takes the place of flat rows in the state after a root block, by default the last one."""
 
 

@@ -13,7 +13,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
-from quarkparsec.store import Batch, Store, prefix_stop
+from quarkparsec.store import Store, WriteBatch, prefix_stop
 from quarkparsec.sync.block_follower import BlockFollower
 from quarkparsec.types import Epoch, ShardId
 
@@ -45,7 +45,7 @@ def detach(store: Store, chain: RootStore, epoch: Epoch) -> None:
     That replica may have sealed a later block, and its place in a leader's stream means nothing elsewhere. The hashes
     that contracts see are taken from `chain`. Raises Corrupt.
     """
-    batch: Batch = dict.fromkeys((rows.SEALED, rows.FOLLOWED, rows.INCARNATION))
+    batch: WriteBatch = dict.fromkeys((rows.SEALED, rows.FOLLOWED, rows.INCARNATION))
     batch |= {key: None for key, _ in store.scan(rows.ROOT, prefix_stop(rows.ROOT))}
     batch |= rows.root_batch(store, epoch, chain.hashes_seen_after(epoch))
     store.write(batch, sync=False)

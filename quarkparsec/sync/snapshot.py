@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.moves import MoveId
@@ -19,9 +19,9 @@ class SnapshotClient:
         self.row_count = self.size_bytes = self.total_bytes = 0
         self._transfer: Final = transfer
 
-    def take(self, piece: Rows) -> Batch:
+    def take(self, piece: Rows) -> WriteBatch:
         """The rows to write. Raises InvalidInput."""
-        batch: Batch = dict(unpack_rows(piece.packed))
+        batch: WriteBatch = dict(unpack_rows(piece.packed))
         self.row_count += len(batch)
         self.size_bytes += len(piece.packed)
         self.total_bytes = max(piece.total_bytes, self.size_bytes)

@@ -20,7 +20,7 @@ import msgspec
 from msgspec import Struct
 
 from quarkparsec.errors import Corrupt, InvalidInput, malformed_as
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import PooledTransaction
 from quarkparsec.wire.epoch import CountField, HashField
@@ -128,16 +128,16 @@ FromLeader = Attached | Behind | Write | SplitWrite
 ReplicationMessage = FollowerReport | FromLeader | PoolPassedOn | ReadReplica | ReplicaState
 
 _encoder: Final = msgspec.msgpack.Encoder()
-_decoder: Final = msgspec.msgpack.Decoder(Batch)
+_decoder: Final = msgspec.msgpack.Decoder(WriteBatch)
 _reached_decoder: Final = msgspec.msgpack.Decoder(Reached)
 
 
-def pack_batch(batch: Batch) -> bytes:
+def pack_batch(batch: WriteBatch) -> bytes:
     """Encode a batch."""
     return _encoder.encode(batch)
 
 
-def unpack_batch(packed: bytes) -> Batch:
+def unpack_batch(packed: bytes) -> WriteBatch:
     """Decode a batch. Raises InvalidInput."""
     with malformed_as(InvalidInput, "malformed batch"):
         return _decoder.decode(packed)

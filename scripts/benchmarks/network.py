@@ -27,7 +27,7 @@ from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.errors import Unavailable
 from quarkparsec.limits import BATCH_BLOCKS_MAX
-from quarkparsec.network.batch import Batch, batch_bytes_max
+from quarkparsec.network.batch import BlockRange, batch_bytes_max
 from quarkparsec.network.sources import FETCH_WAIT_MS, NAME_BYTES, Request, introduction
 
 SHARDS: Final = 4
@@ -157,7 +157,7 @@ def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready:
             if packed := (
                 await fetch(client, genesis, request, name, batch_bytes_max(SHARDS))
             ).packed:
-                known = BlockSignature.decode(Batch.unpack(packed).signature)
+                known = BlockSignature.decode(BlockRange.unpack(packed).signature)
                 request = request._replace(first=known.number + 1, known=known)
 
     async def follow_all() -> None:

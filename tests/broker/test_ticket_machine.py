@@ -14,7 +14,7 @@ from quarkparsec.broker.ticket_machine import (
 )
 from quarkparsec.errors import InvariantBroken, Rejected, Unavailable
 from quarkparsec.root.store import RootStore, term_batch, tickets_batch
-from quarkparsec.store import Batch, MemoryStore
+from quarkparsec.store import MemoryStore, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Tickets
 
@@ -156,7 +156,7 @@ class Masters(RuleBasedStateMachine):
         chain = RootStore(self.store)
         self.term = chain.term() + 1
         self.machine = TicketMachine(self.term, chain.tickets_bound())
-        self.writing: list[tuple[Batch, int]] = []
+        self.writing: list[tuple[WriteBatch, int]] = []
         self.reserve(0)
         self.store.write(term_batch(self.term), sync=True)
 

@@ -17,7 +17,7 @@ from cluster.network.keys import DEVNET_KEY
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.network.batch import Batch
+from quarkparsec.network.batch import BlockRange
 from tests.followers.clusters import (
     catch_up,
     cluster_in,
@@ -108,7 +108,7 @@ def minting(genesis, number):
     def change(result, _):
         if not result["batch"]:
             return result
-        batch = Batch.unpack(base64.b64decode(result["batch"]))
+        batch = BlockRange.unpack(base64.b64decode(result["batch"]))
         blocks = [block for block in map(RootBlock.decode, batch.roots) if block.number <= number]
         if not blocks or blocks[-1].number < number:
             return result
@@ -118,7 +118,9 @@ def minting(genesis, number):
         )
         blocks[-1] = last = replace(last, header=replace(last.header, state_root=root))
         signature = BlockSignature.make(genesis, last, DEVNET_KEY).encode()
-        forged = Batch([each.encode() for each in blocks], batch.bodies[: len(blocks)], signature)
+        forged = BlockRange(
+            [each.encode() for each in blocks], batch.bodies[: len(blocks)], signature
+        )
         return with_batch(result, forged.pack())
 
     return change

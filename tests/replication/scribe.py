@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.effects import Effects, Persisted
 from quarkparsec.shard.blocks import rows
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 
 
@@ -65,11 +65,11 @@ class Scribe:
         return self._effects.take()
 
 
-def sealed_batch(epoch: int, number: int) -> Batch:
+def sealed_batch(epoch: int, number: int) -> WriteBatch:
     return {rows.SEALED: _encode(epoch) + _encode(number)}
 
 
-def commit_batch(epoch: int, number: int) -> Batch:
+def commit_batch(epoch: int, number: int) -> WriteBatch:
     return {rows.epoch_key(rows.ROOT, epoch): number.to_bytes(32, "big")}
 
 

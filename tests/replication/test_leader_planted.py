@@ -11,7 +11,7 @@ from quarkparsec.replication import follower, leader
 from quarkparsec.replication.follower import Follower
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.wire.replication import FollowerReport, Reached
 from tests.plants import Symptom, expect
 from tests.replication.group import Group
@@ -30,7 +30,7 @@ def a_new_leader_keeps_its_sealed_record_to_itself(monkeypatch: pytest.MonkeyPat
 
     def forgetful(self: Leader, *arguments: Any) -> None:
         machine, shard_id, stream, applied_position, _, *others = arguments
-        plain(self, machine, shard_id, stream, applied_position, Batch(), *others)
+        plain(self, machine, shard_id, stream, applied_position, WriteBatch(), *others)
 
     monkeypatch.setattr(Leader, "__init__", forgetful)
 

@@ -23,7 +23,7 @@ from quarkparsec.root.root_log import (
     read_entry,
     read_position,
 )
-from quarkparsec.store import Batch, MemoryStore
+from quarkparsec.store import MemoryStore, WriteBatch
 from tests.root.two_shards import GENESIS, SLAVES
 
 
@@ -90,7 +90,7 @@ class MasterInMemory:
         log.begin(step.position)
         self.store.write(position_batch(step.position), sync=True)
 
-    def lead(self, log: LogInMemory, batch: Batch) -> None:
+    def lead(self, log: LogInMemory, batch: WriteBatch) -> None:
         """Write one batch as the leading master."""
         assert self.position is not None
         entry = append(self.position, self.store, batch)

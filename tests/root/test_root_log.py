@@ -25,7 +25,7 @@ from quarkparsec.root.root_log import (
 )
 from quarkparsec.root.store import block_batch, term_batch, tickets_batch, topology_batch
 from quarkparsec.root.topology import Move, first_topology
-from quarkparsec.store import Batch, MemoryStore
+from quarkparsec.store import MemoryStore, WriteBatch
 from quarkparsec.types import ShardId
 from tests.chain.blocks import root_block, summary
 from tests.root.two_shards import GENESIS, SLAVES
@@ -40,7 +40,7 @@ def chain() -> MemoryStore:
     return store
 
 
-def transmitted(last: Position, batch: Batch) -> tuple[Position, Batch] | None:
+def transmitted(last: Position, batch: WriteBatch) -> tuple[Position, WriteBatch] | None:
     """What another master reads of a batch that was appended after START, if its database is at `last`."""
     entry = append(START, chain(), batch)
     written = {key: value for puts in (*entry.before, entry.puts) for key, value in puts.items()}
@@ -52,7 +52,7 @@ def transmitted(last: Position, batch: Batch) -> tuple[Position, Batch] | None:
 
 
 @given(BATCHES)
-def test_another_master_reads_the_batch_that_was_written(batch: Batch) -> None:
+def test_another_master_reads_the_batch_that_was_written(batch: WriteBatch) -> None:
     read = transmitted(START, batch)
     assert read is not None
     assert read[1] == batch
@@ -60,7 +60,7 @@ def test_another_master_reads_the_batch_that_was_written(batch: Batch) -> None:
 
 
 def test_an_entry_that_is_too_large_for_one_transaction_is_written_in_parts() -> None:
-    batch: Batch = {b"large": random.Random(1).randbytes(3 * LOG_PART_BYTES)}
+    batch: WriteBatch = {b"large": random.Random(1).randbytes(3 * LOG_PART_BYTES)}
     assert len(append(START, chain(), batch).before) == 3
     read = transmitted(START, batch)
     assert read is not None
@@ -73,7 +73,7 @@ def test_an_entry_fits_only_the_position_that_it_was_written_for() -> None:
 
 def test_the_same_batch_after_another_past_leads_to_another_position() -> None:
     other = Position(START.number, b"e" * 16)
-    batch: Batch = {b"k": b"v"}
+    batch: WriteBatch = {b"k": b"v"}
     assert append(START, chain(), batch).position != append(other, chain(), batch).position
 
 
@@ -107,7 +107,7 @@ def test_masters_with_the_same_chain_agree_on_where_its_log_begins() -> None:
     assert beginning(1, one) != beginning(1, other)
 
 
-def lines(store: MemoryStore, batch: Batch) -> dict[str, str]:
+def lines(store: MemoryStore, batch: WriteBatch) -> dict[str, str]:
     """What people read about the shard groups."""
     puts = append(START, store, batch).puts
     return {key: text.decode() for key, text in puts.items() if key.startswith("groups/")}

@@ -28,7 +28,7 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.tables import SWEEP_KEY
 from quarkparsec.state.visibility import CodeOf, seen_in
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Nonce, ShardId, ShardKey, Wei, shard_of
 from tests.simulation import halves
 from tests.simulation.sabotage import Root, Shard
@@ -166,15 +166,15 @@ def _hides_the_cursor(*arguments: Any) -> BuiltBlock:
     return built._replace(summary=built.summary._replace(sweep=SWEPT))
 
 
-def _forgets_its_place(self: ShardChain) -> Batch:
+def _forgets_its_place(self: ShardChain) -> WriteBatch:
     return {}
 
 
-def _shows_all_blocks(copy: Reader, born: Epoch) -> Batch:
+def _shows_all_blocks(copy: Reader, born: Epoch) -> WriteBatch:
     return half_batch(copy, Epoch(0))
 
 
-def _begins_swept(copy: Reader, born: Epoch) -> Batch:
+def _begins_swept(copy: Reader, born: Epoch) -> WriteBatch:
     return half_batch(copy, born) | {SWEEP_KEY: SWEPT}
 
 

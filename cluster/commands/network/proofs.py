@@ -22,7 +22,7 @@ from quarkparsec.codec.quantities import data, parse_data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
-from quarkparsec.network.batch import Batch
+from quarkparsec.network.batch import BlockRange
 from quarkparsec.network.producers import Producers
 from quarkparsec.root.network.tenures import Tenure
 from quarkparsec.state.account import Account, Spread
@@ -95,7 +95,7 @@ class LightClient:
             raise Unavailable(f"the node has no signature for block {number}")
         await learn_producers(self._client, self._producers)
         self._producers.check_are_current(self._highest)
-        block = self._producers.first_of(Batch.unpack(packed))
+        block = self._producers.first_of(BlockRange.unpack(packed))
         if block.number != number:
             raise InvalidInput(f"it sent block {block.number} in place of {number}")
         return block

@@ -33,7 +33,7 @@ from quarkparsec.root.membership import Membership
 from quarkparsec.root.network.successor import check_successor, plan_of
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
 from quarkparsec.root.store import block_batch, signature_batch
-from quarkparsec.store import Batch
+from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets
@@ -142,9 +142,9 @@ class Importer:
             number = self._queue[0].root.number
             self.failure = f"shard {down.shard_id} can't import block {number}: {down.words}"
 
-    def batch(self, last: RootBlock) -> Batch:
+    def batch(self, last: RootBlock) -> WriteBatch:
         """The rows of the next blocks up to `last`, with their signatures."""
-        rows: Batch = {}
+        rows: WriteBatch = {}
         for given in islice(self._queue, last.number + 1 - self._queue[0].root.number):
             rows |= block_batch(given.root) | signature_batch(given.signature)
         return rows

@@ -42,7 +42,7 @@ from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.root.network.importer import Importer
 from quarkparsec.root.network.tenures import Tenures
 from quarkparsec.root.store import ROLE_ROW, RootStore
-from quarkparsec.store import Batch, MemoryStore, Reader
+from quarkparsec.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.network import SourceStatus
 
@@ -82,7 +82,7 @@ class StoredRole(msgspec.Struct, frozen=True):
         is_told = not set(settings.sources) <= set(self.left)
         return bool(settings.sources) if self.follows is None else self.follows or is_told
 
-    def batch(self) -> Batch:
+    def batch(self) -> WriteBatch:
         """The write that stores it."""
         return {ROLE_ROW: msgspec.json.encode(self)}
 
@@ -101,7 +101,7 @@ def without_urls(key: bytes, row: bytes) -> bytes:
     return msgspec.json.encode(replace(role, sources=(), left=()))
 
 
-def restored_batch(genesis: Genesis, reader: Reader) -> Batch:
+def restored_batch(genesis: Genesis, reader: Reader) -> WriteBatch:
     """The role of a root chain from a backup. A follower stays one."""
     role, head = StoredRole.read(reader), RootStore(reader).head()
     if role.follows:
@@ -165,7 +165,7 @@ class Role:
         if self.follows and not self._stored.since_s:
             self._store(since_s=max(1, clock_ms // 1_000))
 
-    def batch(self, parent: RootBlock, block: RootBlock) -> Batch:
+    def batch(self, parent: RootBlock, block: RootBlock) -> WriteBatch:
         """What to write with a new block."""
         before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
         old, followed, self.appointed = self._stored, self.follows, None

@@ -33,7 +33,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import TENURE_ROW, RootStore
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 
@@ -137,7 +137,7 @@ class Tenures:
                 self.highest, self.ahead = self.highest.after(each.root), (*self.ahead, each)
         return self.highest != before
 
-    def follow(self, block: RootBlock) -> Batch:
+    def follow(self, block: RootBlock) -> WriteBatch:
         """The chain has got another block. Returns what to write with it."""
         if not is_succession(block):
             return {}
@@ -150,7 +150,7 @@ class Tenures:
         self.highest, self.ahead = self.own, ()
         self.learn(successions)
 
-    def batch(self) -> Batch:
+    def batch(self) -> WriteBatch:
         """The write that stores what is ahead."""
         pairs = [(root.encode(), each.encode()) for root, _, each in self.ahead if each]
         return {TENURE_ROW: msgspec.msgpack.encode(pairs) if pairs else None}

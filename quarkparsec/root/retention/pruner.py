@@ -13,7 +13,7 @@ from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
 from quarkparsec.root import block_rows
 from quarkparsec.root.store import RootStore, expire_batch, prune_batch
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 
 
 class RootPruner:
@@ -33,7 +33,7 @@ class RootPruner:
         base = self._chain.base_of(head)
         return head if base is None else base
 
-    def next_batch(self) -> Batch:
+    def next_batch(self) -> WriteBatch:
         """The next rows to delete; empty if there are none at present. Raises Corrupt."""
         oldest = self._chain.oldest()
         if oldest <= 1:
@@ -43,8 +43,8 @@ class RootPruner:
         except InvalidInput as error:
             raise Corrupt(f"a root block before {oldest}: {error}") from error
 
-    def _blocks(self, oldest: int) -> Batch:
-        batch: Batch = {}
+    def _blocks(self, oldest: int) -> WriteBatch:
+        batch: WriteBatch = {}
         base = self._chain.base_of(oldest)
         if self._base not in (None, base):
             self._next, self._base = min(self._next, self._base or 0), None
@@ -56,7 +56,7 @@ class RootPruner:
                 batch |= prune_batch(number, row, keeps_hash=number >= oldest - HISTORY_WINDOW)
         return batch
 
-    def _hashes(self, oldest: int) -> Batch:
+    def _hashes(self, oldest: int) -> WriteBatch:
         batch, self._next_hash = expire_batch(
             self._reader, self._next_hash, oldest - HISTORY_WINDOW
         )

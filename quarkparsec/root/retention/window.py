@@ -19,7 +19,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.store import RootStore, kept_batch
-from quarkparsec.store import Batch, Overlay, Reader
+from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import Epoch
 
 HEARTBEAT_S_MAX: Final = 60
@@ -163,8 +163,8 @@ class Window:
             self._leaps = Leaps(self._retention.seconds, self._heartbeat_ms, chain, now_ms)
 
     def batch(
-        self, now_ms: int, head: RootBlock, *, is_whole: bool, rows: Batch | None = None
-    ) -> Batch:
+        self, now_ms: int, head: RootBlock, *, is_whole: bool, rows: WriteBatch | None = None
+    ) -> WriteBatch:
         """What to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
 
         `is_whole`: no shard is away. One that is may have to be repaired from a backup and all blocks since, so the

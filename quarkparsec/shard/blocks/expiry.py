@@ -24,7 +24,7 @@ from quarkparsec.shard.blocks.rows import (
 )
 from quarkparsec.state.stored import decode_flat_keys, read_first_kept, read_head
 from quarkparsec.state.tables import CHANGED, diff_keys
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 
 
 class ShardPruner:
@@ -40,9 +40,9 @@ class ShardPruner:
         """The shard's last block."""
         return read_head(self._reader).epoch
 
-    def next_batch(self) -> Batch:
+    def next_batch(self) -> WriteBatch:
         """The next rows to delete; empty if there are none at present. Raises Corrupt."""
-        batch: Batch = {}
+        batch: WriteBatch = {}
         for key, row in self._expired(read_first_kept(self._reader)):
             batch[key] = None
             self._next[key[:1]] = key + b"\0"

@@ -27,7 +27,7 @@ from quarkparsec.state.tables import (
     storage_node_prefix,
     storage_prefix,
 )
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, Recipient
 
 GARBAGE_ROWS_MAX: Final = 1_024
@@ -37,7 +37,7 @@ _TABLES: Final = (ENTRY, BLOOM, HEADER)
 """The tables of blocks, in the order of deletion."""
 
 
-def collect(reader: Reader) -> Batch:
+def collect(reader: Reader) -> WriteBatch:
     """The next piece of garbage to delete; empty if there is none at present."""
     if read_sweep(reader):
         return {}
@@ -47,12 +47,12 @@ def collect(reader: Reader) -> Batch:
     return _collect_blocks(reader, most) or _collect_storage(reader, most)
 
 
-def _collect_blocks(reader: Reader, most: int) -> Batch:
+def _collect_blocks(reader: Reader, most: int) -> WriteBatch:
     position = reader.get(GARBAGE_BLOCKS_KEY)
     if position is None:
         return {}
     found = list(islice(_rows_up_to(reader, BlockStore(reader).born, position), most))
-    batch: Batch = {key: None for key, _ in found}
+    batch: WriteBatch = {key: None for key, _ in found}
     batch |= {
         INDEX + keccak(decode_entry_row(row).entry.raw): None
         for key, row in found
@@ -70,13 +70,13 @@ def _rows_up_to(reader: Reader, born: Epoch, position: bytes) -> Iterator[tuple[
         yield from reader.scan(start, epoch_key(table, born + 1))
 
 
-def _collect_storage(reader: Reader, most: int) -> Batch:
+def _collect_storage(reader: Reader, most: int) -> WriteBatch:
     listed = next(reader.scan(GARBAGE_STORAGE, prefix_stop(GARBAGE_STORAGE)), None)
     if listed is None:
         return {}
     entry, position = listed
     recipient = Recipient(entry[len(GARBAGE_STORAGE) :])
-    batch: Batch = {}
+    batch: WriteBatch = {}
     for prefix in (storage_prefix(recipient), storage_node_prefix(recipient)):
         rows = reader.scan(max(prefix, position), prefix_stop(prefix))
         batch |= {key: None for key, _ in islice(rows, most - len(batch))}

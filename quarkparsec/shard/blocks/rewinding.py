@@ -8,11 +8,13 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import HEAD_KEY, NEW_CODE, code_key
-from quarkparsec.store import Batch, Reader, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, Hash32
 
 
-def rewind_shard(reader: Reader, state: ShardState, summary: ShardSummary, epoch: Epoch) -> Batch:
+def rewind_shard(
+    reader: Reader, state: ShardState, summary: ShardSummary, epoch: Epoch
+) -> WriteBatch:
     """The rows that bring a shard back to root block `epoch`, which has this summary of it.
 
     There are none if it has had no block since. Raises PrunedHistory, Corrupt.
@@ -27,9 +29,9 @@ def rewind_shard(reader: Reader, state: ShardState, summary: ShardSummary, epoch
     return batch | {HEAD_KEY: StateHead(Epoch(header.number), header.state_root).encode()}
 
 
-def _rewind_blocks(reader: Reader, number: Epoch) -> Batch:
+def _rewind_blocks(reader: Reader, number: Epoch) -> WriteBatch:
     """Delete the blocks after `number`, and the sealed one."""
-    batch: Batch = {rows.SEALED: None}
+    batch: WriteBatch = {rows.SEALED: None}
     for table in (rows.ENTRY, rows.BLOOM, rows.HEADER):
         for key, row in reader.scan(rows.epoch_key(table, number + 1), prefix_stop(table)):
             batch[key] = None

@@ -42,7 +42,7 @@ from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.stored import read_first_kept
 from quarkparsec.state.tables import KEPT_KEY
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Wei
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK, TRUE_BLOCKS_MARKS
 
@@ -236,22 +236,22 @@ def decode_place_row(row: bytes) -> TransactionPlace:
 # --- batches
 
 
-def header_batch(header: Header) -> Batch:
+def header_batch(header: Header) -> WriteBatch:
     """A block without a body: block 0, or one that is pruned."""
     return {epoch_key(HEADER, header.number): header_row(StoredHeader(header, NO_LEGS, Wei(0), 0))}
 
 
-def block_batch(built: BuiltBlock) -> Batch:
+def block_batch(built: BuiltBlock) -> WriteBatch:
     """The rows of a committed block, without its state."""
     return body_batch(built.block, built.receipts)
 
 
-def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
+def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> WriteBatch:
     """The rows of a block and its receipts."""
     header, entries = block.header, BlockEntries.of(block.entries)
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
-    batch: Batch = {epoch_key(HEADER, epoch): header_row(stored), **mark_for(block.rules)}
+    batch: WriteBatch = {epoch_key(HEADER, epoch): header_row(stored), **mark_for(block.rules)}
     if block.rules is not None and _has_lists(block.rules):
         batch[epoch_key(LISTS, block.rules.since)] = block.rules.encode()
     if not entries:
@@ -267,7 +267,7 @@ def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> Batch:
     return batch
 
 
-def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> Batch:
+def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
     """Store the hashes of the root blocks up to `head`, and delete those that are too old.
 
     Older ones that don't lead to these are deleted, too. So a shard has all hashes between any two that it has.
@@ -280,15 +280,15 @@ def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> Batch:
         # LevelDB is slow to skip deleted rows. With the block before, all but one of them were deleted.
         start = oldest - 1
     old = reader.scan(epoch_key(ROOT, start), epoch_key(ROOT, oldest))
-    batch: Batch = {key: None for key, _ in old}
+    batch: WriteBatch = {key: None for key, _ in old}
     for index, root_hash in enumerate(hashes):
         batch[epoch_key(ROOT, first + index)] = root_hash
     return batch
 
 
-def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> Batch:
+def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
     """The same without reading, for hashes that follow directly upon those of the last batch."""
-    batch: Batch = {}
+    batch: WriteBatch = {}
     for number, root_hash in enumerate(hashes, head - len(hashes) + 1):
         batch[epoch_key(ROOT, number)] = root_hash
         if number > ROOT_HASHES_KEPT:
@@ -303,7 +303,7 @@ def _leads_to(reader: Reader, epoch: int, root_hash: Hash32) -> bool:
     return reader.get(epoch_key(ROOT, epoch)) in (None, root_hash)
 
 
-def born_batch(reader: Reader, epoch: Epoch) -> Batch:
+def born_batch(reader: Reader, epoch: Epoch) -> WriteBatch:
     """With a block for `epoch`, a shard that was split off says again when its blocks begin.
 
     A replica may have made its half of the shard long after the others, and have noted a later epoch. Then it would
@@ -313,25 +313,25 @@ def born_batch(reader: Reader, epoch: Epoch) -> Batch:
     return {} if born is None else {BORN: min(born, (epoch - 1).to_bytes(EPOCH_BYTES, "big"))}
 
 
-def sealed_batch(record: SealedRecord) -> Batch:
+def sealed_batch(record: SealedRecord) -> WriteBatch:
     """Store the sealed record. It replaces the last one."""
     return {SEALED: record.encode(), **mark_for(record.block.rules)}
 
 
-def rules_batch(rules: ChainRules | None) -> Batch:
+def rules_batch(rules: ChainRules | None) -> WriteBatch:
     """Store the rules of the next block."""
     return {RULES: encode_rules(rules) or None, **mark_for(rules)}
 
 
-def kept_batch(reader: Reader, first_kept: int) -> Batch:
+def kept_batch(reader: Reader, first_kept: int) -> WriteBatch:
     """Let the blocks before this one be pruned. Older releases would take them for lost."""
     if not first_kept or first_kept <= read_first_kept(reader):
         return {}
-    batch: Batch = {KEPT_KEY: first_kept.to_bytes(EPOCH_BYTES, "big")}
+    batch: WriteBatch = {KEPT_KEY: first_kept.to_bytes(EPOCH_BYTES, "big")}
     is_marked = reader.get(FORMAT_ROW) in TRUE_BLOCKS_MARKS
     return batch if is_marked else batch | {FORMAT_ROW: TRUE_BLOCKS_MARK}
 
 
-def incarnation_batch(incarnation: int) -> Batch:
+def incarnation_batch(incarnation: int) -> WriteBatch:
     """Store the number of the present start."""
     return {INCARNATION: incarnation.to_bytes(EPOCH_BYTES, "big")}

@@ -18,16 +18,16 @@ from quarkparsec.state.tables import (
     PLACE_KEY,
     SWEEP_KEY,
 )
-from quarkparsec.store import Batch, Reader
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 
 
-def parent_batch(place: Place) -> Batch:
+def parent_batch(place: Place) -> WriteBatch:
     """The writes for the half that keeps its id. `place` is the shard before the split."""
     return _place_batch(place.halves()[0])
 
 
-def half_batch(copy: Reader, born: Epoch) -> Batch:
+def half_batch(copy: Reader, born: Epoch) -> WriteBatch:
     """The writes that turn a copy of the old shard's database into the other half.
 
     They also forget the root blocks that the old shard has applied. A replica may make its half long after the
@@ -35,11 +35,11 @@ def half_batch(copy: Reader, born: Epoch) -> Batch:
     would miss the others' first blocks. Its Welcome, or its leader, brings all hashes that contracts can ask for.
     """
     last = rows.epoch_key(rows.ROOT, 2 ** (8 * rows.EPOCH_BYTES) - 1)
-    forgotten: Batch = {key: None for key, _ in copy.scan(rows.epoch_key(rows.ROOT, 0), last)}
+    forgotten: WriteBatch = {key: None for key, _ in copy.scan(rows.epoch_key(rows.ROOT, 0), last)}
     return forgotten | child_batch(read_place(copy), born)
 
 
-def child_batch(place: Place, born: Epoch) -> Batch:
+def child_batch(place: Place, born: Epoch) -> WriteBatch:
     """The writes for the other half: a copy of the database of `place`, which root block `born` has split."""
     return {
         **_place_batch(place.halves()[1]),
@@ -51,7 +51,7 @@ def child_batch(place: Place, born: Epoch) -> Batch:
     }
 
 
-def _place_batch(place: Place) -> Batch:
+def _place_batch(place: Place) -> WriteBatch:
     return {
         PLACE_KEY: place.encode(),
         SWEEP_KEY: SWEEP_BEGINS,

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.range_cache import RANGE_BYTES_MAX, RANGES_MAX, RangeCache, Row
-from quarkparsec.store import Batch, MemoryStore
+from quarkparsec.store import MemoryStore, WriteBatch
 
 
 class Cached:
@@ -18,7 +18,7 @@ class Cached:
     def __init__(self) -> None:
         self.store, self.cache, self.scans = MemoryStore(), RangeCache(self._scan), 0
 
-    def write(self, batch: Batch) -> None:
+    def write(self, batch: WriteBatch) -> None:
         self.store.write(batch, sync=False)
         self.cache.follow(batch)
 

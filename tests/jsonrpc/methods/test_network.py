@@ -5,7 +5,7 @@ from base64 import b64decode, b64encode
 import pytest
 
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.network.batch import Batch
+from quarkparsec.network.batch import BlockRange
 from quarkparsec.network.snapshot import pack_rows
 from quarkparsec.wire.network import (
     NetworkStatus,
@@ -19,7 +19,7 @@ from tests.jsonrpc.cluster import sign
 
 
 def roots_in(text):
-    return Batch.unpack(b64decode(text)).roots
+    return BlockRange.unpack(b64decode(text)).roots
 
 
 def known(number, block_hash):

@@ -13,7 +13,7 @@ from quarkparsec.chain.block import extra_data_of
 from quarkparsec.chain.commitments import list_roots, root_state_root
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.network.batch import Batch
+from quarkparsec.network.batch import BlockRange
 from quarkparsec.network.sources import Answer
 from quarkparsec.root.blocks import root_header
 from quarkparsec.root.network.successor import plan_of
@@ -178,7 +178,9 @@ class Script:
             and known.number <= head
             and self.blocks[known.number - 1].root.hash != known.block_hash
         ):
-            return Answer(head, 0, Batch.of(self.blocks[known.number - 1 :], 0).pack(), True)
+            return Answer(head, 0, BlockRange.of(self.blocks[known.number - 1 :], 0).pack(), True)
         some = self.blocks[request.first - 1 :][: min(2, request.blocks)]
         self.fetches += bool(some)
-        return Answer(head, 0, self._tamper(Batch.of(some, len(some))).pack() if some else b"")
+        return Answer(
+            head, 0, self._tamper(BlockRange.of(some, len(some))).pack() if some else b""
+        )

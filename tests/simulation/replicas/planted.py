@@ -19,7 +19,7 @@ from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard import shard_chain
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import Batch, Reader, Store
+from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.replication import Reached
 from tests.simulation.faults import Faults
@@ -88,7 +88,7 @@ def _counts_from_one(
     _open_machine(self, genesis, shard_id, store, state)
 
 
-def _deletes_more(reader: Reader, *arguments: Any) -> Batch:
+def _deletes_more(reader: Reader, *arguments: Any) -> WriteBatch:
     return collect(reader) | _commit_batch(reader, *arguments)
 
 
