@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 from click.core import ParameterSource
@@ -87,7 +87,18 @@ def check_shards_max(shards: int) -> None:
         raise InvalidInput(f"{shards} shards are more than the maximum of {SHARDS_MAX}")
 
 
-class Url(click.ParamType[str]):
+if TYPE_CHECKING:
+    ValueType = click.ParamType
+else:
+
+    class ValueType(click.ParamType):
+        """`click.ParamType[T]`, also for the versions of click in which that class isn't generic."""
+
+        def __class_getitem__(cls, _: type) -> type:
+            return cls
+
+
+class Url(ValueType[str]):
     """The URL of a node. As with curl, `http://` may be left out."""
 
     name = "url"
@@ -96,7 +107,7 @@ class Url(click.ParamType[str]):
         return str(value) if "://" in value else f"http://{value}"
 
 
-class Account(click.ParamType[Recipient]):
+class Account(ValueType[Recipient]):
     """An ordinary address. With capital letters, its checksum must be right."""
 
     name = "address"

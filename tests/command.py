@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+from click.testing import CliRunner
+
 from cluster import ROOT
 
 _COMMAND = f"""#!{sys.executable}
@@ -22,3 +24,10 @@ def install_command(folder: Path) -> None:
     """Put the command into a folder, as pip would. The caller puts that folder on the PATH."""
     (folder / "quarkparsec").write_text(_COMMAND)
     (folder / "quarkparsec").chmod(0o755)
+
+
+def runner_with_stderr() -> CliRunner:
+    """A runner whose results have standard error apart. Before click 8.2, that must be asked for."""
+    runner = CliRunner()
+    runner.mix_stderr = False
+    return runner

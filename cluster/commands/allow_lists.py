@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import click
 
+from cluster.options import ValueType
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import as_utf8
@@ -18,7 +19,7 @@ from quarkparsec.errors import InvalidInput
 EVERYBODY: Final = "everybody"
 
 
-class Accounts(click.ParamType[list[str]]):
+class Accounts(ValueType[list[str]]):
     """Addresses with commas between them, or `@file` for those in a file. `everybody` gives none."""
 
     name = "addresses"

@@ -16,7 +16,7 @@ from cluster.disk.durable import write_file
 from cluster.gateway.page.faucet import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
 from cluster.network.keys import add_key, key_beside
-from cluster.options import Account, GenesisPath, UserPath, check_shards_max
+from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
@@ -44,7 +44,7 @@ _ETHER: Final = re.compile(r"\d{1,60}(?:\.\d{1,18})?", re.ASCII)
 Gift = tuple[Recipient, int]
 
 
-class _Gift(click.ParamType[Gift]):
+class _Gift(ValueType[Gift]):
     name = "RECIPIENT=ETHER"
 
     def convert(

@@ -13,6 +13,7 @@ import click
 import msgspec
 
 from cluster.config import ClusterConfig
+from cluster.options import ValueType
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.methods.table import methods_of
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
@@ -42,7 +43,7 @@ def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
     return msgspec.structs.replace(config, gateways=[*changed, *added])
 
 
-class _Names(click.ParamType[tuple[str, ...]]):
+class _Names(ValueType[tuple[str, ...]]):
     """Names with commas between them."""
 
     name = "names"

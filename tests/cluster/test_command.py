@@ -7,11 +7,12 @@ from pathlib import Path
 
 import click
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import Result
 
 from cluster.command import Command
 from cluster.options import data_dir_option
 from quarkparsec.errors import InvariantBroken, Rejected
+from tests.command import runner_with_stderr
 
 
 def run(error: Exception, *arguments: str) -> Result:
@@ -20,7 +21,7 @@ def run(error: Exception, *arguments: str) -> Result:
     def command(data_dir: Path) -> None:
         raise error
 
-    return CliRunner().invoke(command, ["--data-dir", "/data", *arguments])
+    return runner_with_stderr().invoke(command, ["--data-dir", "/data", *arguments])
 
 
 @pytest.mark.parametrize(

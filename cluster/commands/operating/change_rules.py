@@ -16,7 +16,7 @@ from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes,
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.local.admin_port import admin_client
 from cluster.network.keys import KEY_FILE, add_key, read_keys
-from cluster.options import Account, data_dir_option
+from cluster.options import Account, ValueType, data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data
@@ -42,7 +42,7 @@ _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
 _HEXADECIMAL: Final = re.compile(r"0[xX][0-9a-fA-F]{1,16}")
 
 
-class _Number(click.ParamType[int]):
+class _Number(ValueType[int]):
     """A positive number as people write it: 60000000, 60_000_000, 60,000,000 or 0x3938700."""
 
     name = "number"

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 import click
 
+from cluster.options import ValueType
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
@@ -25,7 +26,7 @@ class Destination(NamedTuple):
     shard_key: ShardKey | None
 
 
-class Amount(click.ParamType[int]):
+class Amount(ValueType[int]):
     """5, 5wei, 2gwei, 1.5ether → wei."""
 
     name = "amount"
@@ -44,7 +45,7 @@ class Amount(click.ParamType[int]):
         return int(wei)
 
 
-class Key(click.ParamType[ShardKey]):
+class Key(ValueType[ShardKey]):
     """Up to eight hexadecimal digits → a shard key."""
 
     name = "hex"
@@ -58,7 +59,7 @@ class Key(click.ParamType[ShardKey]):
         return ShardKey(int(read[1], 16))
 
 
-class Data(click.ParamType[bytes]):
+class Data(ValueType[bytes]):
     """0x… → bytes."""
 
     name = "hex"
@@ -72,7 +73,7 @@ class Data(click.ParamType[bytes]):
             self.fail(f"{value}: {error}", param, ctx)
 
 
-class AddressOrRecipient(click.ParamType[Destination]):
+class AddressOrRecipient(ValueType[Destination]):
     """0x and 40 digits, or 48 with the shard key."""
 
     name = "address"

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import Result
 
 from cluster.commands.auditing.command import main
 from cluster.disk.leveldb import LevelDBStore
@@ -21,6 +21,7 @@ from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.store import prefix_stop
 from quarkparsec.types import Epoch, Wei
+from tests.command import runner_with_stderr
 from tests.patience import PATIENCE_S
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, counter_code, send, word
@@ -137,7 +138,7 @@ def test_a_cluster_without_one_of_its_databases_is_refused(stopped: Path) -> Non
 
 
 def audit(data_dir: Path, *flags: str) -> Result:
-    return CliRunner().invoke(main, ["--data-dir", str(data_dir), *flags])
+    return runner_with_stderr().invoke(main, ["--data-dir", str(data_dir), *flags])
 
 
 def with_store(path: Path, change: Callable[[LevelDBStore], Response]) -> Response:
