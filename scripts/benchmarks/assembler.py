@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
-
-from quarkparsec.runners.py_evm import opcode_values
-
-_UNKNOWN_TO_PY_EVM: Final = {"CLZ": 0x1E, "INVALID": 0xFE}
+from quarkparsec.runners.evm.instructions import opcodes
 
 
 def assemble(program: str) -> bytes:
@@ -17,10 +13,10 @@ def assemble(program: str) -> bytes:
 def _encode(word: str) -> bytes:
     if word[0].isdigit():
         return push(int(word, 0))
-    return bytes((_UNKNOWN_TO_PY_EVM.get(word) or getattr(opcode_values, word),))
+    return bytes((getattr(opcodes, word),))
 
 
 def push(number: int) -> bytes:
     """PUSH1 to PUSH32."""
     size = max(1, (number.bit_length() + 7) // 8)
-    return bytes((opcode_values.PUSH1 + size - 1,)) + number.to_bytes(size, "big")
+    return bytes((opcodes.PUSH1 + size - 1,)) + number.to_bytes(size, "big")

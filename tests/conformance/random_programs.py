@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import random
 
+from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
+
 from quarkparsec.chain.fork import Fork
 from quarkparsec.limits import STACK_WORDS_MAX
-from quarkparsec.runners.evm.instructions.table import CLZ, OSAKA
-from quarkparsec.runners.py_evm import PRAGUE_OPCODES
-from quarkparsec.runners.py_evm import opcode_values as op
+from quarkparsec.runners.evm.instructions import opcodes as op
+from quarkparsec.runners.evm.instructions.table import OSAKA
 from tests.runners.assembler import push
 
 CALLS = (op.CALL, op.CALLCODE, op.DELEGATECALL, op.STATICCALL)
@@ -50,7 +51,7 @@ class Generator:
     def __init__(self, seed: int, targets: list[bytes], fork: Fork = "prague") -> None:
         self.random = random.Random(seed)
         self.targets = targets
-        self._opcodes = [*PLAIN, CLZ] if fork == "osaka" else PLAIN
+        self._opcodes = [*PLAIN, op.CLZ] if fork == "osaka" else PLAIN
 
     def program(self) -> bytes:
         """A program with a few dozen instructions."""

@@ -11,8 +11,8 @@ from typing import Final
 
 from hypothesis import strategies as st
 
+from quarkparsec.runners.evm.faults import Revert
 from quarkparsec.runners.host import Host
-from quarkparsec.runners.py_evm import Revert
 from quarkparsec.types import Recipient
 from tests.reshard.scenery import CONTRACTS, POOR, RICH
 from tests.runners.python_machine import program, slot

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.chain.rows import RowPlace, row_of
+from quarkparsec.runners.evm.faults import Revert
 from quarkparsec.runners.host import Host
-from quarkparsec.runners.py_evm import Revert
 from quarkparsec.types import Recipient
 from tests.runners.python_machine import account, arguments, program, slot, word
 

@@ -23,11 +23,11 @@ from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.tracer import Traced
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm import faults
+from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.instructions.calls import recipient_of
 from quarkparsec.runners.evm.watched import CALLS, CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import VMError
 from quarkparsec.types import Recipient, Slot
 from quarkparsec.wire.traces import TraceOptions
 

@@ -11,10 +11,10 @@ from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.calls.tracers.vm_trace import VmTrace
 from quarkparsec.codec.quantities import data
+from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import VMError
 from quarkparsec.wire.traces import TraceOptions
 
 _PARTS: Final[Mapping[str, type[Tracer]]] = {

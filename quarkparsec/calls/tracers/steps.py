@@ -21,11 +21,16 @@ from quarkparsec.calls.tracers.opcode_names import NAMES
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.codec.quantities import data
-from quarkparsec.runners.evm.faults import words_of
+from quarkparsec.runners.evm.faults import (
+    FullStack,
+    InsufficientStack,
+    OutOfGas,
+    VMError,
+    words_of,
+)
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.watched import CREATIONS, SELFDESTRUCT, CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import FullStack, InsufficientStack, OutOfGas, VMError
 from quarkparsec.types import Recipient
 from quarkparsec.wire.traces import TraceOptions
 

@@ -9,11 +9,11 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import TRACE_BYTES_MAX
+from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import Done
-from quarkparsec.runners.py_evm import VMError
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.traces import TraceOptions
 

@@ -20,12 +20,12 @@ import orjson
 from quarkparsec.calls.tracers.opcode_names import NAMES
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.quantities import data
+from quarkparsec.runners.evm.faults import Revert, VMError
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.rules import Instruction
 from quarkparsec.runners.evm.watched import CALLS, CREATIONS, SELFDESTRUCT, CallBegun, CallEnded
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import Revert, VMError
 from quarkparsec.wire.traces import TraceOptions
 
 _ARGUMENTS_MAX: Final = 7

@@ -1,4 +1,4 @@
-"""The runner for EVM contracts. Its opcode tables and gas prices are py-evm's; it works on our journal.
+"""The runner for EVM contracts. It works on our journal.
 
 runner          one transaction: buy gas, run, refund
 call            one eth_call, of which nothing is kept
@@ -19,5 +19,5 @@ watched         lets a watcher see each call and each instruction
 frame_host      what machines for other languages can do in a frame
 contract_rule   what code sees of accounts with other shard keys
 rules, forks    the differences between Cancun, Prague and Osaka
-faults          why frames fail, as geth words it
+faults          how frames end, and geth's words for why they fail
 """

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from quarkparsec.runners.py_evm import opcode_values as op
+from quarkparsec.runners.evm.instructions import opcodes as op
 
 KNOWN_MAX: Final = 1_024
 """Destinations of one code that are remembered. The largest contracts use a few hundred."""

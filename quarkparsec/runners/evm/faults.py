@@ -1,20 +1,49 @@
-"""Why a frame failed, in geth's words (core/vm/errors.go), because tools look for them.
-
-py-evm's exceptions say which kind of fault it is and whether gas is left. The messages for users are here.
-"""
+"""The exceptions that end a frame, and their messages: geth's (core/vm/errors.go), because tools look for them."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.runners.py_evm import (
-    InvalidJumpDestination,
-    OutOfBoundsRead,
-    OutOfGas,
-    Revert,
-    VMError,
-    WriteProtection,
-)
+
+class Halt(Exception):
+    """The frame has succeeded."""
+
+
+class VMError(Exception):
+    """The frame has failed, and its effects are undone. Except after Revert, its gas is lost."""
+
+
+class Revert(VMError):
+    """The code has asked to fail. The caller gets its output, and the remaining gas."""
+
+
+class OutOfGas(VMError):
+    """The frame can't pay for an instruction."""
+
+
+class InsufficientStack(VMError):
+    """The stack has fewer words than an instruction pops."""
+
+
+class FullStack(VMError):
+    """The stack has no room for what an instruction pushes."""
+
+
+class InvalidInstruction(VMError):
+    """The opcode is INVALID, or means nothing in this fork."""
+
+
+class InvalidJumpDestination(VMError):
+    """A jump doesn't lead to a JUMPDEST."""
+
+
+class OutOfBoundsRead(VMError):
+    """RETURNDATACOPY reads beyond the end of the data."""
+
+
+class WriteProtection(VMError):
+    """An instruction would change the state during a STATICCALL."""
+
 
 OUT_OF_GAS: Final = "out of gas"
 EXECUTION_REVERTED: Final = "execution reverted"

@@ -1,8 +1,6 @@
 """One running call: its code, stack, memory and gas.
 
-The methods with py-evm's names (`stack_…`, `memory_…`, `consume_gas`, …) are there for its instructions. The stack
-contains only ints; instructions that need bytes get them converted. The interpreter checks the bounds of the stack
-before each instruction, so they aren't checked here.
+The stack contains only ints. The interpreter checks its bounds before each instruction, so they aren't checked here.
 """
 
 from __future__ import annotations
@@ -13,8 +11,8 @@ from msgspec import Struct
 
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.evm.call_data import CallData
+from quarkparsec.runners.evm.faults import OutOfGas
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import OutOfGas
 from quarkparsec.types import Recipient
 
 WORD_BYTES: Final = 32
@@ -70,13 +68,9 @@ class Frame:
         self.output = b""
         """What this frame returns or reverts with."""
 
-    @property
-    def transaction_context(self) -> World:
-        return self.state
-
     # --- gas
 
-    def consume_gas(self, amount: int, reason: str = "") -> None:
+    def consume_gas(self, amount: int) -> None:
         """Pay `amount`. Raises OutOfGas."""
         if amount > self.gas:
             raise OutOfGas
@@ -112,20 +106,7 @@ class Frame:
 
     # --- stack
 
-    def stack_pop1_int(self) -> int:
-        return self.stack.pop()
-
-    def stack_pop1_bytes(self) -> bytes:
-        word = self.stack.pop()
-        return word.to_bytes((word.bit_length() + 7) // 8, "big")
-
     def stack_pop_ints(self, count: int) -> tuple[int, ...]:
         words = tuple(self.stack[: -count - 1 : -1])
         del self.stack[-count:]
         return words
-
-    def stack_push_int(self, word: int) -> None:
-        self.stack.append(word)
-
-    def stack_push_bytes(self, word: bytes) -> None:
-        self.stack.append(int.from_bytes(word, "big"))

@@ -6,11 +6,11 @@ same, but its effects are undone. Or it *fails*: its effects are undone, and all
 
 from __future__ import annotations
 
+import sys
+from typing import Final
+
 from quarkparsec.errors import InvalidInput
-from quarkparsec.runners.evm.frame import Frame
-from quarkparsec.runners.evm.rules import Precompile
-from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import (
+from quarkparsec.runners.evm.faults import (
     FullStack,
     Halt,
     InsufficientStack,
@@ -18,9 +18,26 @@ from quarkparsec.runners.py_evm import (
     Revert,
     VMError,
 )
+from quarkparsec.runners.evm.frame import Frame
+from quarkparsec.runners.evm.rules import Precompile
+from quarkparsec.runners.evm.world import World
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Recipient
+
+PYTHON_FRAMES_MAX: Final = 100_000
+"""Python's recursion limit where contracts run. Each of 1,024 nested calls takes several frames, and more if it is
+traced."""
+
+_SHALLOW_CALLS_MAX: Final = 32
+"""So many nested calls fit into Python's usual recursion limit."""
+
+
+def _allow_deep_calls() -> None:
+    sys.setrecursionlimit(max(sys.getrecursionlimit(), PYTHON_FRAMES_MAX))
+
+
+_allow_deep_calls()
 
 
 def watch_hashes(world: World) -> None:
@@ -58,6 +75,8 @@ def run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VMEr
     if world.out_of_time is not None:
         world.check_time()
     checkpoint, message = world.checkpoint(), frame.msg
+    if message.depth > _SHALLOW_CALLS_MAX:
+        _allow_deep_calls()  # another package may have lowered the limit since, as jedi does
     try:
         if pays and (message.value or not frame.code):  # nothing only matters to an empty account
             pay(world, message.sender, message.storage_address, message.value)

@@ -9,9 +9,9 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import AccessList, warm_keys
 from quarkparsec.runners.evm import faults
 from quarkparsec.runners.evm.contract_rule import visible_code
+from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import VMError
 from quarkparsec.runners.transfer import is_switch
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON

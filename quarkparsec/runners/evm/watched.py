@@ -17,13 +17,12 @@ from typing import Final, NamedTuple, Protocol
 from quarkparsec.limits import CALL_DEPTH_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.call_data import CallData, call_data
-from quarkparsec.runners.evm.faults import words_of
+from quarkparsec.runners.evm.faults import Halt, VMError, words_of
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS, recipient_of
 from quarkparsec.runners.evm.interpreter import check_stack
 from quarkparsec.runners.evm.rules import Instruction, Precompile, Rules
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.py_evm import Halt, VMError
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 SELFDESTRUCT: Final = "SELFDESTRUCT"

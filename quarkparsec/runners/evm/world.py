@@ -1,8 +1,6 @@
 """What all frames of one transaction share: the journal, the block, and what the transaction collects.
 
-py-evm's instructions ask a *state* for blocks and accounts, and a *transaction context* for origin and gas price.
-Here one object answers both, directly from the journal. Everything that a failed frame must undo is in the journal's
-undo log or in the fields that `checkpoint` copies.
+Everything that a failed frame must undo is in the journal's undo log or in the fields that `checkpoint` copies.
 """
 
 from __future__ import annotations
@@ -13,15 +11,11 @@ from typing import Any
 from quarkparsec.chain.log import Log
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable
-from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.destinations import Destinations
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Hash32, Recipient
-
-NO_BLOCK_HASH = b""
-"""BLOCKHASH pushes zero for a block outside its window."""
 
 MONEY = Recipient(b"\xee" * 20)
 """The address that stands for the chain's own money, as if that were a token (ERC-7528)."""
@@ -151,53 +145,5 @@ class World:
         if self.out_of_time is not None and self.out_of_time():
             raise OutOfTime("execution timeout")
 
-    # --- the block, under the names that py-evm's instructions use
-
-    @property
-    def coinbase(self) -> Recipient:
-        return self.block.coinbase
-
-    @property
-    def timestamp(self) -> int:
-        return self.block.timestamp
-
-    @property
-    def block_number(self) -> int:
-        return self.block.number
-
-    @property
-    def gas_limit(self) -> int:
-        return self.block.header_gas_limit
-
-    @property
-    def base_fee(self) -> int:
-        return self.block.base_fee
-
-    @property
-    def blob_base_fee(self) -> int:
-        return self.block.blob_base_fee
-
-    @property
-    def mix_hash(self) -> bytes:
-        return self.block.prevrandao
-
-    @property
-    def execution_context(self) -> BlockContext:
-        return self.block
-
-    def get_ancestor_hash(self, number: int) -> bytes:
-        """The hash of one of the last 256 blocks, or b"", which means zero."""
-        if not self.block.number - BLOCK_HASH_WINDOW <= number < self.block.number:
-            return NO_BLOCK_HASH
-        return self.block.block_hash(number) or NO_BLOCK_HASH
-
-    # --- accounts, under the names that py-evm's instructions use
-
     def get_balance(self, recipient: Recipient) -> int:
         return self.journal.entry(recipient).balance
-
-    def is_address_warm(self, recipient: Recipient) -> bool:
-        return self.journal.is_warm(recipient)
-
-    def mark_address_warm(self, recipient: Recipient) -> None:
-        self.journal.make_warm(recipient)

@@ -11,6 +11,7 @@ from typing import Final
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import CODE_BYTES_MAX
+from quarkparsec.runners.evm.faults import OutOfGas, Revert
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua import abi
 from quarkparsec.runners.lua.conversion import encode, to_program
@@ -19,7 +20,6 @@ from quarkparsec.runners.lua.interface import Interface, Signature
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.runtime import RUNTIMES
 from quarkparsec.runners.lua.script import Script, script_from, script_of, translate
-from quarkparsec.runners.py_evm import OutOfGas, Revert
 
 PREFIX: Final = b"\xefLua"
 """No EVM bytecode begins with 0xEF (EIP-3541)."""

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SCRIPTS_MAX
+from quarkparsec.runners.evm.faults import OutOfGas
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua.bridge import Bridge
 from quarkparsec.runners.lua.failures import ProgramReverted, error_data
@@ -29,7 +30,6 @@ from quarkparsec.runners.lua.prices import (
     prices_in,
 )
 from quarkparsec.runners.lua.spares import Spares
-from quarkparsec.runners.py_evm import OutOfGas
 
 
 class Script(NamedTuple):

@@ -12,8 +12,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from eth.vm.opcode_values import CALLER, ORIGIN, PUSH0, PUSH32
-
 from benchmarks.assembler import assemble
 from cluster.commands.loadtest import token
 from cluster.commands.loadtest.payments import issue
@@ -26,6 +24,7 @@ from cluster.commands.loadtest.workload import (
     Script,
     Workload,
 )
+from quarkparsec.runners.evm.instructions.opcodes import CALLER, ORIGIN, PUSH0, PUSH32
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
 
 PAYEES: Final = 10

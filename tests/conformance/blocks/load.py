@@ -14,7 +14,7 @@ from cluster.commands.loadtest import token
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
-from quarkparsec.runners.py_evm import opcode_values as op
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import home_key, shard_of
 from tests.conformance.blocks import exchange

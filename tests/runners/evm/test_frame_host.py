@@ -11,9 +11,9 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.call import call
+from quarkparsec.runners.evm.faults import Revert
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.host import Host
-from quarkparsec.runners.py_evm import Revert
 from quarkparsec.types import Gas, Hash32
 from tests.runners.assembler import assemble
 from tests.runners.python_machine import account, arguments, program, slot, word

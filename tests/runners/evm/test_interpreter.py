@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.types import Gas
 from tests.runners.assembler import assemble, push
+from tests.runners.evm.engines import plain
 from tests.runners.scene import SENDER, Scene, done, recipient
 
 CONTRACT = recipient(1)
@@ -94,6 +96,16 @@ def depth_reached(stage: Scene) -> int:
     outcome = execute(stage.journal, transaction, stage.journal.frame_key, block)
     assert done(outcome).status == 1
     return stage.slot(CONTRACT, 0)
+
+
+def test_calls_can_nest_1024_deep_after_another_package_has_lowered_pythons_limit() -> None:
+    usual = sys.getrecursionlimit()
+    sys.setrecursionlimit(1000)
+    try:
+        with plain():
+            assert depth_reached(Scene()) == 1025
+    finally:
+        sys.setrecursionlimit(usual)
 
 
 def test_calls_can_nest_1024_deep_even_in_a_thread() -> None:

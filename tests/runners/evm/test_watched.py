@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Rejected
+from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import OutOfTime, World
 from quarkparsec.runners.outcome import Done
-from quarkparsec.runners.py_evm import VMError
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import check
 from quarkparsec.types import Gas, Recipient

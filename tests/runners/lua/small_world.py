@@ -9,11 +9,11 @@ from typing import Any
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm.faults import OutOfGas, Revert, VMError, WriteProtection
 from quarkparsec.runners.host import CallReturn
 from quarkparsec.runners.lua import deployable, run
 from quarkparsec.runners.lua.abi import AbiValue, decode, encode
 from quarkparsec.runners.lua.interface import signature_of
-from quarkparsec.runners.py_evm import OutOfGas, Revert, VMError, WriteProtection
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 ALICE, BOB, CAROL = (Recipient(bytes([number]) * 20) for number in (0xA1, 0xB0, 0xCA))

@@ -7,9 +7,9 @@ import weakref
 
 import pytest
 
+from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.lua import PREFIX, run
 from quarkparsec.runners.lua.interface import signature_of
-from quarkparsec.runners.py_evm import VMError
 from tests.runners.lua.small_world import ALICE, BOB, GAS, SmallHost, SmallWorld
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from random import Random
 
 from quarkparsec.chain.legs import CreditsFrom
+from quarkparsec.runners.evm.faults import Revert
 from quarkparsec.runners.host import Host
-from quarkparsec.runners.py_evm import Revert
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import Recipient, home_key
 from quarkparsec.wire.borrowing import RowCredit

@@ -1,1 +1,1 @@
-"""The instruction table: py-evm's, except for instructions that use our state or run most often."""
+"""What each instruction does and costs. `table` puts them together for each fork."""

@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from quarkparsec.limits import CALL_DEPTH_MAX
 from quarkparsec.runners.evm.call_data import CallData, call_data
 from quarkparsec.runners.evm.contract_rule import visible_code
+from quarkparsec.runners.evm.faults import OutOfGas, WriteProtection
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.rules import Precompile
-from quarkparsec.runners.py_evm import OutOfGas, WriteProtection
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Recipient
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.runners.evm.call_data import CallData
+from quarkparsec.runners.evm.faults import OutOfBoundsRead
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.instructions.calls import recipient_of
 from quarkparsec.runners.evm.instructions.codes import code_of
-from quarkparsec.runners.py_evm import OutOfBoundsRead
 
 COPY_WORD_GAS: Final = 3
 

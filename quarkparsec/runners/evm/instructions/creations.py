@@ -13,6 +13,7 @@ from quarkparsec.limits import (
     CALL_DEPTH_MAX,
 )
 from quarkparsec.runners.evm import faults
+from quarkparsec.runners.evm.faults import Halt, VMError, WriteProtection
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame, Message
 from quarkparsec.runners.evm.instructions.calls import (
     COLD_ACCOUNT_GAS,
@@ -22,7 +23,6 @@ from quarkparsec.runners.evm.instructions.calls import (
 from quarkparsec.runners.evm.interpreter import run_call
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.machines import machine_of
-from quarkparsec.runners.py_evm import Halt, VMError, WriteProtection
 from quarkparsec.state.account import RESERVED_BYTE, Spread
 from quarkparsec.types import Recipient, home_key
 

@@ -1,8 +1,4 @@
-"""The instructions that run most often, written for speed.
-
-They do the same as py-evm's, which also convert between ints and bytes and check the stack's bounds; here, the
-interpreter does that. Rare instructions are py-evm's own.
-"""
+"""The instructions that run most often, written for speed. The interpreter has checked the stack's bounds."""
 
 from __future__ import annotations
 
@@ -13,8 +9,8 @@ from gmpy2 import powmod
 
 from quarkparsec.chain.log import Log
 from quarkparsec.runners.evm.destinations import Destinations
+from quarkparsec.runners.evm.faults import Halt, InvalidJumpDestination, Revert, WriteProtection
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
-from quarkparsec.runners.py_evm import Halt, InvalidJumpDestination, Revert, WriteProtection
 from quarkparsec.types import Hash32
 
 _MAX: Final = 2**256 - 1

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from quarkparsec.runners.evm.faults import OutOfGas, WriteProtection
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
-from quarkparsec.runners.py_evm import OutOfGas, WriteProtection
 from quarkparsec.types import Recipient, Slot
 
 COLD_SLOT_GAS: Final = 2100

@@ -11,12 +11,12 @@ from typing import Final
 
 from quarkparsec.limits import CALL_DEPTH_MAX
 from quarkparsec.runners.evm.instructions import calls, storage
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.instructions.frequent import LOG_BYTE_GAS, LOG_TOPIC_GAS
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.layout import REGISTER, WORD
 from quarkparsec.runners.evm.native.machine import Machine, near
 from quarkparsec.runners.evm.native.writer import Value
-from quarkparsec.runners.py_evm import opcode_values as op
 
 _ADDRESS_MASK: Final = 2**160 - 1
 

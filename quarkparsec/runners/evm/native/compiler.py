@@ -15,7 +15,8 @@ from llvmlite import binding, ir
 
 from quarkparsec import limits
 from quarkparsec.errors import invariant
-from quarkparsec.runners.evm.instructions.table import CANCUN, CLZ, OSAKA, PRAGUE
+from quarkparsec.runners.evm.instructions import opcodes as op
+from quarkparsec.runners.evm.instructions.table import CANCUN, OSAKA, PRAGUE
 from quarkparsec.runners.evm.native import routines
 from quarkparsec.runners.evm.native.accesses import CachingMachine
 from quarkparsec.runners.evm.native.host import MachineCode
@@ -36,7 +37,7 @@ def compile_machine() -> bytes:
     """The machine as an object file. This takes about a second. Raises RuntimeError if LLVM fails."""
     for table in (CANCUN, PRAGUE):
         differing = [n for n in range(256) if table[n][1:] != OSAKA[n][1:]]
-        invariant(differing == [CLZ], "one machine fits all forks", opcodes=differing)
+        invariant(differing == [op.CLZ], "one machine fits all forks", opcodes=differing)
     module = ir.Module()
     routines.analyse(module)
     CachingMachine(module).write(OSAKA, MEANINGS, IN_PLACE)

@@ -18,8 +18,18 @@ from quarkparsec.limits import BLOCK_HASH_WINDOW, CALL_DEPTH_MAX
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.call_data import call_data
+from quarkparsec.runners.evm.faults import (
+    Halt,
+    InvalidJumpDestination,
+    OutOfBoundsRead,
+    OutOfGas,
+    Revert,
+    VMError,
+    WriteProtection,
+)
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.instructions import calls, storage
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.instructions.codes import code_hash, code_of, code_size
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses, Analysis, address_of
@@ -29,16 +39,6 @@ from quarkparsec.runners.evm.native.state_cache import StateCache
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.machines import CALL_GAS_MIN
-from quarkparsec.runners.py_evm import (
-    Halt,
-    InvalidJumpDestination,
-    OutOfBoundsRead,
-    OutOfGas,
-    Revert,
-    VMError,
-    WriteProtection,
-)
-from quarkparsec.runners.py_evm import opcode_values as op
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Recipient
@@ -163,14 +163,14 @@ class _Host:
         if block is not self._block:
             self._registers[_HAS_CLZ] = block.fork == "osaka"
             words = {
-                at.COINBASE: _number(world.coinbase),
-                at.TIMESTAMP: world.timestamp,
-                at.NUMBER: world.block_number,
-                at.PREVRANDAO: _number(world.mix_hash),
-                at.GAS_LIMIT: world.gas_limit,
+                at.COINBASE: _number(block.coinbase),
+                at.TIMESTAMP: block.timestamp,
+                at.NUMBER: block.number,
+                at.PREVRANDAO: _number(block.prevrandao),
+                at.GAS_LIMIT: block.header_gas_limit,
                 at.CHAIN_ID: block.chain_id,
-                at.BASE_FEE: world.base_fee,
-                at.BLOB_BASE_FEE: world.blob_base_fee,
+                at.BASE_FEE: block.base_fee,
+                at.BLOB_BASE_FEE: block.blob_base_fee,
             }
             self._block = None
             for place, word in words.items():

@@ -12,18 +12,17 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.limits import BLOCK_HASH_WINDOW, STACK_WORDS_MAX, UNWATCHED_GAS_MAX
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.instructions.copies import COPY_WORD_GAS
 from quarkparsec.runners.evm.instructions.frequent import (
     EXPONENT_BYTE_GAS,
     HASH_WORD_GAS,
 )
-from quarkparsec.runners.evm.instructions.table import CLZ
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native import routines
 from quarkparsec.runners.evm.native.layout import WORD
 from quarkparsec.runners.evm.native.writer import Function, Value, Variable
 from quarkparsec.runners.evm.rules import Instruction
-from quarkparsec.runners.py_evm import opcode_values as op
 
 Meaning = Callable[..., Value | None]
 """Writes what an instruction does (`opcodes`)."""
@@ -143,7 +142,7 @@ class Machine(Function):
 
     def _admit(self, opcode: int, gas: int, least: int, most: int) -> None:
         """Check an instruction's fork and stack, and take its constant price."""
-        if opcode == CLZ:
+        if opcode == op.CLZ:
             self._leave_if((self._arena + at.HAS_CLZ).load().equals(0), at.UNDEFINED)
         bottom = self._frame() + at.STACK
         if least:

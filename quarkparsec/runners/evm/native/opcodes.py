@@ -9,11 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from quarkparsec.runners.evm.instructions.table import CLZ
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.machine import Machine, Meaning
 from quarkparsec.runners.evm.native.writer import Value
-from quarkparsec.runners.py_evm import opcode_values as op
 
 _SIGN: Final = 2**255
 
@@ -71,7 +70,7 @@ MEANINGS: Final[dict[int, Meaning]] = {
     op.SHL: lambda _, a, b: (a < 256).choose(b << (a & 255), 0),
     op.SHR: lambda _, a, b: (a < 256).choose(b >> (a & 255), 0),
     op.SAR: lambda _, a, b: b.signed_shift(a.at_most(255)),
-    CLZ: lambda _, a: a.leading_zeros(),
+    op.CLZ: lambda _, a: a.leading_zeros(),
     op.SHA3: lambda m, start, size: m.keccak(start, size),
     op.ADDRESS: lambda m: m.word(at.ADDRESS),
     op.BALANCE: lambda m, account: m.ask_about(op.BALANCE, account),

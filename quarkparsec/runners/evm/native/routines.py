@@ -7,8 +7,8 @@ from functools import reduce
 from operator import xor
 from typing import Any, Final
 
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.native.writer import Function, Value, Variable
-from quarkparsec.runners.py_evm import opcode_values as op
 
 _RATE: Final = 136
 """The bytes that Keccak-256 absorbs at once."""

@@ -13,7 +13,7 @@ _INPUT_BYTES: Final = 213
 try:
     from blake2b import decode_and_compress as compress
 except ImportError:
-    from quarkparsec.runners.py_evm import blake2b_compress
+    from eth._utils.blake2.compression import blake2b_compress
 
     def compress(data: bytes) -> bytes:
         """The new state for a valid input."""

@@ -8,8 +8,8 @@ import random
 
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.instructions.table import OSAKA
-from quarkparsec.runners.py_evm import opcode_values as op
 from tests.conformance.random_programs import CALLS, Generator
 from tests.runners.assembler import push
 from tests.runners.evm.engines import native, plain

@@ -5,8 +5,8 @@ import random
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.native import host
-from quarkparsec.runners.py_evm import opcode_values as op
 from tests.plants import Symptom, expect
 from tests.runners.assembler import assemble, returning
 from tests.runners.evm.engines import native, running_in

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from benchmarks.gas.loops import CALLEES, loops
 from benchmarks.gas.measuring import Bench
+from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
 
 from quarkparsec.chain.fork import PRECOMPILES
-from quarkparsec.runners.evm.instructions.table import CLZ
-from quarkparsec.runners.py_evm import PRAGUE_OPCODES
+from quarkparsec.runners.evm.instructions import opcodes as op
 
 GAS = 200_000
 ENDS = {0x00, 0xF3, 0xFD}
@@ -40,7 +40,7 @@ def test_every_opcode_and_precompiled_contract_is_in_a_loop() -> None:
         *range(0x5F, 0xA0),
         *range(0xA0, 0xA5),
     }  # one PUSH, DUP, SWAP and LOG can represent the others
-    assert {*PRAGUE_OPCODES, CLZ} - found - families - ENDS == set()
+    assert {*PRAGUE_OPCODES, op.CLZ} - found - families - ENDS == set()
     names = [loop.name for loop in loops()]
     for recipient in PRECOMPILES["osaka"]:
         assert any(name.startswith(f"{int.from_bytes(recipient):#04x} ") for name in names)
