@@ -40,10 +40,6 @@ def _may_hold_libraries(folder: str) -> bool:
     return os.access(folder, os.W_OK) and not os.statvfs(folder).f_flag & no_exec
 
 
-# eth-hash would pick pycryptodome, whose keccak is seven times slower; it looks once, at first import.
-if find_spec("sha3"):
-    os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")
-
 IS_MCL_REFUSED: Final = find_spec("mclbn256") is not None and not _make_mcl_loadable()
 """Whether the library for alt_bn128 is installed, but can't be loaded. This is found out here, because it must
 precede the import of the precompiles in every process and command."""

@@ -1,8 +1,8 @@
 """Creates the Python environment of the scripts on first use: a virtual environment with pinned wheels.
 
-In a virtual environment, `ensure` installs the pinned packages that are missing. Outside of one, it creates `.venv`
-beside setup.cfg and runs the same script again there. A program that needs other versions of the same packages gets a
-second environment inside the first (`ensure_beside`).
+setup.cfg says which packages are needed, and scripts/constraints.txt in which versions. In a virtual environment,
+`ensure` installs them. Outside of one, it creates `.venv` beside setup.cfg and runs the same script again there. A
+program that needs other versions of the same packages gets a second environment inside the first (`ensure_beside`).
 
 An environment is changed only under a lock, and has a mark for as long as it is incomplete. So whoever gets the lock
 and finds the mark knows that an earlier run was killed, and starts again.
@@ -38,16 +38,21 @@ PYTHONS = ("3.13", "3.12", "3.11", "3.14")
 RUNNING = f"{sys.version_info[0]}.{sys.version_info[1]}"
 LOCK = "quarkparsec.lock"
 INCOMPLETE = "quarkparsec.incomplete"
+KEEP = "quarkparsec.keep"
+"""An environment with a file of this name has other versions on purpose, so nothing is installed into it."""
 INTERRUPTED = 130
 BAR_WIDTH = 30
 CLEAR_LINE = "\r\033[K"
 """Goes back to the beginning of the line, and empties it."""
+PIN = re.compile(r"([\w.-]+)==([\w.]+)")
+RANGE = re.compile(r"^([\w.-]+)>=([\w.]+)[^;]*")
+"""A requirement up to its marker, with its name and its lower bound."""
 
 
 def ensure(extras: tuple[str, ...] = ()) -> None:
     """Return in an environment that has the pinned packages, including those of `extras`."""
-    requirements = _requirements(extras)
     with _explained():
+        requirements = pinned(requirements_of(extras), versions_in(CONSTRAINTS))
         if sys.prefix == sys.base_prefix:
             _provide(VENV, requirements, CONSTRAINTS)
             _run_again(VENV / "bin" / "python")
@@ -82,7 +87,7 @@ def ensure_beside(name: str) -> None:
 
 def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
     """Make `folder` a working environment with these packages. If that fails, nothing incomplete is left."""
-    if _has(folder, requirements) and _works(folder):
+    if _has(folder, requirements, constraints) and _works(folder):
         return
     if not _works(folder):
         _check_can_create(folder)
@@ -90,7 +95,7 @@ def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
         try:
             if (folder / INCOMPLETE).exists() or not _works(folder):
                 _create(folder, lock)
-            if not _has(folder, requirements):
+            if not _has(folder, requirements, constraints):
                 _install(folder, lock, requirements, constraints)
         finally:
             if (folder / INCOMPLETE).exists() and not folder.is_symlink():
@@ -99,24 +104,22 @@ def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
 
 def _complete_running(folder: Path, requirements: list[str]) -> None:
     """Install into the environment in which this runs. It may be the user's own, so it is never removed."""
-    if _has(folder, requirements):
+    if (folder / KEEP).exists() or _has(folder, requirements, CONSTRAINTS):
         return
     if RUNNING not in PYTHONS:
         _fail(f"{_versions()}, but {folder} has {RUNNING}; leave it with `deactivate`")
     if not find_spec("pip"):
         _fail(f"{folder} has no pip; add it with `{sys.executable} -m ensurepip`")
     with _locked(folder) as lock:
-        if not _has(folder, requirements):
+        if not _has(folder, requirements, CONSTRAINTS):
             repair = ("--force-reinstall",) if (folder / INCOMPLETE).exists() else ()
             _install(folder, lock, requirements, CONSTRAINTS, repair)
 
 
-def _has(folder: Path, requirements: list[str]) -> bool:
-    """Whether a finished installation has listed these requirements, and perhaps more."""
+def _has(folder: Path, requirements: list[str], constraints: Path) -> bool:
+    """Whether a finished installation with these constraints has listed these requirements, and perhaps more."""
     try:
-        installed = [
-            stamp.read_text().splitlines() for stamp in folder.glob("quarkparsec-*.installed")
-        ]
+        installed = [stamp.read_text().splitlines() for stamp in _stamps(folder, constraints)]
     except FileNotFoundError:  # another run is emptying the folder
         return False
     return (
@@ -125,8 +128,21 @@ def _has(folder: Path, requirements: list[str]) -> bool:
     )
 
 
-def _stamp(folder: Path, requirements: list[str]) -> Path:
-    return folder / f"quarkparsec-{_digest(requirements)}.installed"
+def _stamps(folder: Path, constraints: Path) -> set[Path]:
+    """The records of the installations that were made with these constraints."""
+    return set(folder.glob(f"{_stamp_prefix(constraints)}-*.installed"))
+
+
+def _stamp_prefix(constraints: Path) -> str:
+    return f"quarkparsec-{_digest(_bare(constraints.read_text()))}"
+
+
+def _record(folder: Path, requirements: list[str], constraints: Path) -> None:
+    """Note an installation. It may have replaced what was installed with other constraints, so those records go."""
+    for stale in set(folder.glob("quarkparsec-*.installed")) - _stamps(folder, constraints):
+        stale.unlink()
+    name = f"{_stamp_prefix(constraints)}-{_digest(requirements)}.installed"
+    (folder / name).write_text("\n".join(requirements))
 
 
 def _works(folder: Path) -> bool:
@@ -261,7 +277,7 @@ def _install(
             raise
     if pip.returncode:
         _fail(_why_not_installed("".join(output)))
-    _stamp(folder, requirements).write_text("\n".join(requirements))
+    _record(folder, requirements, constraints)
     (folder / INCOMPLETE).unlink(missing_ok=True)
     _say(f"{_line_start()}Installed {len(seen)} packages\n")
 
@@ -348,12 +364,34 @@ def _say(words: str) -> None:
     sys.stderr.flush()
 
 
-def _requirements(extras: tuple[str, ...]) -> list[str]:
+def requirements_of(extras: tuple[str, ...]) -> list[str]:
+    """What setup.cfg requires, with these extras."""
     parser = configparser.ConfigParser(interpolation=None)
     parser.read(ROOT / "setup.cfg")
     blocks = [parser["options"]["install_requires"]]
     blocks += [parser["options.extras_require"][extra] for extra in extras]
     return _bare("\n".join(blocks))
+
+
+def versions_in(pins: Path) -> dict[str, str]:
+    """The version of each package in a file of lines like `name==version`."""
+    found = map(PIN.match, _bare(pins.read_text()))
+    return {canonical(each[1]): each[2] for each in found if each}
+
+
+def pinned(requirements: list[str], versions: dict[str, str]) -> list[str]:
+    """The requirements, with one of these versions in place of each range. Markers stay."""
+
+    def pin(found: re.Match[str]) -> str:
+        version = versions.get(canonical(found[1]))
+        return f"{found[1]}=={version}" if version else found[0]
+
+    return [RANGE.sub(pin, each) for each in requirements]
+
+
+def canonical(name: str) -> str:
+    """A package's name as indexes compare it."""
+    return re.sub(r"[-_.]+", "-", name).lower()
 
 
 def _bare(pins: str) -> list[str]:

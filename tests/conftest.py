@@ -2,6 +2,7 @@
 
 import os
 import signal
+from importlib.util import find_spec
 
 import hypothesis
 import pytest
@@ -14,6 +15,8 @@ from tests.settings import IS_QUICK, setting
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 os.environ["QUARKPARSEC_CORES"] = "2"  # new clusters have the same processes on every machine
+if find_spec("sha3"):  # py-evm and trie would hash with pycryptodome, which is seven times slower
+    os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")
 start_engine()
 allow_open_files()  # attackers hold thousands of connections
 

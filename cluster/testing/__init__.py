@@ -5,7 +5,7 @@
     with start_chain(shards=4) as chain:
         w3 = Web3(HTTPProvider(chain.url))
 
-With pytest, the fixture `quarkparsec_chain` is such a chain (`plugin`). docs/how-to/dev-chain.md has more.
+With pytest, the fixture `quarkparsec_chain` is such a chain. docs/how-to/dev-chain.md has more.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-if TYPE_CHECKING:  # pytest imports this package at every start, whether a test needs it or not
+from quarkparsec.codec.json_text import read_typed_json
+
+if TYPE_CHECKING:  # `start_chain` imports it, while no garbage is collected
     from cluster.testing.thread import ChainThread
 
 __all__ = ["Account", "Chain", "RequestFailed", "start_chain"]
@@ -53,8 +55,6 @@ class Chain:
 
     def request(self, method: str, *params: Any) -> Any:
         """The result of a JSON-RPC method, such as `evm_mine`. Raises RequestFailed."""
-        from quarkparsec.codec.json_text import read_typed_json  # late, as ChainThread
-
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
         with closing(HTTPConnection("127.0.0.1", self._thread.port)) as connection:
             connection.request("POST", "/", body, {"Content-Type": "application/json"})

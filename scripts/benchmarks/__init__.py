@@ -10,4 +10,4 @@ rounds         the median and the range of a figure
 report         runs them in turn, and writes the figures of the manual
 """
 
-import cluster as cluster  # chooses the native keccak, before py-evm looks for one
+import cluster as cluster  # makes mcl loadable, before the precompiles are imported

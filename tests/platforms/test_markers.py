@@ -8,9 +8,11 @@ from itertools import product
 from typing import Final
 
 import pytest
-from environment import CONSTRAINTS, PYTHONS, ROOT, _requirements
+from environment import CONSTRAINTS, PYTHONS, ROOT, pinned, requirements_of, versions_in
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
+
+from tests.platforms.environments import lower_bounds
 
 X86, ARM, MAC = MACHINES = (("linux", "x86_64"), ("linux", "aarch64"), ("darwin", "arm64"))
 
@@ -29,7 +31,8 @@ BINDINGS: Final = {
 }
 """The wheels that were published. The first binding that has one is the right one."""
 
-REQUIREMENTS: Final = [Requirement(line) for line in _requirements(("test", "bench"))]
+LINES: Final = requirements_of(("test", "bench"))
+REQUIREMENTS: Final = [Requirement(line) for line in pinned(LINES, versions_in(CONSTRAINTS))]
 
 
 def pin(requirement: Requirement) -> str:
@@ -48,9 +51,15 @@ def test_a_machine_gets_every_accelerator_with_a_wheel_and_one_binding(
     assert chosen == accelerators | {binding}
 
 
-def test_the_constraints_have_the_versions_of_the_marked_packages() -> None:
-    constraints = {pin(Requirement(line)) for line in CONSTRAINTS.read_text().splitlines()}
-    assert {pin(each) for each in REQUIREMENTS if each.marker} <= constraints
+@pytest.mark.parametrize("line", LINES, ids=lambda line: Requirement(line).name)
+def test_the_constraints_pin_a_version_that_the_requirement_allows(line: str) -> None:
+    requirement = Requirement(line)
+    assert versions_in(CONSTRAINTS)[canonicalize_name(requirement.name)] in requirement.specifier
+
+
+def test_every_range_begins_with_a_lower_bound_that_gets_tested() -> None:
+    for line in pinned(requirements_of(()), lower_bounds()):
+        assert [each.operator for each in Requirement(line).specifier] == ["=="], line
 
 
 def test_the_classifiers_name_the_pythons_that_the_scripts_accept() -> None:

@@ -79,20 +79,25 @@ class Project:
         return error
 
 
+def publish(root: Path, name: str, version: int, *needs: str) -> None:
+    metadata = f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n"
+    metadata += "".join(f"Requires-Dist: {each}\n" for each in needs)
+    folder = f"{name}-{version}.dist-info"
+    with zipfile.ZipFile(root / f"{name}-{version}-py3-none-any.whl", "w") as wheel:
+        wheel.writestr(f"{name}.py", "")
+        wheel.writestr(f"{folder}/METADATA", metadata)
+        wheel.writestr(f"{folder}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+        wheel.writestr(f"{folder}/RECORD", "")
+
+
 def make_project(root: Path) -> Project:
     (root / "scripts").mkdir()
     shutil.copy(environment.__file__, root / "scripts")
     (root / "scripts" / "constraints.txt").write_text("tiny==1\nabsent==1\n")
     (root / "scripts" / "first.py").write_text(SCRIPT)
-    with zipfile.ZipFile(root / "tiny-1-py3-none-any.whl", "w") as wheel:
-        wheel.writestr("tiny.py", "")
-        wheel.writestr(
-            "tiny-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: tiny\nVersion: 1\n"
-        )
-        wheel.writestr("tiny-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
-        wheel.writestr("tiny-1.dist-info/RECORD", "")
+    publish(root, "tiny", 1)
     project = Project(root)
-    project.require("tiny==1", 'absent==1; python_version < "3"')
+    project.require("tiny>=1", 'absent>=1,<2; python_version < "3"')
     return project
 
 
@@ -121,6 +126,24 @@ def test_a_finished_environment_is_used_without_a_word(installed: Project) -> No
 def test_a_script_that_needs_fewer_packages_installs_nothing(installed) -> None:
     installed.require("tiny==1")
     assert installed.run() == "ran\n"
+
+
+def test_a_change_of_only_the_constraints_is_installed_and_so_is_the_way_back(installed) -> None:
+    """The package that changes is an indirect one, which setup.cfg doesn't name."""
+    publish(installed.root, "outer", 1, "tiny")
+    publish(installed.root, "tiny", 2)
+    installed.require("outer>=1")
+    for version in (1, 2, 1):
+        (installed.root / "scripts/constraints.txt").write_text(f"outer==1\ntiny=={version}\n")
+        assert installed.run().endswith("ran\n")
+        found = installed.venv.glob("lib/*/site-packages/tiny-*.dist-info")
+        assert [each.name for each in found] == [f"tiny-{version}.dist-info"]
+
+
+def test_an_environment_that_has_other_versions_on_purpose_keeps_them(installed) -> None:
+    (installed.venv / environment.KEEP).touch()
+    installed.require("absent==1")
+    assert installed.run(installed.venv / "bin" / "python") == "ran\n"
 
 
 def test_an_environment_that_has_lost_a_package_says_how_to_mend_it(installed) -> None:

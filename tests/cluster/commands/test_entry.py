@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 import subprocess
 import sys
 import sysconfig
@@ -27,6 +26,7 @@ from quarkparsec.runners.lua import deployable
 from quarkparsec.versions import RELEASE
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.running_cluster import RunningCluster
+from tests.wheel import build_wheel
 
 PACKAGES: Final = ("cluster", "quarkparsec")
 EXAMPLES: Final = sorted((ROOT / "scripts" / "examples").glob("*.lua"))
@@ -44,17 +44,11 @@ def run(folder: Path, *command: str | Path, status: int = 0) -> str:
 @pytest.fixture(scope="module")
 def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The installed command. It is built only from the files that the Dockerfile gets."""
-    source, home = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("installed")
-    rules = (ROOT / "cluster/deploy/Dockerfile.dockerignore").read_text()
-    run(ROOT, "cp", "--archive", "--parents", *re.findall(r"^!(.+)", rules, re.MULTILINE), source)
-    run(
-        source, sys.executable, "-c", f"import setuptools.build_meta as b; b.build_sdist('{home}')"
-    )
-    shutil.rmtree(source)
+    home = tmp_path_factory.mktemp("installed")
+    wheel = build_wheel(home)
     pip, offline = (sys.executable, "-m", "pip"), ("--no-deps", "--no-index", "--no-cache-dir")
-    run(home, *pip, "wheel", *offline, "--no-build-isolation", *home.glob("*.tar.gz"))
     venv.create(home, symlinks=True)
-    run(home, *pip, "--python", home, "install", *offline, "--no-compile", *home.glob("*.whl"))
+    run(home, *pip, "--python", home, "install", *offline, "--no-compile", wheel)
     (library(home) / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
     return home / "bin" / "quarkparsec"
 

@@ -20,24 +20,42 @@ from tests.processes.running_cluster import ROOT
 
 @pytest.mark.processes
 def test_the_manuals_test_file_passes_and_leaves_no_file(tmp_path):
-    section = (ROOT / "docs/how-to/dev-chain.md").read_text().partition("## In Python's tests")[2]
-    (tmp_path / "test_it.py").write_text(re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0])
-    assert "= cluster.testing.plugin" in (ROOT / "setup.cfg").read_text()
-    settings = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "cluster.testing.plugin", "--assert=plain"],
-        cwd=tmp_path,
-        env=os.environ | settings,
-        capture_output=True,
-        text=True,
-        timeout=PATIENCE_S,
-    )
-    assert "2 passed" in done.stdout, done.stdout
+    (tmp_path / "test_it.py").write_text(example_under("## In Python's tests"))
+    assert "2 passed" in pytest_with_the_plugin(tmp_path)
     assert {each.name for each in tmp_path.iterdir()} <= {
         "test_it.py",
         ".pytest_cache",
         "__pycache__",
     }
+
+
+@pytest.mark.processes
+def test_a_run_without_the_fixtures_loads_nothing_of_the_node(tmp_path):
+    (tmp_path / "test_it.py").write_text(
+        "import sys\n"
+        "def test_it():\n"
+        "    assert 'pytest_quarkparsec' in sys.modules\n"
+        "    assert not {'cluster', 'quarkparsec'} & sys.modules.keys()\n"
+    )
+    assert "1 passed" in pytest_with_the_plugin(tmp_path)
+
+
+def example_under(heading):
+    """The first Python code after a heading of the page on development chains."""
+    section = (ROOT / "docs/how-to/dev-chain.md").read_text().partition(heading)[2]
+    return re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0]
+
+
+def pytest_with_the_plugin(folder):
+    settings = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    return subprocess.run(
+        [sys.executable, "-m", "pytest", "-p", "pytest_quarkparsec", "--assert=plain"],
+        cwd=folder,
+        env=os.environ | settings,
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=PATIENCE_S,
+    ).stdout
 
 
 def test_two_chains_share_nothing_and_end_with_their_contexts():

@@ -1,17 +1,25 @@
-"""The fixtures that pytest finds once the package is installed."""
+"""The fixtures that pytest finds once the package is installed.
+
+pytest imports this module in every run, so it loads nothing of the node until a test asks for a chain. That is why it
+lies outside of `cluster`, which may also be the name of a package of the user's.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 import pytest
 
-from cluster.testing import Chain, start_chain
+if TYPE_CHECKING:
+    from cluster.testing import Chain
 
 
 @pytest.fixture(scope="session")
 def quarkparsec_node() -> Iterator[Chain]:
     """One development chain for all tests. Override this fixture to choose its shards or its genesis file."""
+    from cluster.testing import start_chain
+
     with start_chain() as chain:
         yield chain
 
