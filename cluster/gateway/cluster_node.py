@@ -53,6 +53,7 @@ from quarkparsec.jsonrpc.node import (
     TransactionStatus,
 )
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
+from quarkparsec.jsonrpc.pubsub.lost_arrivals import with_lost_arrivals
 from quarkparsec.jsonrpc.quotas import LogResults
 from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.queries.accounts import ReadPendingNonce
@@ -296,19 +297,12 @@ class ClusterNode:
     async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
         if self.upstream is not None:
             return await self.upstream.arrivals(after)
-        slaves = self._router.slaves.names
+        slaves, head = self._router.slaves.names, self.last_seen_head().number
         # Whoever listens already gets all that a slave has which has joined since.
         answers = await asyncio.gather(
             *(self._arrivals_at(each, after.get(each, 0 if after else None)) for each in slaves)
         )
-        place = {each: answer.last for each, answer in zip(slaves, answers, strict=True) if answer}
-        entries = [
-            (each.raw, Recipient(each.sender))
-            for answer in answers
-            if answer
-            for each in answer.arrivals
-        ]
-        return NewArrivals(entries, {**after, **place})
+        return await with_lost_arrivals(self, head, after, dict(zip(slaves, answers, strict=True)))
 
     async def logs(
         self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults

@@ -164,6 +164,8 @@ class ArrivalsResponse(BusMessage, frozen=True, tag="ArrivalsAnswer"):
     arrivals: list[IncomingTransaction]
     last: int
     """Ask for those after this number next time."""
+    first: int = 0
+    """The number at the slave's start. It has forgotten all earlier arrivals."""
 
 
 # --- to a slave: the filter store

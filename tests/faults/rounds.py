@@ -51,8 +51,11 @@ class Rounds:
         """Wait until every client has got receipts again."""
         wait_for_progress(self.crowd)
 
-    def check(self, data_dir: Path, stop: Callable[[], None]) -> None:
-        """Check everything that clients saw, stop the cluster, and replay its chain. Then print the figures."""
+    def check(self, data_dir: Path, stop: Callable[[], None]) -> int:
+        """Check everything that clients saw, stop the cluster, and replay its chain. Then print the figures.
+
+        Returns the latest block at a time when all replicas worked, well before the stop.
+        """
         crowd = self.crowd
         crowd.stop()
         crowd.check_receipts()
@@ -60,6 +63,7 @@ class Rounds:
         crowd.check_money(pending_fees(data_dir))
         crowd.check_order()
         wait_for(lambda: _is_healed(self._urls[0]), "some replicas don't work again")
+        reached = int(JsonRpc(self._urls[0]).request("eth_blockNumber"), 16)
         wait_for(lambda: _is_at_rest(self._urls[0]), "blocks keep coming")
         stop()
         check_books(data_dir, whole=True)
@@ -71,6 +75,7 @@ class Rounds:
             middle, slow = (ordered[math.ceil(part * len(ordered)) - 1] for part in (0.5, 0.99))
             times = f"{len(ordered):4} times, {middle:6.2f} s p50, {slow:6.2f} s p99"
             sys.stdout.write(f"{fault:50} {times}\n")
+        return reached
 
 
 def _is_healed(url: str) -> bool:

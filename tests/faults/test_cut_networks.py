@@ -120,8 +120,8 @@ def test_the_chain_goes_on_and_loses_nothing_when_the_network_is_cut(
                 commit_more(rounds.crowd)
             hosts.until_whole()
         rounds.go_on()
-        rounds.check(hosts.data(), hosts.stop)
-        check_replicas(hosts.data(), shard_count=4, stopped_together=False)
+        reached = rounds.check(hosts.data(), hosts.stop)
+        check_replicas(hosts.data(), shard_count=4, reached=reached)
 
 
 def commit_more(crowd: Crowd) -> None:

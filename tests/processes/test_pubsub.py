@@ -39,19 +39,20 @@ def test_no_news_is_missed_or_doubled(tmp_path: Path) -> None:
             ("qp_subscribe", ["cluster"]),
         )
         filter_id = doors[0].request("eth_newFilter", {"address": counter})
+        late_filter = doors[0].request("eth_newPendingTransactionFilter")
         polled: list[Any] = []
+        late: list[Any] = []
         sent = []
 
         def call_and_poll() -> None:
             """Both gateways take part, and callers from both shards."""
             cluster.wait_until_ready()
+            late.extend(poll(doors[0], late_filter))  # only now, when the slave has forgotten them
             for number in range(4):
                 caller = (ALICE, CAROL)[number // 2]
                 receipt = send(w3, caller, to=counter, data=word(2 * number), **CALL)
                 sent.append(receipt["transactionHash"].to_0x_hex())
                 polled.extend(poll(doors[number % 2], filter_id))
-            # A slave has its arrivals only in memory, so it mustn't be killed before they were fetched.
-            wait_for(lambda: set(sent) <= set(arrivals), "some transactions were not told")
 
         call_and_poll()
         for name in ("slave-0", "slave-1"):
@@ -68,6 +69,11 @@ def test_no_news_is_missed_or_doubled(tmp_path: Path) -> None:
         assert polled == expected
         wait_for(lambda: len(logs) >= len(expected), "some logs were not told")
         assert logs == expected
+        wait_for(lambda: set(sent) <= set(arrivals), "some transactions were not told")
+        wait_for(
+            lambda: late.extend(poll(doors[0], late_filter)) or set(sent) <= set(late),
+            "the filter has missed some transactions",
+        )
         numbers = [int(head["number"], 16) for head in heads]
         assert numbers == list(range(numbers[0], numbers[0] + len(numbers)))
         assert [shards[0]["shardCount"], shards[-1]["shardCount"]] == ["0x2", "0x4"]

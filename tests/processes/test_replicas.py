@@ -6,13 +6,13 @@ import json
 import shutil
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any, Final
 
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.types import ShardId
 from tests.cluster.commands.auditing.test_command import a_wei_more, audit, with_store
@@ -25,14 +25,13 @@ from tests.processes.operator import Operator
 from tests.processes.payers import Payers, pay
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, send
+from tests.replication.comparing import compare_replicas
 
 pytestmark = pytest.mark.processes
 
 REPLICAS: Final = 3
 SHARDS: Final = 8
 """After the split."""
-OWN_ROWS: Final = b"p:"
-"""Rows with this prefix are about the replica itself."""
 
 
 @pytest.fixture
@@ -127,24 +126,16 @@ def folder(cluster: RunningCluster, slave: str, shard_id: int) -> Path:
     return cluster.data_dir / slave / f"shard-{ShardId(shard_id):04}"
 
 
-def check_replicas(data_dir: Path, shard_count: int, *, stopped_together: bool = True) -> None:
-    """All replicas of a shard have the same rows. One may have been stopped just before the last block.
+def check_replicas(data_dir: Path, shard_count: int, *, reached: int | None = None) -> None:
+    """All replicas of a shard agree. One may have been stopped just before the last block.
 
-    Hosts stop one by one, and a majority makes blocks until the second one has stopped.
+    Hosts stop one by one, while a majority goes on. Then all must have `reached` a block from before that.
     """
     for shard_id in range(shard_count):
-        found = [contents(folder) for folder in data_dir.glob(f"slave-*/shard-{shard_id:04}")]
-        assert len(found) == REPLICAS
-        epochs = {epoch for epoch, _ in found}
-        assert max(epochs) - min(epochs) <= 1 or not stopped_together
-        assert len(set(found)) == len(epochs), f"the replicas of shard {shard_id} differ"
-
-
-def contents(path: Path) -> tuple[int, bytes]:
-    """The last epoch in a replica's database, and a hash of its rows."""
-    store = LevelDBStore(path)
-    try:
-        rows = [each for each in store.scan(b"", b"\xff") if not each[0].startswith(OWN_ROWS)]
-        return read_applied_position(store).epoch, keccak(repr(rows).encode())
-    finally:
-        store.close()
+        with ExitStack() as stack:
+            folders = data_dir.glob(f"slave-*/shard-{shard_id:04}")
+            stores = [stack.enter_context(closing(LevelDBStore(each))) for each in folders]
+            heads = [read_applied_position(store).epoch for store in stores]
+            assert len(heads) == REPLICAS
+            assert min(heads) >= (max(heads) - 1 if reached is None else reached)
+            compare_replicas(list(zip(heads, stores, strict=True)))

@@ -40,8 +40,8 @@ def parse_base64(value: object) -> bytes:
 
 
 def parse_place(value: object) -> dict[str, int]:
-    """A number for each slave, as `qp_getArrivals` has returned it."""
+    """A number for each slave and a few more, as `qp_getArrivals` has returned it."""
     members = as_object(value)
-    if len(members) > SHARDS_MAX:
-        raise InvalidInput(f"expected at most {SHARDS_MAX} members")
+    if len(members) > 2 * SHARDS_MAX:
+        raise InvalidInput(f"expected at most {2 * SHARDS_MAX} members")
     return {name: parse_number(number) for name, number in members.items()}

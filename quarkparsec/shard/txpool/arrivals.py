@@ -27,6 +27,7 @@ class Arrivals:
     def __init__(self, now_ms: int) -> None:
         self._arrivals: Final[deque[IncomingTransaction]] = deque()
         self._size_bytes = 0
+        self._first: Final = now_ms * 1000
         self._last = 0
         self._wanted_until_ms = now_ms + ARRIVALS_AFTER_START_MS
 
@@ -52,6 +53,6 @@ class Arrivals:
         self._wanted_until_ms = now_ms + ARRIVALS_MS
         self._last = max(self._last, now_ms * 1000)
         if number is None:
-            return ArrivalsResponse([], self._last)
+            return ArrivalsResponse([], self._last, self._first)
         newest_first = takewhile(lambda each: each.number > number, reversed(self._arrivals))
-        return ArrivalsResponse(list(newest_first)[::-1], self._last)
+        return ArrivalsResponse(list(newest_first)[::-1], self._last, self._first)
