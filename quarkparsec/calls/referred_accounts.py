@@ -4,8 +4,7 @@ A reference suffices to run a contract's code, and to find the slots of a spread
 history contract need not even that. So the block doesn't say what such an account was when the transaction ran.
 
 A tracer asks the account's shard for it, before and after the block. If the two are equal, and its code has no way to
-pay, it was the same throughout. Otherwise that shard's block runs again up to the transaction. So does the block of a
-shard that had borrowed the account for a batch which was under way then.
+pay, it was the same throughout. Otherwise that shard's block runs again up to the transaction.
 """
 
 from __future__ import annotations
@@ -43,9 +42,9 @@ class _Order(NamedTuple):
 
     lane: int
     major: int
-    """The shard in lanes 1 and 3, and the position in lane 2."""
+    """The shard in lanes 1 and 3, and the position of its call in lane 2."""
     minor: int
-    """The position in lanes 1 and 3, and the ticket in lane 2."""
+    """The position in lanes 1 and 3, and the ticket in lane 2. A block lists a call's transactions together."""
 
 
 _START: Final = _Order(0, 0, 0)
@@ -87,11 +86,7 @@ class ReferredAccounts:
         now = _order(self._past.own_block, self._past.own_id, len(self._draft.entries))
         changes = [(_START, first), *self._changes_by(owner, recipient, now)]
         changes += _returned(self._past.block(owner), recipient, now)
-        for shard_id in map(ShardId, self._participants if now.lane == Lane.TICKETS else ()):
-            for since, account in _borrowed(self._past.block(shard_id), recipient, now):
-                # The owner's block has only the end of that batch.
-                changes = [(since, account), *self._changes_by(shard_id, recipient, now)]
-        return max(reversed(changes), key=lambda change: change[0])[1]
+        return max(changes, key=lambda change: change[0])[1]
 
     def _address(self, recipient: Recipient) -> Address | None:
         if recipient in PRECOMPILES[self._draft.context.fork] or recipient == HISTORY_ADDRESS:
@@ -167,7 +162,7 @@ def _order(block: ShardBlock, shard_id: ShardId, index: int) -> _Order:
     (_, lane, position), call = block.serial_order.turn(index)
     if call is None:
         return _Order(lane, shard_id, position)
-    return _Order(lane, position, call.ticket)
+    return _Order(lane, call.position, call.ticket)
 
 
 def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
@@ -178,15 +173,6 @@ def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[
             yield from (
                 (since, _lent(copy)) for copy in leg.returned if copy.recipient == recipient
             )
-
-
-def _borrowed(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
-    """An account as a batch has borrowed it that has transactions both before and after `now`."""
-    for call in block.legs.calls:
-        first = _Order(Lane.TICKETS, call.position, call.ticket)
-        if first < now < first._replace(major=call.position + call.size - 1):
-            copies = (copy for copy in call.borrowed if not copy.is_reference)
-            yield from ((first, _lent(copy)) for copy in copies if copy.recipient == recipient)
 
 
 def _lent(copy: EntryCopy) -> BalanceAndNonce:

@@ -1,5 +1,6 @@
 """Every transaction can be traced, and its prestate is all that one plain EVM needs to repeat it."""
 
+from itertools import permutations
 from unittest.mock import patch
 
 import pytest
@@ -144,34 +145,38 @@ def test_diff_mode_shows_a_cleared_delegation():
     assert after == {"code": "0x", "nonce": 2}
 
 
-def chain_with_a_balance_that_returns(payer):
-    """In one block, a spread purse gets money and pays it back, while users of all shards call it without money."""
+ROLES = list(permutations(RICH, 3))
+"""Who pays the purse, who only calls it, and who takes the money back. Their shards decide the order."""
+
+
+def chain_with_a_balance_that_returns(payer, caller, taker):
+    """In one block, a spread purse gets money, is called without money, and pays the money out again."""
     chain = chain_with(dict.fromkeys(CONTRACTS, calling(VAULT)), PURSE, {VAULT})
     chain.send([Wish(each, VAULT, data=b"x") for each in RICH])
-    round_trip = [
-        Wish(payer, VAULT, 5, b"x"),
-        Wish(payer, VAULT, 0, b"x"),
-        Wish(payer, VAULT, 0, b"xx"),
-    ]
-    lookers = [Wish(each, VAULT, data=b"x") for each in RICH if each != payer]
-    chain.send(3 * (round_trip + lookers))
+    chain.send(
+        [
+            Wish(payer, VAULT, 5, b"x"),
+            *2 * [Wish(caller, VAULT, 0, b"x")],
+            Wish(taker, VAULT, 0, b"xx"),
+        ]
+    )
     return chain
 
 
-@pytest.mark.parametrize("payer", RICH, ids=KEYS)
-def test_a_prestate_has_a_balance_that_changes_and_returns_within_the_block(payer):
-    chain = chain_with_a_balance_that_returns(payer)
-    chain.check_prestates()
-    balances = {
-        each[name_of(VAULT)]["balance"]
-        for each in chain.traces(chain.shards.epoch, PRESTATE).values()
-    }
-    assert balances == {hex(1_000_000), hex(1_000_005)}
+def test_a_prestate_has_a_balance_that_changes_and_returns_within_the_block():
+    orders = set()
+    for roles in ROLES:
+        chain = chain_with_a_balance_that_returns(*roles)
+        chain.check_prestates()
+        traces = chain.traces(chain.shards.epoch, PRESTATE)
+        listed = [traces[each.transaction.hash] for each in chain.listed(chain.shards.epoch)]
+        orders.add(tuple(int(each[name_of(VAULT)]["balance"], 16) - 1_000_000 for each in listed))
+    assert (0, 5, 5, 5) in orders
 
 
 PLANTS = {
     "takes equal ends for a constant balance": (referred_accounts, "can_pay", lambda _: False),
-    "overlooks a batch that is under way": (referred_accounts, "_borrowed", lambda *_: ()),
+    "overlooks what other shards have returned": (referred_accounts, "_returned", lambda *_: ()),
 }
 
 
@@ -180,8 +185,8 @@ def test_a_wrong_balance_in_a_prestate_is_found(plant, monkeypatch):
     monkeypatch.setattr(*PLANTS[plant])
     expect(
         Symptom("the prestate of fafa"),
-        lambda key: chain_with_a_balance_that_returns(RICH[key]).check_prestates(),
-        KEYS,
+        lambda roles: chain_with_a_balance_that_returns(*roles).check_prestates(),
+        ROLES,
     )
 
 
@@ -189,8 +194,8 @@ def test_a_prestate_that_lacks_an_account_is_found(monkeypatch):
     monkeypatch.setattr(Prestate, "_is_shown", lambda _, seen: seen.code != PURSE)
     expect(
         Symptom("its prestate gives another receipt"),
-        lambda key: chain_with_a_balance_that_returns(RICH[key]).check_prestates(),
-        KEYS,
+        lambda roles: chain_with_a_balance_that_returns(*roles).check_prestates(),
+        ROLES,
     )
 
 

@@ -6,6 +6,7 @@ import orjson
 
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.tracing import trace_again
+from quarkparsec.chain.block_order import BlockOrder, outline_of
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import LATEST_REVISION, ChainRules
 from quarkparsec.chain.transaction import Transaction, decode_transaction
@@ -15,7 +16,7 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
-from quarkparsec.types import Lane, home_key, shard_of
+from quarkparsec.types import home_key, shard_of
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
 from tests.conformance.block_case import Holding, holding_of
 from tests.reshard.shards import CHAIN, COINBASE, Shards
@@ -34,7 +35,6 @@ DIFFERENCE = TraceOptions("prestateTracer", diff_mode=True)
 class Listed(NamedTuple):
     """A transaction in the block of a shard."""
 
-    order: tuple[int, int, int]
     shard_id: int
     position: int
     transaction: Transaction
@@ -70,16 +70,21 @@ class TracedChain:
 
     def listed(self, number):
         """The transactions of all shards, in the order of the cluster's block."""
-        found = []
+        outlines, by_shard = {}, {}
         for shard_id in range(self.shard_counts[number]):
             blocks = BlockStore(self.shards.stores[shard_id])
             block, receipts = blocks.block(number), blocks.receipts(number)
-            for position, entry in enumerate(block.entries):
-                (_, lane, n), call = block.serial_order.turn(position)
-                order = (lane, n, call.ticket) if lane == Lane.TICKETS else (lane, shard_id, n)
-                transaction = decode_transaction(entry.raw, entry.sender)
-                found.append(Listed(order, shard_id, position, transaction, receipts[position]))
-        return sorted(found)
+            outlines[shard_id] = outline_of(block.serial_order, receipts)
+            by_shard[shard_id] = [
+                Listed(
+                    shard_id,
+                    position,
+                    decode_transaction(entry.raw, entry.sender),
+                    receipts[position],
+                )
+                for position, entry in enumerate(block.entries)
+            ]
+        return BlockOrder(outlines).merge(by_shard)
 
     def traces(self, number, options):
         """The traces of a whole block, by the hashes of the transactions."""
@@ -111,8 +116,8 @@ class TracedChain:
             prestates, differences = (self.traces(number, each) for each in (PRESTATE, DIFFERENCE))
             context = CONTEXT._replace(number=number, timestamp=CONTEXT.timestamp + number)
             tips = 0
-            for one in self.listed(number):
-                name = f"transaction {one.order} of block {number}"
+            for index, one in enumerate(self.listed(number)):
+                name = f"transaction {index} of block {number}"
                 shown = prestates[one.transaction.hash]
                 prestate = _holdings(shown, {})
                 for at, holding in prestate.items():

@@ -18,8 +18,8 @@ from tests.tidy.rules import (
 ROOT = Path(__file__).parent.parent.parent
 FILES = sorted(
     path.relative_to(ROOT)
-    for place in ("quarkparsec/**", "cluster/**", "scripts/**", "tests/**", ".")
-    for path in ROOT.glob(f"{place}/*.py")
+    for folder in ("quarkparsec", "cluster", "scripts", "tests")
+    for path in (ROOT / folder).rglob("*.py")
 )
 
 

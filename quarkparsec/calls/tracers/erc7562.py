@@ -47,6 +47,9 @@ _COUNTED_SLOTS: Final = dict(
         strict=True,
     )
 )
+_CONDITIONAL: Final = frozenset((_GAS, *_CODE_READS))
+"""Instructions that are allowed before certain others only."""
+_WITH_OPERANDS: Final = frozenset((*_CODE_READS, *CALLS, *_COUNTED_SLOTS, _SLOAD, _KECCAK256))
 _HARMLESS: Final = frozenset(
     (
         *range(NAMES.index("PUSH0"), NAMES.index("SWAP16") + 1),
@@ -111,8 +114,8 @@ class Erc7562(CallTracer):
         self._ignored: Final = (_HARMLESS if ignored is None else ignored) | {_GAS}
         self._usages: Final[list[_Usage]] = []
         """One for each call that hasn't ended yet."""
-        self._last = _INVALID, 0
-        """The instruction before the present one, and the top of its stack."""
+        self._last: tuple[int, int] | None = None
+        """The instruction before the present one with the top of its stack, if it is one of _CONDITIONAL."""
         self._hashing = 0, 0
         """The start and the size of what the present KECCAK256 reads."""
         self._preimages: Final[set[bytes]] = set()
@@ -138,11 +141,16 @@ class Erc7562(CallTracer):
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         usage, stack = self._usages[-1], frame.stack
         usage.has_steps |= frame.pc > 0
-        if opcode not in _RETURNS:
-            self._judge_last(usage, opcode)
-        self._last = opcode, stack[-1] if stack else 0
+        if self._last is not None and opcode not in _RETURNS:
+            _judge(usage, *self._last, opcode)
+        self._last = (opcode, stack[-1] if stack else 0) if opcode in _CONDITIONAL else None
         if opcode not in self._ignored:
             usage.opcodes[opcode] += 1
+        if opcode in _WITH_OPERANDS:
+            self._note_operands(usage, frame, opcode)
+
+    def _note_operands(self, usage: _Usage, frame: Frame, opcode: int) -> None:
+        stack = frame.stack
         if opcode in _CODE_READS and stack:
             self._note_code_size(usage, opcode, recipient_of(stack[-1]))
         elif opcode in CALLS and len(stack) > 1:
@@ -170,14 +178,6 @@ class Erc7562(CallTracer):
             root.details["keccak"] = list(map(data, sorted(self._preimages)))
         return root
 
-    def _judge_last(self, usage: _Usage, opcode: int) -> None:
-        """Count the last instruction, if it is one that is allowed before certain others only."""
-        last, top = self._last
-        if last == _GAS and opcode not in CALLS:  # OP-012
-            usage.opcodes[_GAS] += 1
-        elif last in _CODE_READS and (last, opcode) != (_EXTCODESIZE, _ISZERO):  # OP-051
-            usage.code_reads.append(recipient_of(top))
-
     def _note_code_size(self, usage: _Usage, opcode: int, recipient: Recipient) -> None:
         """Remember the size of an account's code, for the rule OP-041."""
         if recipient not in usage.code_sizes:
@@ -188,6 +188,14 @@ class Erc7562(CallTracer):
             word = self._state.word(contract, slot)
             if word is not None:
                 usage.reads[slot] = word
+
+
+def _judge(usage: _Usage, last: int, top: int, following: int) -> None:
+    """Count a conditional instruction, which had `top` on its stack, unless the following one allows it."""
+    if last == _GAS and following not in CALLS:  # OP-012
+        usage.opcodes[_GAS] += 1
+    elif last in _CODE_READS and (last, following) != (_EXTCODESIZE, _ISZERO):  # OP-051
+        usage.code_reads.append(recipient_of(top))
 
 
 def _word(value: int) -> bytes:

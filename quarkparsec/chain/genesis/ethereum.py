@@ -133,7 +133,12 @@ def _take_block(block: Fields, head: Fields, draft: Translation) -> None:
     draft.chosen.append(f"the fork {draft.fields['fork']}")
     draft.take_timestamp(head, "timestamp")
     draft.take_gas_limit(block.get("gas_limit", read_number, 0))
-    _take_base_fee(block.get("basefee", read_number, _FIRST_BASE_FEE), draft)
+    if "basefee" in block.members:
+        _take_base_fee(block.get("basefee", read_number, _FIRST_BASE_FEE), draft)
+    else:
+        draft.choose(
+            "base_fee", hex(_FIRST_BASE_FEE), f"a first base fee of {_FIRST_BASE_FEE:,} wei"
+        )
     _take_coinbase(block, "coinbase" if "coinbase" in block.members else "beneficiary", draft)
 
 

@@ -62,6 +62,8 @@ def parse_count(value: object) -> int:
     """Read a quantity that some wallets send as a JSON number."""
     if type(value) is int and value >= 0:
         return value
+    if type(value) in (int, float):
+        raise InvalidInput(f"expected a whole number that isn't negative, not {value}")
     return _parse_quantity(value, 64)
 
 

@@ -78,9 +78,11 @@ async def trace_call(
 async def trace_block(
     node: Node, client: Client, which: BlockReference, options: TraceOptions
 ) -> list[dict[str, Any]]:
-    """The same for all transactions of a block: a `txHash` and a `result` for each."""
+    """The traces of all transactions of a block: a `txHash` and a `result` for each."""
     block = await _require_block(node, which)
-    if not block.number:
+    if not (
+        block.number or node.is_development
+    ):  # geth and execution-apis refuse it; anvil doesn't
         raise RpcError(SERVER_ERROR, "genesis is not traceable")
     return [
         {"txHash": data(trace.transaction_hash), "result": orjson.Fragment(trace.json)}

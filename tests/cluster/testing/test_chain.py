@@ -34,8 +34,8 @@ def test_a_run_without_the_fixtures_loads_nothing_of_the_node(tmp_path):
     (tmp_path / "test_it.py").write_text(
         "import sys\n"
         "def test_it():\n"
-        "    assert 'pytest_quarkparsec' in sys.modules\n"
-        "    assert not {'cluster', 'quarkparsec'} & sys.modules.keys()\n"
+        "    ours = {each for each in sys.modules if each.startswith(('cluster', 'quarkparsec'))}\n"
+        "    assert ours == {'cluster', 'cluster.pytest_plugin'}\n"
     )
     assert "1 passed" in pytest_with_the_plugin(tmp_path)
 
@@ -49,7 +49,7 @@ def example_under(heading):
 def pytest_with_the_plugin(folder):
     settings = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "pytest_quarkparsec", "--assert=plain"],
+        [sys.executable, "-m", "pytest", "-p", "cluster.pytest_plugin", "--assert=plain"],
         cwd=folder,
         env=os.environ | settings,
         stdout=subprocess.PIPE,

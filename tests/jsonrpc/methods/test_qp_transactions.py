@@ -193,7 +193,10 @@ def test_what_nobody_has_is_null(door: Door, epoch: int, lane: int, n: int, shar
             ({"epoch": 1, "lane": 1, "n": "0x"}, 0),
             'invalid argument 0: n: hex string "0x"',
         ),
-        (({"epoch": 1, "lane": 1, "n": 0}, -1), "invalid argument 1: expected a hex string"),
+        (
+            ({"epoch": 1, "lane": 1, "n": 0}, -1),
+            "invalid argument 1: expected a whole number that isn't negative, not -1",
+        ),
         (({"epoch": 1, "lane": 1, "n": 0}, 4), "no such shard: there are 4"),
         (({"epoch": 1, "lane": 1, "n": 0}, 0, 0), "too many arguments, want at most 2"),
     ],

@@ -218,3 +218,7 @@ def test_estimates_and_pending_calls_have_the_next_time(chain):
         assert int(chain.request("eth_estimateGas", lock), 16) > 21_000
         send(chain, **lock, gas=None)
         chain.request("evm_revert", snapshot)
+
+
+def test_an_indexer_can_trace_a_development_chain_from_block_0(chain):
+    assert chain.request("debug_traceBlockByNumber", "0x0", {"tracer": "callTracer"}) == []

@@ -1,7 +1,7 @@
 """The fixtures that pytest finds once the package is installed.
 
 pytest imports this module in every run, so it loads nothing of the node until a test asks for a chain. That is why it
-lies outside of `cluster`, which may also be the name of a package of the user's.
+lies outside of `cluster.testing`.
 """
 
 from __future__ import annotations
@@ -26,6 +26,6 @@ def quarkparsec_node() -> Iterator[Chain]:
 
 @pytest.fixture
 def quarkparsec_chain(quarkparsec_node: Chain) -> Iterator[Chain]:
-    """That chain. What the test does is taken back after it."""
+    """The session's development chain. What a test does to it is taken back afterwards."""
     with quarkparsec_node.isolated() as chain:
         yield chain
