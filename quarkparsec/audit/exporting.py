@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from quarkparsec.audit.tables import oldest_shown
 from quarkparsec.chain.fees import base_fee_after
-from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.fork import FEATURES, FORKS
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.accounts import write_account
 from quarkparsec.chain.genesis.file import write_well_known
@@ -56,12 +56,6 @@ _OLD_FORKS: Final = (
     *("homestead", "eip150", "eip155", "eip158", "byzantium", "constantinople", "petersburg"),
     *("istanbul", "berlin", "london"),
 )
-_BLOBS: Final = {
-    "cancun": (3, 6, 3_338_477),
-    "prague": (6, 9, 5_007_716),
-    "osaka": (6, 9, 5_007_716),
-}
-"""geth refuses a fork without Ethereum's numbers for blobs."""
 
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
@@ -242,14 +236,18 @@ class Export:
             "ethash": {},  # Besu demands a consensus, even if the merge ends it in block 0
             "terminalTotalDifficulty": 0,
             **{f"{fork}Time": 0 for fork in ("shanghai", *forks)},
-            "blobSchedule": {
+            "blobSchedule": {  # geth refuses a fork without it
                 fork: dict(
-                    zip(("target", "max", "baseFeeUpdateFraction"), _BLOBS[fork], strict=True)
+                    zip(
+                        ("target", "max", "baseFeeUpdateFraction"),
+                        FEATURES[fork].blobs,
+                        strict=True,
+                    )
                 )
                 for fork in forks
             },
         }
-        if "prague" in forks:  # Besu has no defaults for these
+        if FEATURES[rules.fork].has_requests:  # Besu has no defaults for these
             config["depositContractAddress"] = data(DEPOSIT_ADDRESS)
             config["withdrawalRequestContractAddress"] = data(WITHDRAWAL_REQUESTS.address)
             config["consolidationRequestContractAddress"] = data(CONSOLIDATION_REQUESTS.address)

@@ -27,6 +27,7 @@ from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.fees import next_base_fee
+from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import Log, bloom, union
 from quarkparsec.chain.receipt import Receipt
@@ -226,7 +227,8 @@ class _Simulation:
                 shard_count * (change.gas_limit or 0) or block.cluster_gas_limit
             ),
             coinbase=change.coinbase or block.coinbase,
-            history_since=block.history_since or (0 if fork == "cancun" else change.block),
+            history_since=block.history_since
+            or (change.block if FEATURES[fork].has_history_contract else 0),
         )
 
     def _call(self, planned: PlannedCall, block: BlockContext, gas_left: int) -> SimulatedCall:

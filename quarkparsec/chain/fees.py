@@ -15,7 +15,7 @@ from collections.abc import Sized
 from typing import Final, Protocol
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.types import Demand, Gas, Recipient, Wei
@@ -65,10 +65,12 @@ def intrinsic_and_floor_gas(transaction: Priced, fork: Fork) -> tuple[Gas, Gas]:
         gas += CREATION_GAS + INITCODE_WORD_GAS * (size + 31 >> 5)
     for _, slots in transaction.access_list:
         gas += ACCESS_RECIPIENT_GAS + ACCESS_SLOT_GAS * len(slots)
-    if fork == "cancun":
-        return Gas(gas), Gas(0)
-    gas += AUTHORIZATION_GAS * len(transaction.authorizations)
-    return Gas(gas), Gas(TRANSACTION_GAS + FLOOR_TOKEN_GAS * tokens)
+    features = FEATURES[fork]
+    if features.has_delegations:
+        gas += AUTHORIZATION_GAS * len(transaction.authorizations)
+    return Gas(gas), Gas(
+        TRANSACTION_GAS + FLOOR_TOKEN_GAS * tokens if features.has_floor_gas else 0
+    )
 
 
 def intrinsic_gas(transaction: Transaction, fork: Fork) -> Gas:

@@ -21,14 +21,12 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.chain.fork import FORKS, Fork
+from quarkparsec.chain.fork import FEATURES, FORKS, Fork
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
 from quarkparsec.limits import (
     BLOCK_GAS_MAX,
     CODE_BYTES_MAX,
-    OSAKA_BLOCK_GAS_MAX,
-    OSAKA_TRANSACTION_GAS_MAX,
 )
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
@@ -131,7 +129,7 @@ class ChainRules(NamedTuple):
     def changed(self, change: RuleChange) -> ChainRules:
         """The rules from the block of a change on."""
         rules = self._replace(since=change.block, appointment=b"", **change.values)
-        if rules.history_since or rules.fork == "cancun":
+        if rules.history_since or not FEATURES[rules.fork].has_history_contract:
             return rules
         return rules._replace(history_since=change.block)
 
@@ -152,16 +150,14 @@ class ChainRules(NamedTuple):
 
     def fault(self) -> str:
         """Why no chain can have these rules; "" if one can."""
-        is_osaka = self.fork == "osaka"
+        features = FEATURES[self.fork]
         if not TRANSACTION_GAS_MIN <= self.transaction_gas_limit <= self.gas_limit:
             return f"transaction_gas_limit must be between {TRANSACTION_GAS_MIN} and gas_limit"
-        if is_osaka and self.gas_limit > OSAKA_BLOCK_GAS_MAX:
-            return f"gas_limit must be at most {OSAKA_BLOCK_GAS_MAX} under osaka (EIP-7934)"
-        if self.gas_limit > BLOCK_GAS_MAX:
-            return f"gas_limit must be at most {BLOCK_GAS_MAX}"
-        if is_osaka and self.transaction_gas_limit > OSAKA_TRANSACTION_GAS_MAX:
-            most = OSAKA_TRANSACTION_GAS_MAX
-            return f"transaction_gas_limit must be at most {most} under osaka (EIP-7825)"
+        if self.gas_limit > (most := features.block_gas_max):
+            why = f" under {self.fork} (EIP-7934)" if most < BLOCK_GAS_MAX else ""
+            return f"gas_limit must be at most {most}{why}"
+        if self.transaction_gas_limit > (most := features.transaction_gas_max):
+            return f"transaction_gas_limit must be at most {most} under {self.fork} (EIP-7825)"
         if not CODE_BYTES_MAX <= self.code_size_limit <= CODE_SIZE_LIMIT_MAX:
             return f"code_size_limit must be between {CODE_BYTES_MAX} and {CODE_SIZE_LIMIT_MAX}"
         if max(len(self.senders), len(self.deployers)) > ALLOWED_MAX:

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
 from quarkparsec.chain.transaction import Transaction
@@ -351,7 +352,7 @@ class DevChain:
         """An account of a dump, where it lives here. The history contract's words are this chain's own hashes."""
         recipient = change.recipient
         key = self.databases.directory.locate(recipient).shard_key
-        if recipient == HISTORY_ADDRESS and self._rules.fork != "cancun":
+        if recipient == HISTORY_ADDRESS and FEATURES[self._rules.fork].has_history_contract:
             return AccountChange(recipient, key, change.balance)
         held = self._account(self._shard_of(key), recipient)
         has_code = change.code or (held is not None and held.has_code)
@@ -417,7 +418,11 @@ class DevChain:
             )
         for each in changes:
             is_derived = each.code is not None or each.nonce is not None or each.words
-            if each.recipient == HISTORY_ADDRESS and self._rules.fork != "cancun" and is_derived:
+            if (
+                each.recipient == HISTORY_ADDRESS
+                and FEATURES[self._rules.fork].has_history_contract
+                and is_derived
+            ):
                 raise Rejected(
                     "only the balance of the history contract (EIP-2935) can be changed"
                 )

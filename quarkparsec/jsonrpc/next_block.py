@@ -8,8 +8,8 @@ their pools. This is the block that the tag `pending` names.
 from __future__ import annotations
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.rules import ChainRules, RuleChange
-from quarkparsec.limits import OSAKA_TRANSACTION_GAS_MAX
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.types import Epoch, Gas, Hash32, Wei
@@ -31,7 +31,7 @@ def next_rules(parent: RootBlock, first_rules: ChainRules, chosen: NextBlock) ->
         rules = rules.changed(RuleChange(number, coinbase=chosen.coinbase))
     if chosen.gas_limit is not None:
         limit = Gas(chosen.gas_limit)
-        most = min(limit, OSAKA_TRANSACTION_GAS_MAX) if rules.fork == "osaka" else limit
+        most = min(limit, FEATURES[rules.fork].transaction_gas_max)
         rules = rules.changed(RuleChange(number, None, limit, Gas(most)))._replace(shares_gas=True)
     return rules
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from quarkparsec.chain.fees import effective_gas_price, intrinsic_and_floor_gas
-from quarkparsec.chain.fork import PRECOMPILES, Fork
+from quarkparsec.chain.fork import FEATURES, PRECOMPILES, Fork
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import SET_CODE, Transaction, UnsupportedType, check_permitted
 from quarkparsec.crypto.keccak import EMPTY_HASH
@@ -127,7 +127,7 @@ def check_target(journal: Journal, transaction: Transaction, fork: Fork) -> None
 
 def check_type(transaction: Transaction, fork: Fork) -> None:
     """Raise UnsupportedType if the fork has no such transactions."""
-    if transaction.type == SET_CODE and fork == "cancun":
+    if transaction.type == SET_CODE and not FEATURES[fork].has_delegations:
         raise UnsupportedType("transaction type not supported")
 
 
@@ -149,7 +149,7 @@ def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
 def _check_sender_code(journal: Journal, sender: Entry, block: BlockContext) -> None:
     """Raise Rejected if the sender is a contract (EIP-3607). Accounts that delegate may send (EIP-7702)."""
     delegates = delegate_of(journal.code(sender.recipient)) is not None
-    if not delegates or block.fork == "cancun":
+    if not delegates or not FEATURES[block.fork].has_delegations:
         raise Rejected(
             f"sender not an eoa: address 0x{sender.recipient.hex()}, "
             f"codehash: 0x{sender.code_hash.hex()}"

@@ -13,7 +13,7 @@ from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
 from quarkparsec.chain.fork import Fork
 from quarkparsec.limits import STACK_WORDS_MAX
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.instructions.table import OSAKA
+from quarkparsec.runners.evm.instructions.table import ALL
 from tests.runners.assembler import push
 
 CALLS = (op.CALL, op.CALLCODE, op.DELEGATECALL, op.STATICCALL)
@@ -134,7 +134,7 @@ class Generator:
 
     def _plain(self, depth: int) -> tuple[bytes, int]:
         opcode = self.random.choice(self._opcodes)
-        _, _, pops, most = OSAKA[opcode]
+        _, _, pops, most = ALL[opcode]
         near = NEAR.get(opcode, 0) if self.random.random() < 0.9 else 0
         if pops - near > depth:
             return self._push(), 1

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import PurePath
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.fork import FORKS
 from tests.parsing import parse
 
 FILE_LINES_MAX: Final = 600
@@ -82,6 +83,7 @@ def complaints(source: Source) -> Iterator[str]:
             yield from _asserts(source, node)
             yield from _excepts(source, node)
             yield from _writes(source, node)
+            yield from _forks(source, node)
     if source.is_pure and not ast.get_docstring(tree):
         yield f"{source.path}: a module of quarkparsec opens with prose"
 
@@ -90,6 +92,13 @@ def _names(source: Source) -> Iterator[str]:
     for part in source.path.parts:
         if BANNED_NAMES & set(part.removesuffix(".py").split("_")):
             yield f"{source.path}: `{part}` says nothing; name what it holds"
+
+
+def _forks(source: Source, node: ast.AST) -> Iterator[str]:
+    if isinstance(node, ast.Compare):
+        values = (each.value for each in ast.walk(node) if isinstance(each, ast.Constant))
+        if any(value in FORKS for value in values):
+            yield f"{source.path}:{node.lineno}: ask for a feature, not for a fork's name"
 
 
 def _sizes(source: Source, tree: ast.Module) -> Iterator[str]:

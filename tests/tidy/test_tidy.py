@@ -82,6 +82,7 @@ def test_the_modules_that_a_package_lists_exist() -> None:
         ("cluster/x.py", "path.replace(other)", "power cut"),
         ("cluster/x.py", "shutil.move(a, b)", "power cut"),
         ("cluster/local/layout.py", "path.write_bytes(a)", "power cut"),
+        ("cluster/x.py", "a = fork in ('prague', 'osaka')", "feature"),
         ("quarkparsec/x.py", "a = 1", "prose"),
     ],
 )

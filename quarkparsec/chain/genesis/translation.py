@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.genesis.accounts import Entries, read_account, write_account
 from quarkparsec.chain.genesis.file import write_well_known
 from quarkparsec.chain.genesis.system_contracts import HISTORY, SYSTEM_CONTRACTS
@@ -13,10 +13,7 @@ from quarkparsec.chain.genesis.values import Fields, named, number_of, read_addr
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
 from quarkparsec.limits import (
-    BLOCK_GAS_MAX,
     CODE_BYTES_MAX,
-    OSAKA_BLOCK_GAS_MAX,
-    OSAKA_TRANSACTION_GAS_MAX,
     SUPPLY_MAX,
 )
 from quarkparsec.state.entry import GenesisEntry
@@ -81,7 +78,7 @@ class Translation:
         else:
             self.taken.append(f"a gas limit of {limit:,} for each shard")
         self.fields["gas_limit"] = hex(limit)
-        for_one = min(limit, OSAKA_TRANSACTION_GAS_MAX) if fork == "osaka" else limit
+        for_one = min(limit, FEATURES[fork].transaction_gas_max)
         self.choose(
             "transaction_gas_limit", hex(for_one), f"a gas limit of {for_one:,} for a transaction"
         )
@@ -211,7 +208,7 @@ def in_lower_case(fields: Fields) -> Fields:
 
 def gas_limit_max(fork: Fork) -> int:
     """The most gas that a shard's block can have."""
-    return OSAKA_BLOCK_GAS_MAX if fork == "osaka" else BLOCK_GAS_MAX
+    return FEATURES[fork].block_gas_max
 
 
 def lowered_gas(wanted: int, limit: int) -> str:

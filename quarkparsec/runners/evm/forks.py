@@ -1,30 +1,31 @@
-"""The rules of each fork. A new fork is added here, with its tables in instructions/ and precompiles/."""
+"""The EVM's rules in each fork, which follow from its features (`chain.fork`)."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Final
 
-from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.frame_host import run_reserved
-from quarkparsec.runners.evm.instructions import table
 from quarkparsec.runners.evm.instructions.creations import run_creation
+from quarkparsec.runners.evm.instructions.table import instructions_with
 from quarkparsec.runners.evm.interpreter import run, run_call
-from quarkparsec.runners.evm.precompiles import table as precompiles
+from quarkparsec.runners.evm.precompiles.table import precompiles_with
 from quarkparsec.runners.evm.rules import Rules
 
 RULES: Final[dict[Fork, Rules]] = {
-    "cancun": Rules(
-        table.CANCUN, precompiles.CANCUN, run, run_call, run_creation, run_reserved, False
-    ),
-    "prague": Rules(
-        table.PRAGUE, precompiles.PRAGUE, run, run_call, run_creation, run_reserved, True
-    ),
-    "osaka": Rules(
-        table.OSAKA, precompiles.OSAKA, run, run_call, run_creation, run_reserved, True
-    ),
+    fork: Rules(
+        instructions_with(features),
+        precompiles_with(features),
+        run,
+        run_call,
+        run_creation,
+        run_reserved,
+        features.has_delegations,
+    )
+    for fork, features in FEATURES.items()
 }
 
 

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import intrinsic_and_floor_gas
-from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions, rules_in_force
 from quarkparsec.chain.transaction import (
@@ -95,7 +95,7 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
     check_permitted(transaction, rules.permissions)
     if transaction.access_list or transaction.to == SPREAD_ADDRESS:
         _check_spreading(transaction, rules)
-    if transaction.type == SET_CODE and rules.fork == "cancun":
+    if transaction.type == SET_CODE and not FEATURES[rules.fork].has_delegations:
         raise Rejected("transaction type not supported: set code before prague")
     if transaction.gas_limit > rules.gas_limit:
         raise Rejected(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.chain.fork import FORKS, PRECOMPILES
+from quarkparsec.chain.fork import FEATURES, FORKS, PRECOMPILES
 from quarkparsec.runners.evm.forks import RULES
 from tests.runners.assembler import assemble, returning
 from tests.runners.evm.engines import in_both
@@ -52,3 +52,14 @@ def test_leading_zeros_are_only_counted_from_osaka(engine, word: int, zeros: int
     with engine():
         assert prague.execute(CONTRACT).error == "invalid opcode: opcode 0x1e not defined"
         assert osaka.execute(CONTRACT).output == zeros.to_bytes(32, "big")
+
+
+@in_both
+def test_a_further_fork_keeps_the_features_of_the_one_before(engine, monkeypatch):
+    monkeypatch.setitem(FEATURES, "next", FEATURES["osaka"])
+    monkeypatch.setitem(PRECOMPILES, "next", PRECOMPILES["osaka"])
+    monkeypatch.setitem(RULES, "next", RULES["osaka"])
+    stage = Scene(fork="next")
+    stage.contract(CONTRACT, assemble(f"1 CLZ {returning(1)}"))
+    with engine():
+        assert stage.execute(CONTRACT).output == (255).to_bytes(32, "big")

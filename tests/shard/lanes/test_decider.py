@@ -17,7 +17,7 @@ from quarkparsec.effects import Stopwatch
 from quarkparsec.errors import Corrupt
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.precompiles.table import PRAGUE
+from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
 from quarkparsec.shard.candidate import HEAVY_RUN_MISSES, MISSES_MAX, Kind
@@ -432,7 +432,7 @@ def test_an_internal_error_leaves_the_transaction_out_and_costs_nothing(
     def breaks(_: CallData) -> bytes:
         raise ZeroDivisionError("in a precompiled contract")
 
-    monkeypatch.setitem(PRAGUE, IDENTITY, Precompile(lambda _: 15, breaks))
+    monkeypatch.setitem(RULES["prague"].precompiles, IDENTITY, Precompile(lambda _: 15, breaks))
     shard = Shard()
     shard.scene.contract(POISONOUS, assemble("7 0 SSTORE 0 0 0 0 0 4 GAS CALL STOP"))
     ((refusal,),) = shard.execute(POISONOUS)
@@ -449,7 +449,7 @@ def test_a_fault_of_the_replica_does_not_fail_the_transaction(
     def breaks(_: CallData) -> bytes:
         raise Corrupt("the disk lies")
 
-    monkeypatch.setitem(PRAGUE, IDENTITY, Precompile(lambda _: 15, breaks))
+    monkeypatch.setitem(RULES["prague"].precompiles, IDENTITY, Precompile(lambda _: 15, breaks))
     shard = Shard()
     shard.scene.contract(POISONOUS, assemble("0 0 0 0 0 4 GAS CALL STOP"))
     with pytest.raises(Corrupt):

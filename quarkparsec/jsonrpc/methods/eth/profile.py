@@ -8,11 +8,11 @@ changes of rules aren't forks.
 from __future__ import annotations
 
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.fork import PRECOMPILES, Fork
+from quarkparsec.chain.fork import FEATURES, PRECOMPILES
 from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
@@ -42,13 +42,6 @@ _PRECOMPILE_NAMES: Final = (
     "P256VERIFY",
 )
 """Those of EIP-7910, in the order of their addresses."""
-
-_BLOB_FEE_FRACTIONS: Final[Mapping[Fork, int]] = {
-    "cancun": 3_338_477,
-    "prague": 5_007_716,
-    "osaka": 5_007_716,
-}
-"""How slowly the blob base fee would follow the demand, if there were blobs (EIP-4844, EIP-7691)."""
 
 TIME_UNKNOWN: Final = 2**53 - 1
 """The `activationTime` of a scheduled fork. Clients need a number, and must not take the fork for active. This is the
@@ -99,7 +92,7 @@ def _fork_view(
     return {
         "activationTime": time,
         "blobSchedule": {
-            "baseFeeUpdateFraction": _BLOB_FEE_FRACTIONS[rules.fork],
+            "baseFeeUpdateFraction": FEATURES[rules.fork].blobs.fee_update_fraction,
             "max": 0,
             "target": 0,
         },

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from quarkparsec.chain.fork import Features
 from quarkparsec.chain.log import TOPICS_MAX
 from quarkparsec.limits import STACK_WORDS_MAX
 from quarkparsec.runners.evm.faults import InvalidInstruction
@@ -28,7 +29,7 @@ _Definition = tuple[Callable[[Frame], None], int, int, int]
 """An instruction's function, its constant price, and how many words it pops and pushes. The function charges the
 rest of the price."""
 
-_CANCUN: Final[dict[int, _Definition]] = {
+_FIRST: Final[dict[int, _Definition]] = {
     op.STOP: (frequent.stop, 0, 0, 0),
     op.ADD: (frequent.add, 3, 2, 1),
     op.MUL: (frequent.mul, 5, 2, 1),
@@ -133,7 +134,11 @@ def _table(defined: Mapping[int, _Definition]) -> tuple[Instruction, ...]:
     )
 
 
-CANCUN: Final = _table(_CANCUN)
-PRAGUE: Final = CANCUN
-"""Delegations change what calls do, but add no instruction."""
-OSAKA: Final = _table(_CANCUN | {op.CLZ: (frequent.count_leading_zeros, 5, 1, 1)})
+def instructions_with(features: Features) -> tuple[Instruction, ...]:
+    """The 256 instructions of a fork."""
+    return ALL if features.has_clz else _WITHOUT_CLZ
+
+
+_WITHOUT_CLZ: Final = _table(_FIRST)
+ALL: Final = _table(_FIRST | {op.CLZ: (frequent.count_leading_zeros, 5, 1, 1)})
+"""The instructions of all forks together."""

@@ -14,9 +14,10 @@ import llvmlite
 from llvmlite import binding, ir
 
 from quarkparsec import limits
+from quarkparsec.chain.fork import FEATURES
 from quarkparsec.errors import invariant
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.instructions.table import CANCUN, OSAKA, PRAGUE
+from quarkparsec.runners.evm.instructions.table import ALL, instructions_with
 from quarkparsec.runners.evm.native import routines
 from quarkparsec.runners.evm.native.accesses import CachingMachine
 from quarkparsec.runners.evm.native.host import MachineCode
@@ -27,7 +28,7 @@ from quarkparsec.versions import RELEASE
 def target() -> str:
     """Everything but the EVM's own source on which the machine code may depend: compiler, system, processor, release,
     prices and limits."""
-    prices = [instruction[1:] for instruction in OSAKA]
+    prices = [instruction[1:] for instruction in ALL]
     numbers = {name: value for name, value in vars(limits).items() if isinstance(value, int)}
     system = llvmlite.__version__, binding.get_process_triple(), *_processor()
     return repr((*system, RELEASE, prices, numbers))
@@ -35,12 +36,12 @@ def target() -> str:
 
 def compile_machine() -> bytes:
     """The machine as an object file. This takes about a second. Raises RuntimeError if LLVM fails."""
-    for table in (CANCUN, PRAGUE):
-        differing = [n for n in range(256) if table[n][1:] != OSAKA[n][1:]]
-        invariant(differing == [op.CLZ], "one machine fits all forks", opcodes=differing)
+    for table in map(instructions_with, FEATURES.values()):
+        differing = {n for n in range(256) if table[n][1:] != ALL[n][1:]}
+        invariant(differing <= {op.CLZ}, "one machine fits all forks", opcodes=differing)
     module = ir.Module()
     routines.analyse(module)
-    CachingMachine(module).write(OSAKA, MEANINGS, IN_PLACE)
+    CachingMachine(module).write(ALL, MEANINGS, IN_PLACE)
     machine, parsed = _target_machine(), binding.parse_assembly(str(module))
     parsed.triple, parsed.data_layout = machine.triple, str(machine.target_data)
     parsed.verify()

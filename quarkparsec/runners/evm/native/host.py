@@ -13,6 +13,7 @@ from ctypes import string_at
 from struct import Struct
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.chain.fork import FEATURES
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CALL_DEPTH_MAX
 from quarkparsec.runners.block_context import BlockContext
@@ -161,7 +162,7 @@ class _Host:
         _TRANSACTION.pack_into(memory, at.ORIGIN, world.origin, world.gas_price.to_bytes(WORD))
         memory[at.HAS_HASH : at.HASHES] = _NO_HASHES
         if block is not self._block:
-            self._registers[_HAS_CLZ] = block.fork == "osaka"
+            self._registers[_HAS_CLZ] = FEATURES[block.fork].has_clz
             words = {
                 at.COINBASE: _number(block.coinbase),
                 at.TIMESTAMP: block.timestamp,

@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from quarkparsec.chain.fork import Features
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles import (
     alt_bn128,
@@ -44,7 +45,7 @@ def _at(number: int) -> Recipient:
     return Recipient(number.to_bytes(20, "big"))
 
 
-CANCUN: Final[Mapping[Recipient, Precompile]] = {
+ALL: Final[Mapping[Recipient, Precompile]] = {
     _at(0x01): Precompile(_constant(3000), ecrecover.run),
     _at(0x02): Precompile(_per_word(60, 12), _sha256),
     _at(0x03): Precompile(_per_word(600, 120), _ripemd160),
@@ -55,10 +56,6 @@ CANCUN: Final[Mapping[Recipient, Precompile]] = {
     _at(0x08): Precompile(alt_bn128.pairing_gas, alt_bn128.pairing),
     _at(0x09): Precompile(blake2f.gas, blake2f.run),
     _at(0x0A): Precompile(_constant(50_000), kzg.run),
-}
-
-PRAGUE: Final[Mapping[Recipient, Precompile]] = {
-    **CANCUN,
     _at(0x0B): Precompile(_constant(375), bls12_381.g1_add),
     _at(0x0C): Precompile(bls12_381.g1_msm_gas, bls12_381.g1_msm),
     _at(0x0D): Precompile(_constant(600), bls12_381.g2_add),
@@ -66,10 +63,14 @@ PRAGUE: Final[Mapping[Recipient, Precompile]] = {
     _at(0x0F): Precompile(bls12_381.pairing_gas, bls12_381.pairing),
     _at(0x10): Precompile(_constant(5500), bls12_381.map_fp_to_g1),
     _at(0x11): Precompile(_constant(23_800), bls12_381.map_fp2_to_g2),
-}
-
-OSAKA: Final[Mapping[Recipient, Precompile]] = {
-    **PRAGUE,
-    _at(0x05): Precompile(modexp.osaka_gas, modexp.run),
     _at(0x100): Precompile(_constant(6900), p256verify.run),
 }
+"""The precompiled contracts of all forks together, at their first prices."""
+
+
+def precompiles_with(features: Features) -> Mapping[Recipient, Precompile]:
+    """The precompiled contracts of a fork."""
+    found = {at: ALL[at] for at in sorted(features.precompiles)}
+    if features.has_dearer_modexp:
+        found[_at(0x05)] = Precompile(modexp.osaka_gas, modexp.run)
+    return found

@@ -8,7 +8,7 @@ from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
 from eth.vm.stack import Stack
 
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.instructions.table import PRAGUE
+from quarkparsec.runners.evm.instructions.table import ALL
 
 SMALL = (0, 1, 2, 7, 30, 31, 32, 0x7F, 0x80, 255, 256, 0x8001, 2**247, 2**255 - 1, 2**255)
 WORDS = sorted({sign * word % 2**256 for word in SMALL for sign in (1, -1)})
@@ -29,7 +29,7 @@ def in_py_evm(opcode, words):
 )
 def test_arithmetic_equals_py_evms(name):
     opcode = getattr(op, name)
-    execute, _, pops, _ = PRAGUE[opcode]
+    execute, _, pops, _ = ALL[opcode]
     for words in product(WORDS, repeat=pops):
         frame = SimpleNamespace(stack=list(words))
         execute(frame)

@@ -10,8 +10,8 @@ from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
 
 from cluster import ROOT
 from quarkparsec.limits import STACK_WORDS_MAX
+from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.instructions.table import CANCUN, PRAGUE
 
 WRECKING = """
 from eth import exceptions
@@ -54,7 +54,13 @@ def test_wrecking_py_evm_changes_no_result(order):
     assert output_of(*order, RUNNING) == f"execution reverted 03 {gas}\n" * 2
 
 
-@pytest.mark.parametrize(("ours", "theirs"), [(CANCUN, CANCUN_OPCODES), (PRAGUE, PRAGUE_OPCODES)])
+@pytest.mark.parametrize(
+    ("ours", "theirs"),
+    [
+        (RULES["cancun"].instructions, CANCUN_OPCODES),
+        (RULES["prague"].instructions, PRAGUE_OPCODES),
+    ],
+)
 def test_opcodes_and_constant_prices_equal_py_evms(ours, theirs):
     undefined = (0, 0, STACK_WORDS_MAX)
     assert {n for n in range(256) if ours[n][1:] != undefined} | {op.STOP} == theirs.keys()

@@ -9,7 +9,7 @@ import random
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.instructions.table import OSAKA
+from quarkparsec.runners.evm.instructions.table import ALL
 from tests.conformance.random_programs import CALLS, Generator
 from tests.runners.assembler import push
 from tests.runners.evm.engines import native, plain
@@ -29,7 +29,7 @@ TARGETS = [
     (2).to_bytes(20),
 ]
 BITS = (1, 5, 8, 16, 31, 32, 33, 36, 63, 64, 65, 96, 128, 160, 224, 255, 256)
-OPCODES = [opcode for opcode, (_, gas, pops, _) in enumerate(OSAKA) if gas or pops]
+OPCODES = [opcode for opcode, (_, gas, pops, _) in enumerate(ALL) if gas or pops]
 ENDING = (op.RETURN, op.REVERT, op.SELFDESTRUCT, op.JUMP, op.JUMPI)
 COMPUTING = range(op.ADD, op.SHA3)
 
@@ -63,7 +63,7 @@ def hurting(dice):
     code = b""
     for _ in range(dice.randint(1, 24)):
         opcode = dice.choice(dice.choice((OPCODES, OPCODES, COMPUTING, CALLS)))
-        _, gas, pops, most = OSAKA[opcode]
+        _, gas, pops, most = ALL[opcode]
         if not (gas or pops) or (opcode in ENDING and dice.random() < 0.7):
             continue
         code += b"".join(push(operand(dice, opcode, n)) for n in reversed(range(pops)))

@@ -14,7 +14,7 @@ from py_ecc import optimized_bls12_381 as reference
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.precompiles import bls12_381 as ours
 from quarkparsec.runners.evm.precompiles.bls12_381 import FIELD_MODULUS
-from quarkparsec.runners.evm.precompiles.table import PRAGUE
+from quarkparsec.runners.evm.precompiles.table import ALL
 
 Run = Callable[[bytes], bytes]
 
@@ -77,7 +77,7 @@ BAD: dict[str, tuple[int, bytes]] = {
 
 
 def at(number: int) -> Any:
-    return PRAGUE[number.to_bytes(20, "big")]  # type: ignore[index]
+    return ALL[number.to_bytes(20, "big")]  # type: ignore[index]
 
 
 @pytest.mark.parametrize(("number", "their_run", "inputs"), INPUTS.values(), ids=INPUTS)
