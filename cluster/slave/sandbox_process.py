@@ -32,6 +32,7 @@ from cluster.engine import start_engine
 from cluster.lifeline import end_with
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from quarkparsec.calls.batch import execute_quickly
+from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
@@ -46,21 +47,17 @@ from quarkparsec.calls.messages import (
 )
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
 from quarkparsec.calls.scouting import StartTimer, answer_call
-from quarkparsec.calls.storage_range import answer_storage
-from quarkparsec.calls.tracing import trace_again
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import (
     CALL_WAIT_MS_MAX,
     FAST_PATH_CALLS_MS,
     FRAME_BYTES_MAX,
-    TRACE_TIME_MS_MAX,
     TRACE_WAIT_MS_MAX,
 )
 from quarkparsec.runners.evm.native.layout import ARENA_BYTES
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import BatchCalls, ReadLogs
-from quarkparsec.wire.traces import StorageQuery, TraceTransactions
 
 RECEIVED_BYTES_MAX: Final = 65_536
 """Bytes that are read from a socket at once."""
@@ -103,12 +100,9 @@ class SandboxProcess:
             if isinstance(query, BatchCalls):
                 timer = start_timer(FAST_PATH_CALLS_MS)
                 return execute_quickly(chain, reader, shards.request, query, timer)
-            if isinstance(query, TraceTransactions):
-                timer = start_timer(query.options.time_ms)
-                return trace_again(chain, reader, shards.request, query, timer)
-            if isinstance(query, StorageQuery):
-                timer = start_timer(TRACE_TIME_MS_MAX)
-                return answer_storage(chain, reader, shards.request, query, timer)
+            if not isinstance(query, CallQuery):  # a block that runs again needs no scouting
+                timer = start_timer(time_ms_of(query))
+                return run_query(chain, reader, shards.request, query, timer)
             return answer_call(chain, reader, shards, query, start_timer)
         except QuarkparsecError as error:
             return to_failure(error)

@@ -12,6 +12,7 @@ them is computed again: hashes, roots, sums, and on request every block since ge
     money        balances and pending fees are the supply; a shard gains what its legs say
     auditor      all of these, for a range of epochs
     restoring    a lost shard database is made again, and checked in the same ways
+    all_accounts the accounts of all shards as those of one chain; exporting writes them as a genesis file
     accusations  the evidence against a producer is checked on this node's own state
     rewinding    a stopped cluster drops its last blocks, and its states are checked against the earlier roots
 """

@@ -11,10 +11,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from functools import partial
-from itertools import groupby
 from typing import Any, Final
 
+from quarkparsec.audit.all_accounts import AllAccounts
 from quarkparsec.audit.tables import oldest_shown
 from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.fork import FEATURES, FORKS
@@ -36,14 +35,11 @@ from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.history import table_as_of, value_as_of
-from quarkparsec.state.spreading import PREFIX_BYTES, gather, prefix_of
-from quarkparsec.state.stored import decode_account, decode_word, read_code, read_place
-from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, storage_prefix
-from quarkparsec.state.visibility import is_contract
+from quarkparsec.state.history import value_as_of
+from quarkparsec.state.stored import decode_account, read_code
+from quarkparsec.state.tables import account_key
 from quarkparsec.store import Reader
 from quarkparsec.types import (
-    RECIPIENT_BYTES,
     Address,
     Recipient,
     ShardId,
@@ -56,8 +52,6 @@ _OLD_FORKS: Final = (
     *("homestead", "eip150", "eip155", "eip158", "byzantium", "constantinople", "petersburg"),
     *("istanbul", "berlin", "london"),
 )
-
-_SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 
 class Export:
@@ -90,12 +84,9 @@ class Export:
         self._for_geth: Final = for_geth
         self._added: Final = Counter({self._rules.coinbase: self.block.fees_pending})
         """Wei that a recipient gets on top of its balance."""
-        self._at_home: Final[set[Recipient]] = set()
-        """Contracts without code that live elsewhere. A genesis file can't say so."""
+        self._accounts: Final = AllAccounts(shards, self.block.number)
         self._written: Final[set[Recipient]] = set()
         """Well-known contracts that have their own section."""
-        self._prefixes: Final[set[bytes]] = set()
-        """Of the parts of spread contracts. Their storage is written with the contract."""
         self._forks: Final = FORKS[: FORKS.index(self._rules.fork) + 1]
         self._system: Final = {
             each.address: each
@@ -106,7 +97,9 @@ class Export:
         self._supplied: Final[list[str]] = []
         """The EIPs of those whose code wasn't in the state."""
         self._supply = self._joined = self._in_lua = 0
-        self._survey()
+        for recipient, account in self._accounts.under_other_keys() if for_geth else ():
+            self._added[recipient] += account.balance
+            self._joined += 1
 
     def fields(self, template: Mapping[str, Any]) -> dict[str, Any]:
         """All but `alloc`. `template` has the fields of the chain's own genesis file."""
@@ -115,16 +108,14 @@ class Export:
     def accounts(self, track: Track) -> Iterator[tuple[str, object]]:
         """The members of `alloc`. Raises Corrupt unless they hold all the money."""
         for shard_id in track("exporting shards", list(self._shards)):
-            reader = self._shards[shard_id]
-            for recipient, account, storage in self._own_accounts(reader):
-                is_main = self._is_main(reader, recipient, account)
+            for recipient, account, code, storage, is_main, is_part in self._accounts.of_shard(
+                shard_id
+            ):
                 if recipient in self._written or (self._for_geth and not is_main):
                     continue
-                is_part = recipient[:PREFIX_BYTES] in self._prefixes
                 if is_part and not (account.balance or self._added[recipient]):
                     continue
-                words = {} if is_part else self._storage_of(recipient, account, storage)
-                entry = self._entry(reader, recipient if is_main else None, account, words)
+                entry = self._entry(recipient if is_main else None, account, code, storage)
                 fields = write_account(self._with_system_code(recipient, entry))
                 if account.spread is Spread.STORAGE and entry.code and not self._for_geth:
                     fields["spread"] = True
@@ -162,8 +153,8 @@ class Export:
                 "; the history contract has no hashes yet" if HISTORY.eip in self._supplied else ""
             )
             yield f"the system contracts of {names} were added, because other nodes call them{empty}"
-        if self._prefixes:
-            yield f"the format doesn't say that {len(self._prefixes):,} contracts were spread"
+        if spread := len(self._accounts.spread_prefixes):
+            yield f"the format doesn't say that {spread:,} contracts were spread"
         if not base_fee_after(self.block):
             yield "only Besu keeps gas free: geth ignores zeroBaseFee"
         if self._rules.code_size_limit != USUAL_PERMISSIONS.code_size_limit:
@@ -208,23 +199,18 @@ class Export:
         """Those that still have their code. The owner of a development chain may have changed it."""
         for name in (name for name in section if name != COMMENT):
             recipient = read_address(name)
-            reader = self._shards[shard_of(home_key(recipient), self.block.shard_count)]
+            shard_id = shard_of(home_key(recipient), self.block.shard_count)
+            reader = self._shards[shard_id]
             encoded = value_as_of(reader, account_key(recipient), self.block.number)
             account = None if encoded is None else decode_account(encoded)
-            if (
-                account
-                and account.has_code
-                and read_code(reader, account.code_hash)
-                == self._genesis.well_known[recipient].code
-            ):
-                storage = _storage(
-                    table_as_of(reader, storage_prefix(recipient), self.block.number)
-                )
+            code = self._genesis.well_known[recipient].code
+            if account and account.has_code and read_code(reader, account.code_hash) == code:
+                storage = self._accounts.storage_in(shard_id, recipient)
                 self._written.add(recipient)
                 yield (
                     name,
                     write_well_known(
-                        section[name], self._entry(reader, recipient, account, storage)
+                        section[name], self._entry(recipient, account, code, storage)
                     ),
                 )
 
@@ -267,25 +253,6 @@ class Export:
 
     # --- the accounts
 
-    def _survey(self) -> None:
-        """Find what must be known before an account is written."""
-        for reader in self._shards.values():
-            place = read_place(reader)
-            for recipient, account in self._accounts(reader):
-                is_reference = place.owns(home_key(recipient)) and not place.owns(
-                    account.shard_key
-                )
-                if is_reference and not account.has_code:
-                    self._at_home.add(recipient)
-                if account.spread is Spread.STORAGE:
-                    self._prefixes.add(prefix_of(recipient))
-        for reader in self._shards.values() if self._for_geth else ():
-            place = read_place(reader)
-            for recipient, account in self._accounts(reader):
-                if place.owns(account.shard_key) and not self._is_main(reader, recipient, account):
-                    self._added[recipient] += account.balance
-                    self._joined += 1
-
     def _with_system_code(self, recipient: Recipient, entry: GenesisEntry) -> GenesisEntry:
         """An account as it is written. At the address of a system contract, it keeps its ether, and any code."""
         contract = self._system.pop(recipient, None)
@@ -294,58 +261,12 @@ class Export:
         self._supplied.append(contract.eip)
         return entry._replace(nonce=entry.nonce or 1, code=contract.code)
 
-    def _storage_of(
-        self, recipient: Recipient, account: Account, own: dict[Slot, int]
-    ) -> dict[Slot, int]:
-        is_spread = account.spread is Spread.STORAGE
-        return gather(recipient, self.block.shard_count, self._words_in) if is_spread else own
-
-    def _words_in(self, shard_id: ShardId, part: Recipient) -> dict[Slot, int]:
-        return _storage(
-            table_as_of(self._shards[shard_id], storage_prefix(part), self.block.number)
-        )
-
-    def _is_main(self, reader: Reader, recipient: Recipient, account: Account) -> bool:
-        """Whether this is the account that wallets see under the recipient's 20 bytes."""
-        is_home = account.shard_key == home_key(recipient) or recipient in self._at_home
-        return is_home or is_contract(account, partial(read_code, reader))
-
-    def _accounts(self, reader: Reader) -> Iterator[tuple[Recipient, Account]]:
-        for key, encoded in table_as_of(reader, ACCOUNT, self.block.number):
-            yield Recipient(key[len(ACCOUNT) :]), decode_account(encoded)
-
-    def _own_accounts(
-        self, reader: Reader
-    ) -> Iterator[tuple[Recipient, Account, dict[Slot, int]]]:
-        """Both tables are in the order of recipients, so they are read side by side."""
-        place, rows = read_place(reader), table_as_of(reader, STORAGE, self.block.number)
-        groups = groupby(rows, key=lambda row: row[0][len(STORAGE) : _SLOT_START])
-        group = next(groups, None)
-        for recipient, account in self._accounts(reader):
-            while group is not None and group[0] < recipient:
-                group = next(groups, None)
-            if place.owns(account.shard_key):
-                yield (
-                    recipient,
-                    account,
-                    _storage(group[1]) if group and group[0] == recipient else {},
-                )
-
     def _entry(
-        self,
-        reader: Reader,
-        recipient: Recipient | None,
-        account: Account,
-        storage: dict[Slot, int],
+        self, recipient: Recipient | None, account: Account, code: bytes, storage: dict[Slot, int]
     ) -> GenesisEntry:
         """Count an account that is written. With its `recipient`, it gets what is to be added."""
-        code = read_code(reader, account.code_hash) if account.has_code else b""
         balance = account.balance + (0 if recipient is None else self._added.pop(recipient, 0))
         self.count += 1
         self._supply += balance
         self._in_lua += is_portable(code)
         return GenesisEntry(account.shard_key, account.nonce, balance, code, storage)
-
-
-def _storage(rows: Iterator[tuple[bytes, bytes]]) -> dict[Slot, int]:
-    return {Slot(key[_SLOT_START:]): decode_word(word) for key, word in rows}

@@ -6,6 +6,7 @@ another shard, the slave asks that shard. Calls can contain any code, so both si
 time and memory, and the slave spends only a fixed share of its time on each sandbox.
 
 messages       what a slave and a sandbox send to each other
+dispatch       which function runs a query
 execution      answers the queries, in the sandbox
 scouting       finds what a call needs of other shards, and fetches it at once
 batch          answers batches of simple calls there

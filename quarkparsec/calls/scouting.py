@@ -19,16 +19,13 @@ from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
-from quarkparsec.calls.execution import execute
+from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.remote_reader import RemoteShards
-from quarkparsec.calls.simulation import simulate
-from quarkparsec.calls.tracing import trace_call
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import (
     CALL_GAS_MAX,
-    CALL_TIME_MS_MAX,
     LENT_AT_ONCE_MAX,
     SCOUTED_CODE_BYTES_MAX,
     SCOUTED_ENTRIES_MAX,
@@ -42,11 +39,9 @@ from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.store import Reader
 from quarkparsec.types import ShardId, Slot, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
+from quarkparsec.wire.queries import EstimateGas, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
-
-ScoutedQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceCall
 
 StartTimer = Callable[[int], OutOfTime]
 """Begins to count so many milliseconds of CPU time."""
@@ -56,12 +51,12 @@ def answer_call(
     chain: ChainParameters,
     reader: Reader,
     shards: RemoteShards,
-    query: ScoutedQuery,
+    query: CallQuery,
     start_timer: StartTimer,
 ) -> SandboxResponse:
     """Answer a query whose code may read any shard. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    run, scout = partial(_run, chain, reader), _Scout(shards)
-    time_ms = query.options.time_ms if isinstance(query, TraceCall) else CALL_TIME_MS_MAX
+    run, scout = partial(run_query, chain, reader), _Scout(shards)
+    time_ms = time_ms_of(query)
     scouting_is_over = start_timer(min(SCOUTING_MS, time_ms))
     if not isinstance(query, TraceCall):  # a trace is too costly to be recorded in vain
         with contextlib.suppress(_ManyQueries):
@@ -81,18 +76,7 @@ def answer_call(
     return run(scout.last_run(), query, start_timer(time_ms))
 
 
-def _run(
-    chain: ChainParameters, reader: Reader, ask: AskAny, query: ScoutedQuery, timer: OutOfTime
-) -> SandboxResponse:
-    """Run a query from its beginning. Runs share nothing but what `reader` and `ask` remember."""
-    if isinstance(query, TraceCall):
-        return trace_call(chain, reader, ask, query, timer)
-    if isinstance(query, Simulate):
-        return simulate(chain, reader, ask, query, timer)
-    return execute(chain, reader, ask, query, timer)
-
-
-def _plain(query: ScoutedQuery) -> ScoutedQuery:
+def _plain(query: CallQuery) -> CallQuery:
     """The cheapest query that reads the same: it runs the code once, and records nothing."""
     if isinstance(query, ReadOnlyCall | Simulate):
         return query

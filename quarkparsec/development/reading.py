@@ -9,18 +9,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from quarkparsec.calls.execution import execute, find
+from quarkparsec.calls.dispatch import ExecutingQuery, run_query, time_ms_of
+from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import parameters_of
 from quarkparsec.calls.scouting import StartTimer
-from quarkparsec.calls.simulation import simulate
-from quarkparsec.calls.storage_range import answer_storage
-from quarkparsec.calls.tracing import trace_again, trace_call
 from quarkparsec.development.amendments import flat_rows, read_amendments
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.development.state_dump import dump_state
 from quarkparsec.errors import Elsewhere, InvalidInput, InvariantBroken
-from quarkparsec.limits import CALL_TIME_MS_MAX, TRACE_TIME_MS_MAX
 from quarkparsec.queries.activity import SumBalances
 from quarkparsec.queries.query import KeyQuery, Query, Result
 from quarkparsec.queries.shard import Shard
@@ -33,19 +30,8 @@ from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId, shard_of
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.simulation import Simulate
-from quarkparsec.wire.traces import StorageQuery, TraceCall, TraceTransactions
 
-_Executed = queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses
-ShardMessage = (
-    queries.QueryRequest
-    | queries.ReadLogs
-    | _Executed
-    | Simulate
-    | TraceCall
-    | TraceTransactions
-    | StorageQuery
-)
+ShardMessage = queries.QueryRequest | queries.ReadLogs | ExecutingQuery
 
 
 class Reading:
@@ -78,16 +64,8 @@ class Reading:
                 query.handle(self._shard(shard_of(key, message.shard_count), pending))
             )
 
-        scene = self._parameters, self._reader(shard_id, pending), ask
-        if isinstance(message, TraceTransactions):
-            return trace_again(*scene, message, self._start_timer(message.options.time_ms))
-        if isinstance(message, TraceCall):
-            return trace_call(*scene, message, self._start_timer(message.options.time_ms))
-        if isinstance(message, StorageQuery):
-            return answer_storage(*scene, message, self._start_timer(TRACE_TIME_MS_MAX))
-        if isinstance(message, Simulate):
-            return simulate(*scene, message, self._start_timer(CALL_TIME_MS_MAX))
-        return execute(*scene, message, self._start_timer(CALL_TIME_MS_MAX), self._console)
+        reader, timer = self._reader(shard_id, pending), self._start_timer(time_ms_of(message))
+        return run_query(self._parameters, reader, ask, message, timer, self._console)
 
     def find(self, request: queries.FindTransaction | queries.FindStatus) -> Message:
         """Look for a transaction in all shards."""

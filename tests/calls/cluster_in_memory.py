@@ -9,9 +9,10 @@ import msgspec
 import orjson
 
 from quarkparsec.calls.cluster_state import ClusterState
+from quarkparsec.calls.dispatch import CallQuery
 from quarkparsec.calls.messages import SandboxResponse, parameters_of
 from quarkparsec.calls.remote_reader import KnownRows, RemoteShards
-from quarkparsec.calls.scouting import ScoutedQuery, StartTimer, answer_call
+from quarkparsec.calls.scouting import StartTimer, answer_call
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.queries.shard import Shard
 from quarkparsec.queries.table import decode_query, encode_response
@@ -97,7 +98,7 @@ class ClusterInMemory:
         assert isinstance(answer, AccessesResponse)
         return answer
 
-    def request(self, query: ScoutedQuery) -> SandboxResponse:
+    def request(self, query: CallQuery) -> SandboxResponse:
         """Answer a query as the sandbox of its shard does."""
         reader = self.stores[ShardId(query.shard_id)].snapshot()
         chain = parameters_of(self._genesis)

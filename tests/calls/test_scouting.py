@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import pytest
 
-from quarkparsec.calls import scouting, tracing
+from quarkparsec.calls import dispatch, scouting, tracing
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import (
     CALL_TIME_MS_MAX,
@@ -115,13 +115,13 @@ def test_what_was_fetched_is_cached_for_the_next_call() -> None:
 
 
 def test_a_call_that_reads_little_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs = spy(monkeypatch, scouting, "execute")
+    runs = spy(monkeypatch, dispatch, "execute")
     Cluster(summing("SLOAD", SINGLE_QUERIES_MAX - 1)).answer(EstimateGas)
     assert len(runs) == 1
 
 
 def test_a_chain_of_reads_takes_a_fixed_number_of_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs, cluster = spy(monkeypatch, scouting, "execute"), Cluster(chain(WORDS))
+    runs, cluster = spy(monkeypatch, dispatch, "execute"), Cluster(chain(WORDS))
     assert cluster.number() == WORDS + 1
     assert len(runs) == SCOUTING_PASSES_MAX + 2
     assert cluster.asked <= WORDS + 1

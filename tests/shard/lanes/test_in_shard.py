@@ -12,7 +12,6 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.effects import Stopwatch
 from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.call_data import CallData
-from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -370,7 +369,9 @@ def test_an_internal_error_leaves_the_transaction_out_and_does_not_delay_others(
         raise ZeroDivisionError("in a precompiled contract")
 
     identity = Recipient((4).to_bytes(20, "big"))
-    monkeypatch.setitem(RULES["prague"].precompiles, identity, Precompile(lambda _: 15, breaks))
+    monkeypatch.setitem(
+        forks.RULES["prague"].precompiles, identity, Precompile(lambda _: 15, breaks)
+    )
     lane = Lane()
     write_then_call = "7 0 SSTORE 0 0 0 0 5 4 GAS CALL STOP"
     lane.scene.contract(CONTRACT, assemble(write_then_call), balance=100)

@@ -10,7 +10,7 @@ from greenlet import greenlet
 from msgspec.structs import replace
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.runners.evm.forks import RULES
+from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.lua.machine import PREFIX
 from quarkparsec.shard.candidate import DELAYS_MAX, MISSES_MAX
@@ -150,7 +150,7 @@ def test_a_transaction_that_this_node_cannot_run_is_dropped_with_the_error(monke
         raise MemoryError
 
     monkeypatch.setitem(
-        RULES["prague"].precompiles,
+        forks.RULES["prague"].precompiles,
         Recipient((4).to_bytes(20, "big")),
         Precompile(lambda _: 15, breaks),
     )

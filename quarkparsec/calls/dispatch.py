@@ -1,0 +1,53 @@
+"""Runs a query that executes code, with the function for its kind."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from quarkparsec.calls.execution import execute
+from quarkparsec.calls.messages import ChainParameters, SandboxResponse
+from quarkparsec.calls.past_shard import AskAny
+from quarkparsec.calls.simulation import simulate
+from quarkparsec.calls.storage_range import answer_storage
+from quarkparsec.calls.tracing import trace_again, trace_call
+from quarkparsec.limits import CALL_TIME_MS_MAX, TRACE_TIME_MS_MAX
+from quarkparsec.runners.trial import OutOfTime
+from quarkparsec.store import Reader
+from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
+from quarkparsec.wire.simulation import Simulate
+from quarkparsec.wire.traces import StorageQuery, TraceCall, TraceTransactions
+
+CallQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceCall
+"""A query whose code may read any shard."""
+
+ExecutingQuery = CallQuery | TraceTransactions | StorageQuery
+
+
+def time_ms_of(query: ExecutingQuery) -> int:
+    """The CPU time that a query may take."""
+    if isinstance(query, TraceCall | TraceTransactions):
+        return query.options.time_ms
+    return TRACE_TIME_MS_MAX if isinstance(query, StorageQuery) else CALL_TIME_MS_MAX
+
+
+def run_query(
+    chain: ChainParameters,
+    reader: Reader,
+    ask: AskAny,
+    query: ExecutingQuery,
+    out_of_time: OutOfTime,
+    console: Callable[[bytes], None] | None = None,
+) -> SandboxResponse:
+    """Run a query from its beginning. Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
+
+    Runs share nothing but what `reader` and `ask` remember. Only a plain call prints on the `console`.
+    """
+    if isinstance(query, ReadOnlyCall | EstimateGas | ListAccesses):
+        return execute(chain, reader, ask, query, out_of_time, console)
+    if isinstance(query, Simulate):
+        return simulate(chain, reader, ask, query, out_of_time)
+    if isinstance(query, TraceCall):
+        return trace_call(chain, reader, ask, query, out_of_time)
+    if isinstance(query, TraceTransactions):
+        return trace_again(chain, reader, ask, query, out_of_time)
+    return answer_storage(chain, reader, ask, query, out_of_time)
