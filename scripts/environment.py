@@ -358,9 +358,9 @@ def _draw(count: int, line: str) -> None:
     _say(f"{CLEAR_LINE}[{bar}] {stage}, {count} packages")
 
 
-def _say(words: str) -> None:
+def _say(reason: str) -> None:
     """Tell how it goes on standard error, because standard output may go to a file."""
-    sys.stderr.write(words)
+    sys.stderr.write(reason)
     sys.stderr.flush()
 
 

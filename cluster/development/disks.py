@@ -45,14 +45,14 @@ class MemoryDisks:
         """Deleted rows leave no trace."""
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because nothing is open."""
 
 
 class FolderDisks:
     """`Disks` in a data directory."""
 
     def __init__(self, data_dir: Path, master: str) -> None:
-        """Raises Unavailable, Corrupt."""
+        """Open a data directory. Raises Unavailable, Corrupt."""
         self._data_dir: Final = data_dir
         self.root: Final = LevelDBStore(data_dir / master)
         self.root.expect_small_writes()
@@ -79,7 +79,7 @@ class FolderDisks:
         return [store for _, store in sorted(self._open.items())]
 
     def check_room(self) -> None:
-        """Raises DiskFull."""
+        """Raise DiskFull if the disk has no room."""
         check_room(self.root.path)
 
     def went_back(self) -> None:

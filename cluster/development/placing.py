@@ -33,8 +33,8 @@ class Placing:
         self._moves: Final = deque[MoveView](maxlen=MOVES_SHOWN)
         self._drain: DrainView | None = None
 
-    def obey(self, operation: Operation) -> Moves:
-        """Raises Rejected."""
+    def apply(self, operation: Operation) -> Moves:
+        """Carry out an operation. Raises Rejected."""
         databases = self._databases
         match operation:
             case MoveShard():

@@ -7,8 +7,8 @@ import logging
 from contextlib import closing, suppress
 
 from cluster.development.disks import FolderDisks, MemoryDisks
-from cluster.development.host import Host
 from cluster.development.ports import keep_listening
+from cluster.development.service import ChainService
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.engine import start_engine, warn_of_fallbacks
 from cluster.exit_status import Removed
@@ -33,13 +33,13 @@ async def run_chain(
     start_engine()
     warn_of_fallbacks()
     disks = MemoryDisks() if in_memory else FolderDisks(identity.folder, name)
-    with closing(disks), closing(Host(identity, disks, print_at_launcher)) as host:
-        gateway = serve(identity, config, stop, has_public=not config.own_process, local=host)
-        await until_one_ends([gateway, keep_listening(identity, host), _failure(host)])
+    with closing(disks), closing(ChainService(identity, disks, print_at_launcher)) as service:
+        gateway = serve(identity, config, stop, has_public=not config.own_process, local=service)
+        await until_one_ends([gateway, keep_listening(identity, service), _failure(service)])
 
 
-async def _failure(host: Host) -> None:
-    await host.failed
+async def _failure(service: ChainService) -> None:
+    await service.failed
 
 
 async def stand_by(identity: Identity, name: str, stop: asyncio.Event) -> None:

@@ -19,7 +19,7 @@ class LocalCluster(Protocol):
     def head(self) -> RootBlock:
         """The block that the latest notice has named."""
 
-    def follow(self, follower: Callable[[Message], None]) -> None:
+    def subscribe(self, subscriber: Callable[[Message], None]) -> None:
         """Pass on the master's notices."""
 
     async def ask(self, name: str, message: Message) -> Message:
@@ -32,7 +32,7 @@ class LocalRoot(RootFollower):
     def attach(self, cluster: LocalCluster, master: str) -> None:
         """Begin to follow. The head is known at once."""
         self._cluster, self.master = cluster, master
-        cluster.follow(self.hear)
+        cluster.subscribe(self.hear)
 
     @property
     def is_connected(self) -> bool:

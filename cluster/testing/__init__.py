@@ -30,7 +30,7 @@ class Account(NamedTuple):
     """A development account. Its key is public."""
 
     address: str
-    """With its checksum."""
+    """The account's address, with its checksum."""
     key: str
 
 
@@ -65,7 +65,7 @@ class Chain:
 
     @contextmanager
     def isolated(self) -> Iterator[Chain]:
-        """At the end, take back everything: blocks, accounts, waiting transactions, time and settings.
+        """A context at whose end everything is taken back: blocks, accounts, waiting transactions, time and settings.
 
         Raises `quarkparsec.errors.Rejected` if the chain has gone back further, unless it was new.
         """

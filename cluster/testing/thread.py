@@ -15,7 +15,7 @@ import uvloop
 
 from cluster.config import ClusterConfig, Endpoint, GatewayConfig, MasterConfig, SlaveConfig
 from cluster.development.disks import MemoryDisks
-from cluster.development.host import Host
+from cluster.development.service import ChainService
 from cluster.engine import start_engine
 from cluster.gateway.process import serve
 from cluster.genesis_file import DEVNET
@@ -51,7 +51,7 @@ class ChainThread:
     """Runs from its creation until it is closed."""
 
     def __init__(self, shards: int | None, genesis: Path | None) -> None:
-        """Raises InvalidInput."""
+        """Start the thread and its chain. Raises InvalidInput."""
         _, parsed = new_chain(genesis or DEVNET, shards, dev=True, track=untracked)
         self.chain_id: Final = parsed.chain_id
         self.accounts: Final = [
@@ -76,7 +76,7 @@ class ChainThread:
     def snapshot(self) -> Iterator[None]:
         """Go back at the end. Raises Rejected if that has become impossible."""
         then = self._ask(wire.ReadSettings(), wire.Settings)
-        number, was_untouched = self._order(wire.TakeSnapshot()), self._host.is_untouched
+        number, was_untouched = self._order(wire.TakeSnapshot()), self._service.is_untouched
         try:
             yield
         finally:
@@ -101,7 +101,7 @@ class ChainThread:
 
     def _ask(self, message: Message, kind: type[Answer]) -> Answer:
         async def ask() -> Message:
-            return self._host.answer("", message)
+            return self._service.answer("", message)
 
         answer = asyncio.run_coroutine_threadsafe(ask(), self._loop).result()
         return answer_of("the chain", answer, kind)
@@ -116,15 +116,15 @@ class ChainThread:
 
     async def _serve(self) -> None:
         self._loop, self._stop = asyncio.get_running_loop(), asyncio.Event()
-        self._host = Host(
+        self._service = ChainService(
             self._identity, MemoryDisks(), lambda line: click.echo(f"console.log: {line}")
         )
-        with closing(self._host):
+        with closing(self._service):
             await serve(
                 self._identity,
                 _GATEWAY,
                 self._stop,
                 has_admin=False,
-                local=self._host,
+                local=self._service,
                 on_listening=self._listening.set_result,
             )

@@ -151,7 +151,7 @@ def block_of(
     is_old, rules = environment.epoch < chain.first_block, _rules_in(chain, environment)
     return BlockContext(
         chain_id=chain.chain_id,
-        number=environment.epoch + environment.is_next,
+        number=environment.epoch + 1 if environment.is_next else environment.epoch,
         timestamp=environment.timestamp,
         gas_limit=rules.gas_limit,
         base_fee=from_amount(environment.base_fee),

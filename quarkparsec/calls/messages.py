@@ -68,7 +68,7 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
 
     chain_id: int
     rules: ChainRules
-    """Those of blocks that name none."""
+    """The rules of blocks that name none."""
 
     any_key: bool
     everywhere: frozenset[Recipient]

@@ -22,7 +22,8 @@ from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides, Overrides
 
 BALANCE_MAX: Final = 2**240
-"""Tools like to assume 2^256 - 1 wei, but then the next payment to this account would have no room."""
+"""The highest balance of an override. Tools like to assume 2^256 - 1 wei, but then the next payment to this account
+would have no room."""
 
 
 def override(

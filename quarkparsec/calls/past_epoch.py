@@ -30,7 +30,7 @@ class PastEpoch:
         ask: AskAny,
         query: TraceTransactions | ReplayStorage,
     ) -> None:
-        """Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+        """Open the epoch that a query names. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
         self._chain: Final = chain
         self._reader: Final = reader
         self._ask: Final = ask

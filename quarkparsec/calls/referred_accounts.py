@@ -79,13 +79,13 @@ class ReferredAccounts:
         if address is None:
             return None
         first, last, may_pay = self._at_both_ends(address)
-        owner = self._past.before.shard(address.shard_key).place.shard_id
-        has_block = owner in self._participants if self._participants else first != last
+        shard_id = self._past.before.shard(address.shard_key).place.shard_id
+        has_block = shard_id in self._participants if self._participants else first != last
         if not has_block or (first == last and not may_pay):
             return first
         now = _order(self._past.own_block, self._past.own_id, len(self._draft.entries))
-        changes = [(_START, first), *self._changes_by(owner, recipient, now)]
-        changes += _returned(self._past.block(owner), recipient, now)
+        changes = [(_START, first), *self._changes_by(shard_id, recipient, now)]
+        changes += _returned(self._past.block(shard_id), recipient, now)
         return max(changes, key=lambda change: change[0])[1]
 
     def _address(self, recipient: Recipient) -> Address | None:

@@ -126,7 +126,7 @@ class RemoteReader:
         return value or None
 
     def _old_hash(self, key: bytes) -> bytes:
-        """Raises Unavailable, PrunedHistory."""
+        """The hash of a block that the shard no longer has, from the master. Raises Unavailable, PrunedHistory."""
         number = epoch_of(key, ROOT)
         answer = answer_of("the slave", self._ask(ReadRootHashes(number, number)), RootHashes)
         if not answer.hashes:

@@ -109,7 +109,7 @@ class _Scout:
         self._singles_left = 0
 
     def first_run(self, is_too_late: OutOfTime) -> AskAny:
-        """For a run that is stopped if it asks much, unless it is too late to scout."""
+        """How a first run asks: it is stopped if it asks much, unless it is too late to scout."""
 
         def stop(query: Lend) -> EntryCopy:
             if is_too_late():
@@ -120,11 +120,11 @@ class _Scout:
         return self._begin(stop)
 
     def next_pass(self) -> AskAny:
-        """For a run that gets stand-ins if it asks much."""
+        """How a scouting pass asks: it gets stand-ins if it asks much."""
         return self._begin(self._stand_in)
 
     def last_run(self) -> AskAny:
-        """For a run that may ask as much as it needs."""
+        """How the last run asks: as much as it needs."""
         return self._begin(self._shards.request)
 
     def fetch(self) -> bool:
@@ -191,7 +191,7 @@ class _Scout:
 
 
 def _joined(queries: Iterable[Lend]) -> list[Lend]:
-    """The same queries, but only one for all words of a contract."""
+    """Join queries, so that there is only one for all words of a contract."""
     accounts: list[Lend] = []
     slots = defaultdict[Lend, list[Slot]](list)
     for query in queries:

@@ -97,8 +97,8 @@ TOO_MUCH: Final = -38026
 class Refused(Rejected):
     """A rule that has a code of its own is broken."""
 
-    def __init__(self, code: int, words: str) -> None:
-        super().__init__(words)
+    def __init__(self, code: int, reason: str) -> None:
+        super().__init__(reason)
         self.code: Final = code
 
 
@@ -137,8 +137,8 @@ def planned_blocks(query: Simulate) -> list[PlannedBlock]:
         wanted = block.overrides.block.number
         last = number + 1 if wanted is None else wanted
         if last <= number:
-            words = f"block numbers must be in order: {last} <= {number}"
-            raise Refused(BLOCK_NUMBER_INVALID, words)
+            reason = f"block numbers must be in order: {last} <= {number}"
+            raise Refused(BLOCK_NUMBER_INVALID, reason)
         if last - parent.number > SIMULATED_BLOCKS_MAX:
             raise Refused(TOO_MUCH, "too many blocks")
         for _ in range(number + 1, last):
@@ -146,8 +146,8 @@ def planned_blocks(query: Simulate) -> list[PlannedBlock]:
             blocks.append(_at(PlannedBlock(Overrides(), ()), number, timestamp))
         time = block.overrides.block.timestamp
         if time is not None and time <= timestamp:
-            words = f"block timestamps must be in order: {time} <= {timestamp}"
-            raise Refused(BLOCK_TIME_INVALID, words)
+            reason = f"block timestamps must be in order: {time} <= {timestamp}"
+            raise Refused(BLOCK_TIME_INVALID, reason)
         number, timestamp = last, timestamp + GAP_S if time is None else time
         blocks.append(_at(block, number, timestamp))
     return blocks
@@ -181,7 +181,7 @@ class _Simulation:
         )
         self.journal.history = self._block.history_contract()
         self._base_fee = from_amount(query.base_fee)
-        """That of the next block, if gas isn't free."""
+        """The base fee of the next block, if gas isn't free."""
         changes = [RuleChange.from_item(rlp.decode(each)) for each in query.upcoming]
         self._upcoming: Final[dict[int | None, RuleChange]] = {
             each.block: each for each in changes
@@ -235,8 +235,8 @@ class _Simulation:
         """Run a call, and keep its effects. Raises Refused."""
         wanted = gas_left if planned.gas_limit is None else planned.gas_limit
         if wanted > gas_left:
-            words = f"block gas limit reached: remaining: {gas_left}, required: {wanted}"
-            raise Refused(BLOCK_GAS_EXCEEDED, words)
+            reason = f"block gas limit reached: remaining: {gas_left}, required: {wanted}"
+            raise Refused(BLOCK_GAS_EXCEEDED, reason)
         call = decode_call(planned.call).with_fee_cap(block.base_fee)
         call = call._replace(
             gas_limit=Gas(min(wanted, self._gas_left)), frame_key=self._frame_key(call, block)

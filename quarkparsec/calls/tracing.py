@@ -52,7 +52,7 @@ from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.traces import Trace, TraceCall, Traces, TraceTransactions
 
 TIMED_OUT: Final = "execution timeout"
-"""In geth's words."""
+"""The error of a trace that takes too long, as geth says it."""
 
 
 def trace_again(

@@ -1,4 +1,4 @@
-"""The owner's changes of accounts. They make no block, as in hardhat's node.
+"""The user's changes of accounts. They make no block, as in hardhat's node.
 
 An *amendment* is stored beside the block that was the latest when it was made. Whoever reads the state after that
 block sees it. The stored state and its root stay as they are: the next block takes the amendment in as an
@@ -65,7 +65,7 @@ def flat_rows(amendments: Iterable[Amendment], place: Place) -> WriteBatch:
 
 
 def read_amendments(root: Reader, epoch: int) -> list[Amendment]:
-    """Those that were made after a block, in order. Raises Corrupt."""
+    """The amendments that were made after a block, in order. Raises Corrupt."""
     rows = root.scan(_key(epoch, 0), _key(epoch + 1, 0))
     with malformed_as(Corrupt, f"a change of an account after block {epoch} is malformed"):
         return [msgspec.msgpack.decode(row, type=Amendment) for _, row in rows]

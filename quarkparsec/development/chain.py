@@ -1,7 +1,7 @@
-"""A development chain: takes transactions and its owner's orders, and makes blocks at once.
+"""A development chain: takes transactions and its user's orders, and makes blocks at once.
 
 *Time.* The chain has a clock of its own, which differs from the one on the wall. Timestamps rise by at least a
-second. Ethereum's do, and tests rely on it. If the owner chooses the time of a block, the clock goes on from there.
+second. Ethereum's do, and tests rely on it. If the user chooses the time of a block, the clock goes on from there.
 A split or a change of rules makes blocks without transactions, which take no time.
 
 Every method that takes `clock_ms` gets the clock on the wall. If one raises Rejected, nothing has changed.
@@ -61,7 +61,7 @@ CHAINED_BLOCKS_MAX: Final = BLOCK_HASH_WINDOW
 """More empty blocks than this are mined as a gap (`root.gaps`)."""
 
 
-class Audience(Protocol):
+class Listener(Protocol):
     """Hears what happens to a chain."""
 
     def committed(self, sealed: Sealed) -> None:
@@ -72,13 +72,13 @@ class Audience(Protocol):
 
 
 class DevChain:
-    """One chain."""
+    """A development chain: its blocks, pools, snapshots and time."""
 
-    def __init__(self, genesis: Genesis, disks: Disks, audience: Audience) -> None:
-        """Raises Corrupt."""
+    def __init__(self, genesis: Genesis, disks: Disks, listener: Listener) -> None:
+        """Open the chain on its disks, or begin it. Raises Corrupt."""
         self.genesis: Final = genesis
         self.databases: Final = DevDatabases(genesis, disks)
-        self._audience: Final = audience
+        self._listener: Final = listener
         self._record = read_record(self.databases.root)
         self._pending: Sealed | None = None
         self._must_succeed: Hash32 | None = None
@@ -121,7 +121,9 @@ class DevChain:
         self._add(candidate)
         required = required if required == transaction.hash else None
         while (
-            self._mine(clock_ms, plan, if_empty=self._is_too_dear(plan), must_succeed=required)
+            self._mine(
+                clock_ms, plan, if_empty=self._waits_for_base_fee(plan), must_succeed=required
+            )
             and self.pools
         ):
             plan = self._plan(clock_ms)
@@ -160,14 +162,15 @@ class DevChain:
             candidate, self._account(shard_id, transaction.sender), Epoch(self.head.number + 1)
         )
 
-    def _is_too_dear(self, plan: EpochPlan) -> bool:
+    def _waits_for_base_fee(self, plan: EpochPlan) -> bool:
         """Whether a transaction only waits for the base fee to fall."""
         return self.pools.wait_for_less_than(
             plan.base_fee, from_amount(self.settings.gas_price_min)
         )
 
     def _check_price(self, transaction: Transaction, plan: EpochPlan) -> None:
-        """With automine, no block would come that lowers the base fee."""
+        """Refuse a transaction that offers too little. With automine, no block would come that lowers the base
+        fee."""
         check_admissible(transaction, self.pools.of_shard[0].rules)
         cap, least = transaction.max_fee_per_gas, from_amount(self.settings.gas_price_min)
         if cap < plan.base_fee:
@@ -181,7 +184,7 @@ class DevChain:
 
     # --- orders
 
-    def obey(self, clock_ms: int, order: Order) -> int:
+    def apply(self, clock_ms: int, order: Order) -> int:
         """Carry out any order but a reorg (`reorg`), and return its result. Raises Rejected."""
         self._pending = None
         match order:
@@ -280,7 +283,7 @@ class DevChain:
         self.databases.go_back(then.epoch, then.amendments, record.batch())
         self._record = record
         self._begin(then.waiting)
-        self._audience.went_back(self.head, removed)
+        self._listener.went_back(self.head, removed)
 
     def go_on(self, settings: Settings, waiting: Iterable[Submission]) -> None:
         """Adopt other settings, and other waiting transactions."""
@@ -457,7 +460,7 @@ class DevChain:
 
     @property
     def _rules(self) -> ChainRules:
-        """Those of the next block."""
+        """The rules of the next block."""
         return next_rules(self.head, self.genesis.rules, self.settings.next_block)
 
     def _plan(self, clock_ms: int) -> EpochPlan:
@@ -546,7 +549,7 @@ class DevChain:
 
     def _may_run(self, plan: EpochPlan) -> bool:
         """Whether a waiting transaction gets into this block or, with a lower base fee, into a later one."""
-        return self._is_too_dear(plan) or bool(
+        return self._waits_for_base_fee(plan) or bool(
             self.pools and self._filled(self.head, plan)[0].count
         )
 
@@ -579,4 +582,4 @@ class DevChain:
         self.pools.follow(sealed.shards)
         if self.head.next_rules != rules:
             self.pools.change_rules(rules_of(self.genesis, self._rules))
-        self._audience.committed(sealed)
+        self._listener.committed(sealed)

@@ -58,7 +58,7 @@ class DevDatabases:
     """All databases of one chain, at the same block."""
 
     def __init__(self, genesis: Genesis, disks: Disks) -> None:
-        """Raises Corrupt."""
+        """Open the databases, or create them. Raises Corrupt."""
         self._genesis, self._disks = genesis, disks
         self.root: Final = disks.root
         self.chain: Final = RootStore(self.root)

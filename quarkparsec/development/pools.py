@@ -36,7 +36,7 @@ class Pools:
         return shard_of(candidate.transaction.origin_key, len(self.of_shard))
 
     def add(self, candidate: Candidate, sender: Account | None, epoch: Epoch) -> None:
-        """Raises Rejected."""
+        """Put a transaction into the pool of its sender's shard. Raises Rejected."""
         self._arrivals += 1
         self.of_shard[self.shard_of(candidate)].add(candidate, sender, self._arrivals, epoch)
 
@@ -103,7 +103,7 @@ class Pools:
                 _drop_unpayable(pool, built.state.accounts)
 
     def update(self, shard_id: ShardId, recipient: Recipient, account: Account) -> None:
-        """Forget what the owner's change of an account has made stale."""
+        """Forget what the user's change of an account has made stale."""
         if pool := self.of_shard[shard_id]:
             pool.update(recipient, account.nonce, account.balance, lambda _: False)
             _drop_unpayable(pool, {recipient: account})

@@ -47,7 +47,7 @@ class Reading:
         self._console: Final = console
 
     def answer(self, clock_ms: int, message: ShardMessage) -> Message:
-        """Raises the errors of a slave."""
+        """Answer a message for a shard. Raises the errors of a slave."""
         shard_id, chain = ShardId(message.shard_id), self._chain
         if isinstance(message, queries.ReadLogs):
             return find(self._reader(shard_id, None), message)

@@ -30,17 +30,17 @@ from quarkparsec.wire.queries import Submission
 
 
 class Snapshot(Struct, frozen=True, array_like=True):
-    """A block to which the owner may go back."""
+    """A block to which the user may go back."""
 
     number: int
-    """Of the snapshot. They are counted from 1, and no number is used again."""
+    """The snapshot's number. They are counted from 1, and no number is used again."""
     epoch: Epoch
     clock_ms: int
     """The chain's clock at that moment. It goes on from there."""
     next_time: int | None = None
     """The time that was chosen for the next block."""
     amendments: int = 0
-    """How many the owner had made after that block."""
+    """How many the user had made after that block."""
     waiting: tuple[Submission, ...] = ()
     next_block: NextBlock = NextBlock()
 
@@ -50,12 +50,12 @@ class Record(Struct, frozen=True):
 
     settings: Settings = Settings()
     snapshots: tuple[Snapshot, ...] = ()
-    """In the order of their numbers."""
+    """The snapshots, in the order of their numbers."""
     last_number: int = 0
-    """Of the last snapshot."""
+    """The number of the last snapshot."""
 
     def with_snapshot(self, taken: Snapshot) -> Record:
-        """With one more snapshot. If there are too many, the oldest is forgotten."""
+        """The record with one more snapshot. If there are too many, the oldest is forgotten."""
         snapshots = (*self.snapshots, taken)[-SNAPSHOTS_MAX:]
         return replace(self, snapshots=snapshots, last_number=taken.number)
 
@@ -64,12 +64,12 @@ class Record(Struct, frozen=True):
         return next((each for each in self.snapshots if each.number == number), None)
 
     def at(self, time_ms: int, clock_ms: int, next_time: int | None = None) -> Record:
-        """With this time. `clock_ms` is the clock on the wall."""
+        """The record with another time. `clock_ms` is the clock on the wall."""
         settings = replace(self.settings, ahead_ms=time_ms - clock_ms, next_time=next_time)
         return replace(self, settings=settings)
 
     def back_at(self, then: Snapshot, clock_ms: int) -> Record:
-        """Without a snapshot and all later ones, and with its time. `clock_ms` is the clock on the wall.
+        """The record without a snapshot and all later ones, and with its time. `clock_ms` is the clock on the wall.
 
         Block 0 counts as a snapshot with the number 0, and as a new beginning.
         """
@@ -82,7 +82,7 @@ class Record(Struct, frozen=True):
         )
 
     def up_to(self, epoch: Epoch, amendments: int = 0) -> Record:
-        """Without the snapshots that need more than this block, and so many amendments after it."""
+        """The record without the snapshots that need more than this block, and so many amendments after it."""
         last = epoch, amendments
         kept = [each for each in self.snapshots if (each.epoch, each.amendments) <= last]
         return replace(self, snapshots=tuple(kept))

@@ -94,7 +94,7 @@ class Sequencer:
         """The transactions so far."""
 
     def amend(self, amendments: Iterable[Amendment]) -> None:
-        """Take in the owner's changes. They come before all transactions."""
+        """Take in the user's changes. They come before all transactions."""
         for each in amendments:
             self._position += 1
             intervene(
@@ -194,7 +194,7 @@ class Sequencer:
         self._participants.update(by_shard)
 
     def _coinbase_shard(self) -> ShardId:
-        """Its home takes part, too, because only that can tell an audit where the coinbase lives."""
+        """The shard where the coinbase lives. Its home takes part, too, because only that can tell an audit so."""
         coinbase = self._opening.context.coinbase
         contract = self._draft_at(home_key(coinbase)).journal.contract(coinbase)
         shard_id = self._shard_of(home_key(coinbase) if contract is None else contract.shard_key)
@@ -247,7 +247,7 @@ class _Lender:
         return copy
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """So a row credit is added at once, and the next transaction sees it."""
+        """Always true, so that a row credit is added at once, and the next transaction sees it."""
         return True
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:

@@ -72,7 +72,7 @@ COMMON_KEY: Final = ShardKey(0)
 _DEPLOYER_CODE: Final = bytes.fromhex(
     "7f" + "ff" * 31 + "e03601600081602082378035828234f58015156039578182fd5b8082525050506014600cf3"
 )
-"""Of the deterministic deployer and Safe's factory. They are called with a salt and init code."""
+"""The code of the deterministic deployer and of Safe's factory. They are called with a salt and init code."""
 _SALT_BYTES: Final = 32
 
 

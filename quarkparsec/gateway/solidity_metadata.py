@@ -26,7 +26,7 @@ _CHUNK_BYTES: Final = 2**18
 """IPFS hashes a longer file as a tree."""
 
 _IPFS_ENTRY: Final = re.compile(rb"[\xa1-\xa3]\x64ipfs\x58\x22\x12\x20(.{32})", re.DOTALL)
-"""In CBOR: a map whose first key is "ipfs", with a SHA-256 multihash."""
+"""The start of solc's metadata in CBOR: a map whose first key is "ipfs", with a SHA-256 multihash."""
 
 
 class _SourceEntry(msgspec.Struct):

@@ -60,7 +60,7 @@ class KeyNode:
     """The cache knows nothing of keys."""
 
     def __init__(self, cluster: Node, key: ShardKey) -> None:
-        """Raises InvalidInput if the cluster's chain id is too large for such networks."""
+        """Show the cluster under one key. Raises InvalidInput if its chain id is too large for such networks."""
         self._cluster: Final = cluster
         self._key: Final = key
         self.chain_id: Final = key_chain_id(cluster.chain_id, key)

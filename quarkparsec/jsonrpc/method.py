@@ -57,7 +57,7 @@ class Client(NamedTuple):
     """The client that sent a request."""
 
     network_address: str
-    """Its IP address."""
+    """The client's IP address."""
     spend: Callable[[int], bool]
     """Pays a cost from the client's budget. If there isn't enough left, it pays nothing and returns False."""
     add_bytes: Callable[[int], bool]
@@ -67,7 +67,7 @@ class Client(NamedTuple):
     may_wait: bool = True
     """Whether a request may wait for a block. Only the first members of a batch may, because others wait for them."""
     subscriber: Subscriber | None = None
-    """None if the connection only carries answers, as over HTTP."""
+    """The client as a subscriber; None if the connection only carries answers, as over HTTP."""
 
     def pay(self, cost: int) -> None:
         """Spend a part of the budget. Raises RpcError if there isn't enough left."""

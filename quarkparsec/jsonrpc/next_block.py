@@ -1,6 +1,6 @@
 """The block after the latest one, as far as it is known before it is made.
 
-Its number, base fee, seed and rules follow from its parent, unless the owner of a development chain has chosen them.
+Its number, base fee, seed and rules follow from its parent, unless the user of a development chain has chosen them.
 Its time is a guess. On other chains it has no transactions, because only the shards decide which ones they take from
 their pools. This is the block that the tag `pending` names.
 """
@@ -24,7 +24,7 @@ def rules_after(parent: RootBlock, first_rules: ChainRules) -> ChainRules | None
 
 
 def next_rules(parent: RootBlock, first_rules: ChainRules, chosen: NextBlock) -> ChainRules:
-    """The same on a development chain, whose next block is always a true one of the latest revision."""
+    """The rules of a development chain's next block, which is always a true one of the latest revision."""
     number = Epoch(parent.number + 1)
     rules = (parent.next_rules or first_rules.made_true(number)).revised(number)
     if chosen.coinbase is not None:

@@ -88,8 +88,8 @@ class ExecutionReverted(Rejected):
 class CallFailed(Rejected):
     """A call ran and failed for another reason (out of gas, invalid opcode, …), with geth's message."""
 
-    def __init__(self, words: str, *, has_data: bool = False) -> None:
-        super().__init__(words)
+    def __init__(self, reason: str, *, has_data: bool = False) -> None:
+        super().__init__(reason)
         self.has_data = has_data
         """Whether the client is told that there is no return data."""
 
@@ -118,9 +118,9 @@ class TransactionStatus(NamedTuple):
     epoch: Epoch
     """The epoch that it is in, or that refused it. While it is ADMITTED, the first one that it can be in."""
     fingerprint: Fingerprint | None
-    """None before it is ORDERED."""
+    """The transaction's place in the serial order; None before it is ORDERED."""
     transaction_index: int
-    """Its index in the shard block, once it is COMMITTED."""
+    """The transaction's index in the shard block, once it is COMMITTED."""
     is_queued: bool = False
     """Whether it is ADMITTED, but waits for an earlier nonce or for money."""
     reason: str = ""
@@ -142,9 +142,9 @@ class SimulationCall(NamedTuple):
 
     request: CallMessage
     nonce: int | None
-    """None takes the sender's next one."""
+    """The call's nonce; None takes the sender's next one."""
     gas_limit: int | None
-    """None takes what is left of the block."""
+    """The call's gas limit; None takes what is left of the block."""
 
 
 class SimulationBlock(NamedTuple):
@@ -169,8 +169,8 @@ class Simulation(NamedTuple):
 class SimulationRefused(Rejected):
     """A block or a call of a simulation has broken a rule that has a code of its own."""
 
-    def __init__(self, code: int, words: str) -> None:
-        super().__init__(words)
+    def __init__(self, code: int, reason: str) -> None:
+        super().__init__(reason)
         self.code = code
 
 
@@ -188,7 +188,7 @@ class StoragePage(NamedTuple):
 
     recipient: Recipient
     transaction_index: int
-    """In its block; 0 if that is empty."""
+    """The transaction's index in its block; 0 if that is empty."""
     start: bytes
     """The lowest hash."""
     size: int
@@ -203,7 +203,7 @@ class NewArrivals(NamedTuple):
     entries: Sequence[tuple[bytes, Recipient]]
     """Each raw transaction and its sender."""
     place: Mapping[str, int]
-    """Ask for those after this place next time."""
+    """The place after which the next poll asks."""
 
 
 class SlaveStatus(NamedTuple):
@@ -352,7 +352,7 @@ class Node(Protocol):
 
     @property
     def upstream(self) -> Upstream | None:
-        """None unless it follows another cluster, which has the pools."""
+        """The cluster that this one follows, which has the pools; None if it follows none."""
 
     def entropy(self) -> bytes:
         """32 unpredictable bytes."""
@@ -511,7 +511,7 @@ class Operator(Node, Protocol):
 
 
 class DevApi(Node, Protocol):
-    """A development chain, as its owner sees it."""
+    """A development chain, as its user sees it."""
 
     @property
     def turn_to_sign(self) -> AbstractAsyncContextManager[None]:

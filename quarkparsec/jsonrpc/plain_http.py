@@ -71,8 +71,8 @@ def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
     return PlainHead(int(length), text.encode(), client)
 
 
-def unavailable(words: str, date: bytes) -> bytes:
+def unavailable(reason: str, date: bytes) -> bytes:
     """A whole answer with the status 503."""
-    text = words.encode()
+    text = reason.encode()
     start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n"
     return b"%bDate: %b\r\nContent-Length: %d\r\n\r\n%b" % (start, date, len(text), text)

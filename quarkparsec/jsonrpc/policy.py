@@ -27,7 +27,7 @@ from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.proxies import TrustedProxies
 
 ANY: Final = "*"
-"""On a list, this allows everything."""
+"""The member of a list that allows everything."""
 
 LOCALHOST: Final = "localhost"
 """The name of this machine. On the list of origins, it allows all pages that come from there."""
@@ -68,7 +68,7 @@ class HttpRefusal(NamedTuple):
     """An HTTP status and a message."""
 
     status: int
-    words: str
+    reason: str
 
 
 def refuse(head: RequestHead, policy: AccessPolicy) -> HttpRefusal | None:

@@ -64,7 +64,8 @@ class RootTrie:
 
 
 class _AtHome(Prove, frozen=True, tag="Prove"):
-    """For a slave this is `Prove`. The gateway sends it to the account's home, wherever the account lives."""
+    """A `Prove` that the gateway sends to the account's home, wherever the account lives. A slave sees no
+    difference."""
 
     @property
     def place(self) -> ShardKey:  # type: ignore[override]
@@ -75,7 +76,7 @@ class _AtHome(Prove, frozen=True, tag="Prove"):
 
 
 class _AtHomeBeforeSplit(ProveBeforeSplit, frozen=True, tag="ProveBeforeSplit"):
-    """The same for `ProveBeforeSplit`."""
+    """A `ProveBeforeSplit` that the gateway sends to the account's home."""
 
     @property
     def place(self) -> ShardKey:  # type: ignore[override]
@@ -102,7 +103,7 @@ async def prove_at(
 
 
 async def prove_latest(node: Node, recipient: Recipient, slots: tuple[Slot, ...]) -> Proven:
-    """The same after the latest block. Raises Rejected, Unavailable."""
+    """Prove an account and some of its slots after the latest block. Raises Rejected, Unavailable."""
     for _ in range(ATTEMPTS_MAX):
         first = node.head()
         with suppress(PrunedHistory):

@@ -57,8 +57,8 @@ def parse_body(body: bytes) -> object:
     try:
         return read_json(body, _LIMITS)
     except JsonPastLimit:
-        words = "nested too deep" if len(body) <= RPC_BODY_BYTES_MAX else "too large"
-        raise RpcError(PARSE_ERROR, f"parse error: {words}") from None
+        reason = "nested too deep" if len(body) <= RPC_BODY_BYTES_MAX else "too large"
+        raise RpcError(PARSE_ERROR, f"parse error: {reason}") from None
     except ValueError:
         raise RpcError(PARSE_ERROR, "parse error") from None
 
@@ -117,6 +117,6 @@ def encode_refusal(body: bytes, error: RpcError) -> bytes:
     return encode_batch(answers) if is_batch and answers else b"".join(answers)
 
 
-def invalid_request(words: str = "invalid request") -> RpcError:
+def invalid_request(reason: str = "invalid request") -> RpcError:
     """The error for a message that isn't a valid request."""
-    return RpcError(INVALID_REQUEST, words)
+    return RpcError(INVALID_REQUEST, reason)

@@ -12,7 +12,7 @@ from quarkparsec.codec.revert_reason import encode_reason, reason_of
 from quarkparsec.jsonrpc.node import ContractElsewhere
 
 
-def revert_words(returned: bytes, elsewhere: ContractElsewhere | None = None) -> str:
+def revert_message(returned: bytes, elsewhere: ContractElsewhere | None = None) -> str:
     """`execution reverted`, the reason in the data, and the contract that couldn't be reached, if any."""
     told = [reason_of(returned), None if elsewhere is None else _cannot_see(elsewhere)]
     reasons = [reason for reason in told if reason is not None]

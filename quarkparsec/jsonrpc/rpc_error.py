@@ -29,7 +29,7 @@ from quarkparsec.errors import (
     Unavailable,
 )
 from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted, SimulationRefused
-from quarkparsec.jsonrpc.revert import revert_data, revert_words
+from quarkparsec.jsonrpc.revert import revert_data, revert_message
 
 PARSE_ERROR: Final = -32700
 INVALID_REQUEST: Final = -32600
@@ -60,9 +60,9 @@ class RpcError(QuarkparsecError):
         self.data = data
 
 
-def invalid_params(words: str) -> RpcError:
+def invalid_params(reason: str) -> RpcError:
     """The error for wrong arguments."""
-    return RpcError(INVALID_PARAMS, words)
+    return RpcError(INVALID_PARAMS, reason)
 
 
 def method_not_found(name: str) -> RpcError:
@@ -79,8 +79,8 @@ def as_rpc_error(error: QuarkparsecError, first_kept: int = 0) -> RpcError | Non
     if isinstance(error, RpcError):
         return error
     if isinstance(error, ExecutionReverted):
-        words = revert_words(error.data, error.elsewhere)
-        return RpcError(REVERTED, words, data(revert_data(error.data, error.elsewhere)))
+        reason = revert_message(error.data, error.elsewhere)
+        return RpcError(REVERTED, reason, data(revert_data(error.data, error.elsewhere)))
     if isinstance(error, CallFailed) and error.has_data:
         return RpcError(SERVER_ERROR, str(error), "0x")
     if isinstance(error, SimulationRefused):

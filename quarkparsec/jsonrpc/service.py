@@ -83,7 +83,7 @@ _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
 class _Call(Struct, frozen=True):
     position: int
-    """Its place in the batch."""
+    """The request's place in the batch."""
     id: Id
     is_notification: bool
     method: Method

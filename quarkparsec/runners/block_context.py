@@ -20,7 +20,7 @@ BLOB_BASE_FEE_MIN: Final = Wei(1)
 
 
 class BlockContext(NamedTuple):
-    """The same for every transaction of one shard in one epoch."""
+    """What a transaction can know of its block. It is the same for all transactions of one shard in one epoch."""
 
     chain_id: int
     """The cluster's chain id, even if the transaction was signed for the chain id of a shard key."""
@@ -28,9 +28,9 @@ class BlockContext(NamedTuple):
     timestamp: int
     """Seconds since 1970."""
     gas_limit: Gas
-    """Of one shard block."""
+    """The gas limit of one shard's block."""
     base_fee: Wei
-    """In wei per gas. It is burned."""
+    """The price of a unit of gas that is burned, in wei."""
     coinbase: Recipient
     prevrandao: Hash32
     """The epoch's seed."""
@@ -46,7 +46,8 @@ class BlockContext(NamedTuple):
     """Where the precompiled contracts are, and where they usually are. None if a call hasn't moved any."""
 
     cluster_gas_limit: Gas = Gas(0)
-    """Of all shards together; 0 before the first true block, when contracts saw only that of one shard."""
+    """The gas limit of all shards together; 0 before the first true block, when contracts saw only that of one
+    shard."""
 
     history_since: int = 0
     """The first block that has the history contract (EIP-2935); 0 if none has it yet."""
@@ -57,7 +58,7 @@ class BlockContext(NamedTuple):
     """Whether transactions can create spread contracts (state/spreading.py)."""
 
     revision: int = LATEST_REVISION
-    """Of the chain's rules (chain/rules.py)."""
+    """The revision of the chain's rules (chain/rules.py)."""
 
     console: Callable[[bytes], None] | None = None
     """Gets the input of each call of console.log, on a development chain."""

@@ -80,14 +80,14 @@ class Host(Protocol):
     def store(self, slot: Hash32, word: int) -> None:
         """Set a word of the contract's own storage."""
 
-    def load_row(self, owner: Recipient, slot: Hash32) -> int:
-        """A word that the contract keeps where `owner` lives."""
+    def load_row(self, holder: Recipient, slot: Hash32) -> int:
+        """A word that the contract keeps where `holder` lives."""
 
-    def store_row(self, owner: Recipient, slot: Hash32, word: int) -> None:
-        """Set a word that the contract keeps where `owner` lives."""
+    def store_row(self, holder: Recipient, slot: Hash32, word: int) -> None:
+        """Set a word that the contract keeps where `holder` lives."""
 
-    def credit_row(self, owner: Recipient, slot: Hash32, amount: int) -> None:
-        """Add to a word that the contract keeps where `owner` lives, without reading it.
+    def credit_row(self, holder: Recipient, slot: Hash32, amount: int) -> None:
+        """Add to a word that the contract keeps where `holder` lives, without reading it.
 
         The sum appears when the block ends, or at once if the row is at hand. It wraps at 2^256, so whoever credits
         must know that no sum gets that high, as the supply of a token does.

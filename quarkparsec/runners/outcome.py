@@ -50,7 +50,7 @@ class NeedKeys(NamedTuple):
 
 
 class Failed(NamedTuple):
-    """This block can't include the transaction."""
+    """The outcome of a transaction that this block can't include."""
 
     reason: str
     """As geth words it."""

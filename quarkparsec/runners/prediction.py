@@ -76,13 +76,13 @@ class _Hashed(NamedTuple):
 
 
 class _OfRows(NamedTuple):
-    """The account of an owner's rows."""
+    """The account of a holder's rows."""
 
     seed: _Formula
-    owner: _Formula
+    holder: _Formula
 
     def value(self, words: _Words) -> bytes:
-        return _padded(row_account(self.seed.value(words), self.owner.value(words)))
+        return _padded(row_account(self.seed.value(words), self.holder.value(words)))
 
 
 _Formula = _Given | _Fixed | _Hashed | _OfRows
@@ -114,9 +114,11 @@ class _Finder:
         """The formulas of an account and a slot."""
         recipient, slot = key[:RECIPIENT_BYTES], key[RECIPIENT_BYTES:]
         seed = self._hashed_pair(slot)[:32]
-        owner = self._hashed_pair(seed)[32:]
-        if owner and row_account(seed, owner) == recipient:
-            return _OfRows(self._formula(seed, 0), self._formula(owner, 0)), self._formula(slot, 0)
+        holder = self._hashed_pair(seed)[32:]
+        if holder and row_account(seed, holder) == recipient:
+            return _OfRows(self._formula(seed, 0), self._formula(holder, 0)), self._formula(
+                slot, 0
+            )
         return self._formula(_padded(recipient), 0), self._formula(slot, 0)
 
     def _hashed_pair(self, word: bytes) -> bytes:

@@ -95,15 +95,15 @@ def insufficient_funds(
     sender: Entry, balance: int, from_key: ShardKey | None, cost: int
 ) -> InsufficientFunds:
     """The error for a sender that can spend `balance`, which is less than `cost`."""
-    words = (
+    reason = (
         "insufficient funds for gas * price + value: "
         f"address 0x{sender.recipient.hex()} have {balance} want {cost}"
     )
     if not is_meant(sender, from_key):
-        words += f" under key {from_key:#010x}"
+        reason += f" under key {from_key:#010x}"
         if sender.exists:
-            words += f", the account here has key {sender.shard_key:#010x}"
-    return InsufficientFunds(words)
+            reason += f", the account here has key {sender.shard_key:#010x}"
+    return InsufficientFunds(reason)
 
 
 def is_meant(sender: Entry, from_key: ShardKey | None) -> bool:

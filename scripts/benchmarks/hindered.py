@@ -27,7 +27,7 @@ LOADS: Final[Mapping[str, Workload]] = {
     "Uniswap v2 on four shards": UniswapV2(deployers=4),
     "a spread token": OneToken(issue_spread, Payee.ANYBODY),
 }
-"""Both need several round trips between shards in each epoch."""
+"""Loads that need several round trips between shards in each epoch."""
 
 UNPAID: Final = {
     "2²⁴ gas of dependent reads": Walks(),
@@ -37,7 +37,7 @@ UNPAID: Final = {
 
 SENDERS: Final = 100
 TIMEOUT_S: Final = 600
-"""For one load. The busy processes end by themselves after as long as all loads may take."""
+"""The time that one load may take. The busy processes end by themselves after as long as all loads may take."""
 
 _BUSY: Final = "import sys, time\nend = time.monotonic() + int(sys.argv[1])\nwhile time.monotonic() < end: pass"
 

@@ -48,11 +48,11 @@ READY_POLL_S: Final = 0.1
 REST_S: Final = 0.3
 REST_LOOKS_MAX: Final = 200
 LOG_LINES: Final = 20
-"""Of a node's output, when it fails."""
+"""The lines of a node's output that are shown when it fails."""
 ETHER: Final = 10**18
 FAKETIME: Final = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
 SPARE_CORES: Final = 2
-"""For the master with its gateway, and for the load's generator."""
+"""The cores for the master with its gateway, and for the load's generator."""
 
 
 _given_out: Final[set[int]] = set()
@@ -64,7 +64,7 @@ class Node:
     def __init__(self, url: str, pid: int, payers: Sequence[Wallet]) -> None:
         self.url: Final = url
         self.pid: Final = pid
-        """Of the process that was started."""
+        """The id of the process that was started."""
         self.payers: Final = list(payers)
 
     @property
@@ -101,7 +101,7 @@ class Node:
         )
 
     def load(self, workload: Workload, transactions: int, **plan: Any) -> LoadReport:
-        """The same, but raises Rejected unless all of it succeeds, because its cost would mean nothing."""
+        """Run a load. Raises Rejected unless all of it succeeds, because its cost would mean nothing."""
         report = self.try_load(workload, transactions, **plan)
         if not report.is_flawless:
             raise Rejected(describe_flaws(f"{report.kind} on {report.client}", report))
@@ -182,7 +182,7 @@ def _launcher(code: Path | None) -> list[object]:
 
 
 def slowdown_for(slaves: int) -> float:
-    """With clocks that much slower, each slave gets a whole core's time in one of their seconds.
+    """By how much clocks are slowed, so that each slave gets a whole core's time in one of their seconds.
 
     The lanes have time limits, so slaves that share cores would make much smaller blocks otherwise.
     """

@@ -1,4 +1,4 @@
-"""The same token in Solidity and in Lua. The loads take turns, because the speed of the machine may change."""
+"""Compares one token in Solidity and in Lua. The loads take turns, because the speed of the machine may change."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ class Served(NamedTuple):
     cpu_us: float
     """CPU time of the node for each."""
     latency: Latency | None
-    """Of a request."""
+    """The latency of a request."""
 
 
 class Holders(NamedTuple):

@@ -38,7 +38,7 @@ class Results:
 
     def __init__(self) -> None:
         self.saved: Final[dict[str, Any]] = {}
-        """For the JSON file. A named tuple becomes an object, unless it has a method `as_json`."""
+        """The results for the JSON file. A named tuple becomes an object, unless it has a method `as_json`."""
         self.tables: Final[list[Figures]] = []
         self.flaws: Final[list[str]] = []
         """Why the figures mean nothing."""

@@ -15,7 +15,7 @@ _RANGE: Final = re.compile(r" \([\d,.]+ to [\d,.]+\)")
 
 
 def summary(values: Iterable[float], digits: int = 0) -> str:
-    """Such as "1,200 (1,150 to 1,310)". There is no range if all rounds agree."""
+    """A median with its range, such as "1,200 (1,150 to 1,310)". There is no range if all rounds agree."""
     ordered = sorted(values)
     middle, least, most = (
         f"{each:,.{digits}f}" for each in (median(ordered), ordered[0], ordered[-1])

@@ -90,7 +90,7 @@ def test_a_token_made_with_another_secret_is_refused(target: Target) -> None:
     assert administer(target, Authorization=f"Bearer {token}").status == 401
 
 
-def test_another_scheme_is_refused(target: Target) -> None:
+def test_a_token_with_another_scheme_than_bearer_is_refused(target: Target) -> None:
     token = make_token(secret(target), int(time.time()))
     for credentials in (f"bearer  {token}", f"Basic {token}", token):
         assert administer(target, Authorization=credentials).status == 401

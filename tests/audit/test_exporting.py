@@ -28,7 +28,7 @@ def exported(*, for_geth=True, **changes):
     genesis, disks = parse_genesis(text(**changes)), Disks()
     open_root_chain(disks.root, genesis, (SlavePlace("slave-0", "127.0.0.1", 1),))
     chain = DevChain(genesis, disks, disks)
-    chain.obey(0, Mine(3, 1))
+    chain.apply(0, Mine(3, 1))
     shards = dict(enumerate(chain.databases.stores))
     export = Export(genesis, chain.databases.chain, shards, None, for_geth=for_geth)
     parts = export_text(export.fields(fields(**changes)), export.accounts(untracked))

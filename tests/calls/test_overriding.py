@@ -22,7 +22,7 @@ from tests.shard.programs import calling
 
 SHARDS: Final = range(SHARD_COUNT)
 CONTRACT: Final = Recipient(b"\x31" * 20)
-"""It has the words 1 and 2 in its first slots, and returns them."""
+"""A contract that has the words 1 and 2 in its first slots, and returns them."""
 NOBODY: Final = Recipient(b"\x98" * 20)
 """At home in another shard."""
 SHA256, IDENTITY = (Recipient(bytes(19) + bytes([number])) for number in (2, 4))
@@ -127,7 +127,7 @@ def test_an_account_that_is_named_with_a_key_has_the_money_there(cluster: Cluste
     assert numbers(ask(cluster, named, rich)) == [1, 2]
 
 
-def test_an_estimate_assumes_the_same(cluster: ClusterInMemory) -> None:
+def test_an_estimate_takes_overrides_as_a_call_does(cluster: ClusterInMemory) -> None:
     rich = assuming(account(NOBODY, balance=to_amount(10**18)))
     wanted = call(CONTRACT, value=b"\x05", max_fee_per_gas=to_amount(10**9))
     for shard in SHARDS:

@@ -66,7 +66,7 @@ def test_code_is_only_requested_once() -> None:
     assert len(slave.queries) == 1
 
 
-def test_other_rows_are_requested_every_time() -> None:
+def test_rows_that_can_change_are_requested_every_time() -> None:
     slave = Slave({b"h1": b"row"})
     remote = reader(slave, KnownRows())
     assert [remote.get(b"h1"), remote.get(b"h1"), remote.get(b"h2")] == [b"row", b"row", None]

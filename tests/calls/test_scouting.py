@@ -134,7 +134,7 @@ def test_a_trace_is_recorded_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_call_that_fails_on_stand_ins_succeeds() -> None:
-    """It copies return data that isn't there if it reads a zero."""
+    """The contract copies return data that isn't there if it reads a zero."""
     strict = Cluster(summing("SLOAD ISZERO DUP1 0 0 RETURNDATACOPY 1 ADD", 100))
     assert strict.number() == 100
 

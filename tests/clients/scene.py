@@ -53,7 +53,7 @@ class Scene:
             cluster.rpc("eth_newFilter", {"address": self.token, "fromBlock": "0x0"}),
             cluster.rpc("eth_newBlockFilter"),
         ]
-        """They have already collected something."""
+        """Filters that have already collected something."""
         self.last: Final = self.pay()
         """The receipt of a transaction with a log."""
         self.receipts["creation"], self.receipts["token"] = creation, self.last

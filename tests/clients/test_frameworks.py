@@ -51,7 +51,7 @@ def test_hardhat_loads_fixtures_moves_time_and_impersonates(toolbox: Toolbox) ->
 def test_an_indexer_that_starts_late_finds_old_events_and_follows_new_ones(
     cluster: RunningCluster, toolbox: Toolbox, market: Load
 ) -> None:
-    """It computes the price of each swap from those before it, so it needs their true order."""
+    """The indexer computes the price of each swap from those before it, so it needs their true order."""
     scene = Scene(cluster, KEYS[7])
     market.interleave_swaps()
     port = free_port()

@@ -75,7 +75,7 @@ def test_answers_with_different_topologies_cannot_be_combined() -> None:
 
 
 def test_a_shard_that_moves_during_a_search_is_not_missed() -> None:
-    """Its old slave no longer holds it when asked again, and its new slave was asked before it arrived."""
+    """The shard's old slave no longer holds it when asked again, and its new slave was asked before it arrived."""
     search, _ = begun()
     assert search.step(Answered([nothing(5), nothing(7)])) == AskSlaves(("slave-0",), 7)
     assert search.step(Answered([nothing(7, 2)])) == Pause(REARRANGED_POLL_MS)

@@ -45,7 +45,7 @@ def values_about(number: int, block_hash: str, account: str = NOBODY) -> dict[st
 
 
 def arguments_of(method: Method, values: Mapping[str, Any]) -> list[Any]:
-    """Its arguments. An optional one without a value is null."""
+    """A method's arguments. An optional one without a value is null."""
     return [
         values[each.name] if each.default is REQUIRED else values.get(each.name)
         for each in method.arguments

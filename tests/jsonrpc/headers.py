@@ -17,11 +17,11 @@ SHARD_GAS_LIMIT = 30_000_000
 GWEI = 10**9
 COINBASE = Recipient(bytes.fromhex("c0" * 20))
 TOP_NODE = b"\xc1\x80"
-"""Of every shard's state."""
+"""The top node of every shard's state."""
 
 
 def shard_header(epoch: int, gas_used: int, logs: Sequence[Log]) -> Header:
-    """Of a shard block."""
+    """The header of a shard block."""
     return _header(
         parent_hash=ZERO_HASH,
         number=Epoch(epoch),

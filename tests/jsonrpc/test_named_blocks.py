@@ -50,7 +50,9 @@ def test_a_method_answers_about_a_block_that_arrives_while_it_waits(
         call("qp_getTenure", "0x" + "11" * 32),
     ],
 )
-def test_other_requests_do_not_wait(door: Door, cluster: MemoryCluster, request_: object) -> None:
+def test_requests_that_name_no_next_block_do_not_wait(
+    door: Door, cluster: MemoryCluster, request_: object
+) -> None:
     assert "result" in door.exchange(request_)
     assert cluster.awaited == []
 

@@ -50,5 +50,7 @@ def test_an_unusual_header_is_left_to_the_general_server(line: bytes) -> None:
         *((b"42", length) for length in (b"+42", b"4_2", b"042", b"4, 2", b"", b"65537")),
     ],
 )
-def test_so_is_whatever_may_have_to_be_refused(usual: bytes, other: bytes) -> None:
+def test_a_head_that_may_have_to_be_refused_is_left_to_the_general_server(
+    usual: bytes, other: bytes
+) -> None:
     assert read_plain_head(HEAD.replace(usual, other), AccessPolicy()) is None

@@ -94,7 +94,7 @@ def test_only_json_is_read(content_type: str | None, status: int | None) -> None
         ({"content_length": None}, None),
     ],
 )
-def test_other_heads_are_judged_by_method_encoding_and_length(
+def test_a_head_is_judged_by_its_method_encoding_and_length(
     change: dict[str, object], status: int | None
 ) -> None:
     refusal = refuse(HEAD._replace(**change), POLICY)  # type: ignore[arg-type]
@@ -145,10 +145,10 @@ def test_localhost_stands_for_the_pages_of_this_machine(origin: str, is_local: b
 def test_a_refused_host_is_told_how_it_can_be_allowed_unless_it_is_no_name() -> None:
     refusal = refuse(HEAD._replace(host="Node:8545"), POLICY)
     assert refusal is not None
-    assert "--http.vhosts node, " in refusal.words
+    assert "--http.vhosts node, " in refusal.reason
     refusal = refuse(HEAD._replace(host="<script>"), POLICY)
     assert refusal is not None
-    assert refusal.words == "invalid host specified"
+    assert refusal.reason == "invalid host specified"
 
 
 def test_every_page_may_read_if_the_operator_says_so() -> None:

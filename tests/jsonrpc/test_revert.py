@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.jsonrpc.node import ContractElsewhere
-from quarkparsec.jsonrpc.revert import revert_data, revert_words
+from quarkparsec.jsonrpc.revert import revert_data, revert_message
 from quarkparsec.types import Recipient, ShardKey
 from tests.jsonrpc import execution_apis
 
@@ -19,7 +19,7 @@ PANIC = bytes.fromhex("4e487b71")
 @given(st.text(max_size=200))
 def test_a_reason_is_told(reason: str) -> None:
     data = ERROR + eth_abi.encode(["string"], [reason])
-    assert revert_words(data) == f"execution reverted: {reason}"
+    assert revert_message(data) == f"execution reverted: {reason}"
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_a_reason_is_told(reason: str) -> None:
 )
 def test_a_panic_is_explained(code: int, words: str) -> None:
     data = PANIC + eth_abi.encode(["uint256"], [code])
-    assert revert_words(data) == f"execution reverted: {words}"
+    assert revert_message(data) == f"execution reverted: {words}"
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def test_a_panic_is_explained(code: int, words: str) -> None:
     ],
 )
 def test_data_that_say_nothing_are_not_explained(data: bytes) -> None:
-    assert revert_words(data) == "execution reverted"
+    assert revert_message(data) == "execution reverted"
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_data_that_say_nothing_are_not_explained(data: bytes) -> None:
 )
 def test_who_could_not_be_seen_is_named_after_the_reason(returned: bytes, told: str) -> None:
     elsewhere = ContractElsewhere(Recipient(b"\xab" * 20), ShardKey(0x1F), ShardKey(0xFFFFFFF2))
-    assert revert_words(returned, elsewhere) == (
+    assert revert_message(returned, elsewhere) == (
         f"execution reverted: {told}0x{'ab' * 20} lives under shard key 0x0000001f, this call runs "
         'under 0xfffffff2; see "Where a contract lives" in docs/concepts/contracts.md'
     )
@@ -79,18 +79,18 @@ def test_empty_data_say_who_could_not_be_seen() -> None:
     told = revert_data(b"", elsewhere)
     (reason,) = eth_abi.decode(["string"], told[4:])
     assert told == ERROR + eth_abi.encode(["string"], [reason])
-    assert revert_words(told) == revert_words(b"", elsewhere)
+    assert revert_message(told) == revert_message(b"", elsewhere)
     assert revert_data(b"\x12", elsewhere) == b"\x12"
     assert revert_data(b"") == b""
 
 
 @given(st.binary(max_size=200), st.sampled_from([b"", ERROR, PANIC]))
 def test_no_data_break_the_explanation(data: bytes, selector: bytes) -> None:
-    assert revert_words(selector + data).startswith("execution reverted")
+    assert revert_message(selector + data).startswith("execution reverted")
 
 
 @execution_apis.needed
 @pytest.mark.parametrize("name", ["call-revert-abi-error", "call-revert-abi-panic"])
 def test_recorded_reverts_are_explained_alike(name: str) -> None:
     _, answer = execution_apis.conversation("eth_call", name)
-    assert revert_words(bytes.fromhex(answer["error"]["data"][2:])) == answer["error"]["message"]
+    assert revert_message(bytes.fromhex(answer["error"]["data"][2:])) == answer["error"]["message"]

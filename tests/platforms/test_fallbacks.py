@@ -89,7 +89,9 @@ def test_keccak_is_the_same_across_its_block_boundaries(slow_keccak: Any) -> Non
 @given(secret=scalars, digest=hashes)
 @example(secret=1, digest=bytes(32))
 @example(secret=CURVE_ORDER - 1, digest=b"\xff" * 32)
-def test_keys_and_signatures_are_the_same(slow_secp256k1: Any, secret: int, digest: bytes) -> None:
+def test_the_fallback_gives_the_same_keys_and_signatures(
+    slow_secp256k1: Any, secret: int, digest: bytes
+) -> None:
     key = word(secret)
     signature, public = secp256k1.signer_of(key)(digest), secp256k1.public_key_of(key)
     assert slow_secp256k1.signer_of(key)(digest) == signature
@@ -123,19 +125,21 @@ def test_a_signature_of_the_point_at_infinity_has_no_key(slow_secp256k1: Any) ->
 @settings(max_examples=60)
 @given(rounds=st.integers(0, 25), words=st.binary(min_size=208, max_size=208), final=st.booleans())
 @example(rounds=12, words=b"\xff" * 208, final=True)
-def test_blake2f_is_the_same(slow_blake2f: Any, rounds: int, words: bytes, final: bool) -> None:
+def test_the_fallback_computes_the_same_blake2f(
+    slow_blake2f: Any, rounds: int, words: bytes, final: bool
+) -> None:
     data = rounds.to_bytes(4, "big") + words + bytes((final,))
     assert slow_blake2f.run(data) == blake2f.run(data)
 
 
-def test_products_on_alt_bn128_are_the_same(slow_bn128: Any) -> None:
+def test_the_fallback_computes_the_same_products_on_alt_bn128(slow_bn128: Any) -> None:
     points = [INFINITY, g1(1), g1(-1), g1(2**200 + 3), word(1) + word(1), word(P) + word(0)]
     for point in points:
         for data in (point + word(n) for n in (0, 1, 2, ORDER - 1, ORDER, ORDER + 1, 2**256 - 1)):
             assert outcome(slow_bn128.multiply, data) == outcome(alt_bn128.multiply, data)
 
 
-def test_pairings_are_the_same(slow_bn128: Any) -> None:
+def test_the_fallback_computes_the_same_pairings(slow_bn128: Any) -> None:
     x, y, _ = twist_points(1)[0]
     outside_g2 = b"".join(map(word, (*x.coeffs[::-1], *y.coeffs[::-1])))
     too_large = g2(1)[:96] + word(int.from_bytes(g2(1)[96:], "big") + P)

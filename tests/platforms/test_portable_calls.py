@@ -18,7 +18,7 @@ ONLY_LINUX: Final = re.compile(
 
 
 def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
-    """That of the lifeline is tested in tests/cluster/test_lifeline.py, and the others below."""
+    """The lifeline's other way is tested in tests/cluster/test_lifeline.py, and the rest below."""
     found = {
         (path.name, call[0])
         for path in (ROOT / "cluster").rglob("*.py")

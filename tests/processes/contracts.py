@@ -42,7 +42,7 @@ FACTORY: Final = deploying(
 SALTED_FACTORY: Final = deploying(
     assemble("0 CALLDATASIZE 0 0 CALLDATACOPY CALLDATASIZE 0 CALLVALUE CREATE2 STOP")
 )
-"""The same with CREATE2 and salt 0."""
+"""A factory that creates its call data with CREATE2 and salt 0."""
 
 KEEPS_LISTS: Final = deploying(
     assemble(

@@ -113,7 +113,7 @@ class RunningCluster:
             self.kill(name)
 
     def kill_descendants(self) -> None:
-        """The same without the files that have the processes' ids, which a power cut makes unreadable."""
+        """Kill the processes without reading the files with their ids, which a power cut makes unreadable."""
         if self.is_launched:
             os.kill(self.launcher_pid, signal.SIGSTOP)
             for pid in _descendants(self.launcher_pid):

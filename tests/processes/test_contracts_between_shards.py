@@ -78,7 +78,7 @@ def test_a_new_contract_gets_the_money_that_waits_at_its_address(
 
 
 @pytest.mark.parametrize("salted", [False, True], ids=["CREATE", "CREATE2"])
-def test_so_does_one_that_a_factory_on_another_shard_creates(
+def test_a_contract_of_a_factory_on_another_shard_gets_the_money_that_waits(
     cluster: RunningCluster, salted: bool
 ) -> None:
     w3: Any = cluster.web3()
@@ -92,7 +92,7 @@ def test_so_does_one_that_a_factory_on_another_shard_creates(
 
 
 @pytest.mark.parametrize("sender", [ALICE, CAROL, ERIN], ids=["shard 2", "shard 0", "shard 1"])
-def test_so_does_one_that_the_well_known_deployer_creates(
+def test_a_contract_of_the_well_known_deployer_gets_the_money_that_waits(
     cluster: RunningCluster, sender: LocalAccount
 ) -> None:
     w3: Any = cluster.web3()
@@ -104,7 +104,7 @@ def test_so_does_one_that_the_well_known_deployer_creates(
 
 
 @pytest.mark.parametrize("salted", [False, True], ids=["CREATE", "CREATE2"])
-def test_so_does_one_that_another_contracts_init_code_creates(
+def test_a_contract_that_init_code_creates_gets_the_money_that_waits(
     cluster: RunningCluster, salted: bool
 ) -> None:
     w3: Any = cluster.web3()

@@ -48,7 +48,7 @@ def test_a_transaction_sent_to_one_gateway_is_found_at_the_other(
     )
 
 
-def test_both_give_the_same_error(cluster: RunningCluster, other: Any) -> None:
+def test_two_gateways_give_the_same_error(cluster: RunningCluster, other: Any) -> None:
     stale = {"to": BOB.address, "value": 1, "gas": 21_000, "nonce": 0, "chainId": 20803, **FEES}
     send(cluster.web3(), ALICE, to=BOB.address, value=1, **FEES)
     raw = ALICE.sign_transaction(stale).raw_transaction

@@ -29,7 +29,7 @@ from tests.runners.assembler import assemble, deploying
 pytestmark = pytest.mark.processes
 
 KEY: Final = ShardKey(0xABCDEF0C)
-"""Of shard 0, which each of two splits takes it away from."""
+"""A key of shard 0, which each of two splits takes away from its shard."""
 COUNTER: Final = deploying(assemble("0 SLOAD 1 ADD DUP1 0 SSTORE 0 MSTORE 32 0 LOG0 32 0 RETURN"))
 REGISTER: Final = assemble("42 0 SSTORE") + assemble("0x5f545f5260205ff3 0 MSTORE 8 24 RETURN")
 """Stores 42 once, and returns it ever after."""

@@ -39,7 +39,7 @@ MULTIPLYING: Final = deploying(
 """An endless loop of multiplications on alt_bn128."""
 
 DEAR: Final = {"maxFeePerGas": 100 * FEES["maxFeePerGas"], "maxPriorityFeePerGas": 5 * 10**9}
-"""These transactions pay a higher tip, so that they run first."""
+"""Fees with a higher tip, so that their transactions run first."""
 
 BURN: Final = assemble("0 2800000 MSTORE")
 """The memory costs nearly all gas and hardly any time."""

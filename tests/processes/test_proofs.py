@@ -22,7 +22,7 @@ from tests.processes.wallet import recipient, rich, somebody, spelled, unspelled
 pytestmark = pytest.mark.processes
 
 KEY = 0xABCDEF04
-"""Of shard 0, and after the split of shard 4."""
+"""A key of shard 0, and after the split of shard 4."""
 SLOTS = [0, 9]
 MULTICALL = "0xca11bde05977b3631167028862be2a173976ca11"
 DEPLOYERS = [somebody("far", 1, 2), somebody("near", 3, 3), somebody("also near", 0, 0)]

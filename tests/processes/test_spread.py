@@ -30,7 +30,7 @@ pytestmark = pytest.mark.processes
 ASKING = {"accessList": [{"address": spelled(SPREAD_ADDRESS), "storageKeys": []}], **FEES}
 HOLDERS = ACCOUNTS[:6]
 SLOTS = ["0x" + keccak(padded(each.address) + word(1)).hex() for each in HOLDERS]
-"""Of their balances."""
+"""The slots of the holders' balances."""
 
 
 class Coin:
@@ -77,7 +77,7 @@ class Coin:
 
 
 def check_light_client(producer, coin):
-    """It proves a slot in its part, and isn't content with the contract's own, empty storage."""
+    """The light client proves a slot in its part, and isn't content with the contract's own, empty storage."""
 
     def said_at(url, status):
         genesis = producer.data_dir / "genesis.json"

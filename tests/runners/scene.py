@@ -108,7 +108,7 @@ class Scene:
         return execute(self.journal, self.transaction(to, **fields), key, self.block)
 
     def execute(self, to: Recipient | None, key: ShardKey = KEY, **fields: Any) -> Done:
-        """The same, for a transaction that must be in the block and needs no other shard."""
+        """Execute a transaction that must be in the block and needs no other shard."""
         return done(self.outcome(to, key, **fields))
 
     def entry(self, of: Recipient) -> Entry:

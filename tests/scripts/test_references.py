@@ -51,7 +51,7 @@ class Explained(msgspec.Struct):
     port: int
     """Where it listens."""
     hosts: tuple[str, ...] = ("localhost",)
-    """Its names."""
+    """The names of the machine."""
 
 
 class Unexplained(Explained):

@@ -254,7 +254,7 @@ class HttpServer:
             return await self._converse(request, self._publisher)
         refusal = refuse(_head(request), self._policy)
         if refusal is not None:
-            return web.Response(status=refusal.status, text=refusal.words)
+            return web.Response(status=refusal.status, text=refusal.reason)
         if request.method == "OPTIONS":
             origin = request.headers.get("Origin")
             return web.Response(headers=preflight_headers(origin, self._policy))
@@ -310,7 +310,7 @@ class HttpServer:
         headers = request.headers
         refusal = refuse_socket(headers.get("Host"), headers.get("Origin"), self._policy)
         if refusal is not None:
-            return web.Response(status=refusal.status, text=refusal.words)
+            return web.Response(status=refusal.status, text=refusal.reason)
         try:
             answer_at = self._find(request.path)
         except InvalidInput as error:

@@ -113,7 +113,7 @@ class Erc7562(CallTracer):
         ignored = options.ignored_opcodes
         self._ignored: Final = (_HARMLESS if ignored is None else ignored) | {_GAS}
         self._usages: Final[list[_Usage]] = []
-        """One for each call that hasn't ended yet."""
+        """What each call has used that hasn't ended yet."""
         self._last: tuple[int, int] | None = None
         """The instruction before the present one with the top of its stack, if it is one of _CONDITIONAL."""
         self._hashing = 0, 0

@@ -17,7 +17,7 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm.watched import SELFDESTRUCT
 from quarkparsec.wire.traces import TraceOptions
 
-_PARITY_WORDS: Final = {
+_PARITY_ERRORS: Final = {
     "contract creation code storage out of gas": "Out of gas",
     "out of gas": "Out of gas",
     "max code size exceeded": "Out of gas",
@@ -64,7 +64,7 @@ class FlatCalls(CallTree):
     def _words(self, error: str) -> str:
         if not self.options.convert_errors:
             return error
-        found = (words for geth, words in _PARITY_WORDS.items() if error.startswith(geth))
+        found = (words for geth, words in _PARITY_ERRORS.items() if error.startswith(geth))
         return next(found, error)
 
 

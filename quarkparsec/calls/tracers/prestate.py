@@ -30,7 +30,7 @@ class SeenKeys(set[bytes]):
     def __init__(self) -> None:
         super().__init__()
         self.asked: Final[dict[bytes, None]] = {}
-        """In the order of the first queries."""
+        """The keys about which it was asked, in the order of the first queries."""
 
     def __contains__(self, key: object) -> bool:
         if isinstance(key, bytes):

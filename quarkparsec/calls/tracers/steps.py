@@ -26,7 +26,7 @@ from quarkparsec.runners.evm.faults import (
     InsufficientStack,
     OutOfGas,
     VMError,
-    words_of,
+    reason_for,
 )
 from quarkparsec.runners.evm.frame import WORD_BYTES, Frame
 from quarkparsec.runners.evm.watched import CREATIONS, SELFDESTRUCT, CallBegun, CallEnded
@@ -97,7 +97,7 @@ class Steps(Tracer):
         if step is None:
             return
         if isinstance(fault, _SHOWN_FAULTS):
-            step.view["error"] = words_of(fault)
+            step.view["error"] = reason_for(fault)
             self._keep(step)
             return
         if step.opcode in (_SLOAD, _SSTORE) and fault is None:

@@ -25,9 +25,9 @@ class Traced(NamedTuple):
     done: Done
     epoch: Epoch
     block_hash: Hash32 | None
-    """None for a call, which is in no block."""
+    """The hash of its block; None for a call, which is in no block."""
     position: int
-    """Its index in the block."""
+    """The transaction's index in the block."""
 
 
 class Tracer:
@@ -54,7 +54,7 @@ class Tracer:
         """An instruction is about to run."""
 
     def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
-        """It has run, or failed."""
+        """An instruction has run, or failed."""
 
     def see_after(self) -> None:
         """The transaction is over, and the state has its changes."""

@@ -51,7 +51,7 @@ class _Running:
     frame: Frame
     gas: int
     height: int
-    """Of the stack before it."""
+    """The height of the stack before the instruction."""
     arguments: list[int]
     """The topmost words, from the top."""
     cost: int | None = None

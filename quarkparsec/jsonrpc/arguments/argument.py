@@ -25,7 +25,7 @@ class Argument(NamedTuple):
     """Reads parsed JSON, but never None. Raises InvalidInput with geth's message."""
     default: Any = REQUIRED
     member: str = ""
-    """Its name in `params`, for the few methods of anvil whose clients send an object."""
+    """The argument's name in `params`, for the few methods of anvil whose clients send an object."""
 
 
 def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:

@@ -85,7 +85,7 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
 
 
 async def resolve_state(node: Node, block: BlockReference) -> Epoch:
-    """The same, but the state of `pending` may be that after the next block."""
+    """The epoch whose state a block argument names. For `pending`, that may be the one after the next block."""
     pending = await node.pending_block() if block is Tag.PENDING else None
     return pending.number if pending else await resolve_epoch(node, block)
 

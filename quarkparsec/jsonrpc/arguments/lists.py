@@ -55,8 +55,8 @@ def parse_percentiles(value: object) -> tuple[float, ...]:
     percentiles = tuple([_parse_percentile(member) for member in value])
     for index, (lower, upper) in enumerate(pairwise(percentiles), 1):
         if lower >= upper:
-            words = f"#{index - 1}:{lower:f} >= #{index}:{upper:f}"
-            raise InvalidInput(f"invalid reward percentile: {words}")
+            reason = f"#{index - 1}:{lower:f} >= #{index}:{upper:f}"
+            raise InvalidInput(f"invalid reward percentile: {reason}")
     return percentiles
 
 

@@ -20,13 +20,13 @@ class LogQuery(NamedTuple):
     """A search for logs."""
 
     block_hash: Hash32 | None
-    """If given, only this block is searched."""
+    """The only block that is searched, if one is given."""
     first: Height
     last: Height
     wanted: LogFilter
 
     def within(self, first: int, last: int) -> range:
-        """Those of the blocks first … last that a filter follows. A tag sets it no limit."""
+        """The blocks among first … last that a filter follows. A tag sets it no limit."""
         begin = max(first, self.first) if isinstance(self.first, int) else first
         return range(begin, 1 + (min(last, self.last) if isinstance(self.last, int) else last))
 

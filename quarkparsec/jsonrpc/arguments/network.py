@@ -24,7 +24,7 @@ def parse_number(value: object) -> int:
 
 
 def parse_short_bytes(value: object) -> bytes:
-    """Bytes in hexadecimal."""
+    """Read bytes in hexadecimal."""
     found = parse_bytes(value)
     if len(found) > SHORT_BYTES_MAX:
         raise InvalidInput(f"expected at most {SHORT_BYTES_MAX} bytes")
@@ -32,7 +32,7 @@ def parse_short_bytes(value: object) -> bytes:
 
 
 def parse_base64(value: object) -> bytes:
-    """Bytes in Base64."""
+    """Read bytes in Base64."""
     try:
         return b64decode(value if isinstance(value, str) else "?", validate=True)
     except ValueError as error:

@@ -33,7 +33,7 @@ _BLOCK_HASHES_MAX: Final = 256
 """BLOCKHASH reaches no further back."""
 
 _DECIMAL: Final = re.compile(r"[0-9]{1,19}")
-"""Such a number is below 2^64."""
+"""A number in decimal, which is below 2^64."""
 
 _ACCOUNT_MEMBERS: Final = Members("nonce balance code state stateDiff movePrecompileToAddress")
 _BLOCK_MEMBERS: Final = Members(

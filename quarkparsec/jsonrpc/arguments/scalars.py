@@ -18,7 +18,7 @@ from quarkparsec.types import ADDRESS_BYTES, RECIPIENT_BYTES, Address, Hash32, R
 _PORT_MAX: Final = 65_535
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}")
-"""This is also the name of the slave's folder."""
+"""The name of a slave, which is also that of its folder."""
 _HOST: Final = re.compile(r"[A-Za-z0-9:][A-Za-z0-9:.%-]{0,252}")
 """A DNS name, or an IPv4 or IPv6 address."""
 
@@ -73,8 +73,8 @@ def parse_bytes(value: object) -> bytes:
         return quantities.parse_data(value)
     except InvalidInput:
         digits = _digits(value)
-        words = "hex string of odd length" if len(digits) % 2 else "invalid hex string"
-        raise InvalidInput(words) from None
+        reason = "hex string of odd length" if len(digits) % 2 else "invalid hex string"
+        raise InvalidInput(reason) from None
 
 
 def parse_recipient(value: object) -> Recipient:
@@ -162,8 +162,8 @@ def _parse_fixed(value: object, size: int) -> bytes:
         return quantities.parse_data(value, size=size)
     except InvalidInput:
         digits = _digits(value)
-        words = f"hex string has length {len(digits)}, want {2 * size}"
-        raise InvalidInput(words if len(digits) != 2 * size else "invalid hex string") from None
+        reason = f"hex string has length {len(digits)}, want {2 * size}"
+        raise InvalidInput(reason if len(digits) != 2 * size else "invalid hex string") from None
 
 
 def _digits(value: object) -> str:

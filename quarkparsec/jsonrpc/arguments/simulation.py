@@ -15,7 +15,7 @@ from quarkparsec.wire.overrides import BlockOverrides, Overrides
 
 
 class BlockObject(NamedTuple):
-    """One block."""
+    """One block of a simulation, as a client writes it."""
 
     overrides: Overrides
     calls: tuple[CallObject, ...]

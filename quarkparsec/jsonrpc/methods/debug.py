@@ -68,7 +68,7 @@ async def trace_call(
     block: BlockReference,
     options: CallTraceOptions,
 ) -> orjson.Fragment:
-    """The same for a call in the state after a block."""
+    """Trace a call in the state after a block, with geth's options."""
     request = check_call(node, client, wanted, options.accounts, options.block)
     epoch = await resolve_state(node, block)
     trace = await node.trace_call(request, epoch, options.trace, is_next=block is Tag.PENDING)
@@ -160,8 +160,8 @@ async def _index_in(node: Node, block: RootBlock, transaction: int | Hash32) -> 
     """The index of a transaction in a block. As in geth, an empty block has the index 0."""
     if isinstance(transaction, int):
         if transaction >= max(1, transaction_count(block)):
-            words = f"transaction index {transaction} out of range for block {data(block.hash)}"
-            raise RpcError(SERVER_ERROR, words)
+            reason = f"transaction index {transaction} out of range for block {data(block.hash)}"
+            raise RpcError(SERVER_ERROR, reason)
         return transaction
     found = await node.find_transaction(transaction)
     if found is None or isinstance(found, BodyEntry) or found.block.epoch != block.number:

@@ -25,7 +25,7 @@ _MODULE_VERSION: Final = "1.0"
 
 
 def with_description(methods: Mapping[str, Method]) -> Mapping[str, Method]:
-    """These methods, and the two that describe them and themselves."""
+    """A table of methods with two more, which describe all of them."""
 
     async def modules(_node: Node) -> dict[str, str]:
         """The namespaces of the methods, each with its version."""

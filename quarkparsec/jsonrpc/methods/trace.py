@@ -58,8 +58,8 @@ async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> orjso
             continue
         traced += 1
         if traced > TRACED_BLOCKS_MAX:
-            words = f"the range has more than {TRACED_BLOCKS_MAX} blocks with transactions"
-            raise TooManyResults(words)
+            reason = f"the range has more than {TRACED_BLOCKS_MAX} blocks with transactions"
+            raise TooManyResults(reason)
         client.pay(Cost.TRACE)
         for trace in await node.traces(block, None, options, results):
             found += _calls(trace)
@@ -79,7 +79,7 @@ async def replay_transaction(
 async def replay_block(
     node: Node, client: Client, which: BlockReference, options: TraceOptions
 ) -> orjson.Fragment | None:
-    """The same for all transactions in a block, each with its hash; null if there is no such block."""
+    """Replay all transactions in a block, each with its hash; null if there is no such block."""
     block = await find_block(node, which)
     if block is None:
         return None

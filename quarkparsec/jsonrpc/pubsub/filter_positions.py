@@ -34,7 +34,7 @@ class DroppedBlock(NamedTuple):
 
     removed: RemovedLogs
     ways_back: range
-    """Those of the filter positions at whose time it was, or could still become, a block of the chain."""
+    """The `ways_back` of the filter positions at whose time it was, or could still become, a block of the chain."""
     size_bytes: int
 
     @property

@@ -18,14 +18,14 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 
 
 class BlockFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """Returns the hashes of new blocks."""
+    """A filter for the hashes of new blocks."""
 
     position: FilterPosition
     """The last block that was returned."""
 
 
 class LogsFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """Returns the matching logs of new blocks."""
+    """A filter for the matching logs of new blocks."""
 
     position: FilterPosition
     """The last block that was searched."""
@@ -33,7 +33,7 @@ class LogsFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
 
 
 class IncomingFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """Returns the transactions that the pools have accepted."""
+    """A filter for the transactions that the pools have accepted."""
 
     place: dict[str, int]
     """How far the arrivals at each slave have been returned."""

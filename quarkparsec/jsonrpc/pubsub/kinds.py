@@ -116,8 +116,8 @@ def read_kind(namespace: Namespace, name: str, option: object) -> SubscriptionKi
     except InvalidInput as error:
         raise invalid_params(f"invalid argument 1: {error}") from None
     if kind is None:
-        words = f'no "{name[:_NAME_SHOWN_MAX]}" subscription in {namespace} namespace'
-        raise RpcError(METHOD_NOT_FOUND, words)
+        reason = f'no "{name[:_NAME_SHOWN_MAX]}" subscription in {namespace} namespace'
+        raise RpcError(METHOD_NOT_FOUND, reason)
     if option and not isinstance(kind, (Logs, Incoming, Course)):
         raise invalid_params(f'invalid argument 1: the "{name}" subscription has no option')
     return kind

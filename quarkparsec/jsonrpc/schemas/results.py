@@ -58,7 +58,7 @@ from quarkparsec.jsonrpc.schemas.queries import (
 )
 
 TRACE: Final = ANYTHING
-"""Its form depends on the tracer."""
+"""A trace, whose form depends on the tracer."""
 
 BLOCK_TRACES: Final = list_of(record({"txHash": HASH, "result": TRACE}))
 

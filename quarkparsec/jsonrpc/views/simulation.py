@@ -9,7 +9,7 @@ from quarkparsec.chain.log import Log
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.revert import revert_words
+from quarkparsec.jsonrpc.revert import revert_message
 from quarkparsec.jsonrpc.rpc_error import REVERTED
 from quarkparsec.jsonrpc.views.block import header_view
 from quarkparsec.jsonrpc.views.marks import BlockMark, mark_of
@@ -61,7 +61,7 @@ def _call_view(
         "status": "0x0" if call.error else "0x1",
     }
     if call.error == EXECUTION_REVERTED:
-        words, output = revert_words(call.output), data(call.output)
+        words, output = revert_message(call.output), data(call.output)
         view["returnData"] = "0x"
         view["error"] = {"code": REVERTED, "message": words, "data": output}
     elif call.error:

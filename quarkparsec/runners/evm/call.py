@@ -20,7 +20,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
-from quarkparsec.runners.evm.faults import words_of
+from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.outermost import gas_after_refund, make_warm, run_outermost
 from quarkparsec.runners.evm.runner import end
@@ -188,7 +188,7 @@ def _run(world: World, call: CallMessage) -> CallResult:
         Gas(gas_used),
         Gas(max(spent - gas_used, 0)),
         outermost.output,
-        words_of(fault) if fault else None,
+        reason_for(fault) if fault else None,
         tuple(world.stubs),
         journal.accessed.difference([entry.recipient for entry in journal.newborn]),
     )

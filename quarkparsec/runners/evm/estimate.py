@@ -46,7 +46,7 @@ def estimate_gas(
     """
 
     def run(gas_limit: int) -> CallResult | None:
-        """None if the limit is below the intrinsic gas."""
+        """The result of the call with a gas limit; None if that is below the intrinsic gas."""
         try:
             return call(journal, wanted._replace(gas_limit=Gas(gas_limit)), block, out_of_time)
         except GasTooLow:

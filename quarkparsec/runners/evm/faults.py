@@ -57,7 +57,7 @@ NOT_A_DEPLOYER: Final = (
 GIVEN_UP: Final = "execution given up: it took too long, or too many runs"
 INVALID_CODE: Final = "invalid code: must not begin with 0xef"
 
-_WORDS: Final[dict[type[VMError], str]] = {
+_REASONS: Final[dict[type[VMError], str]] = {
     OutOfGas: OUT_OF_GAS,
     Revert: EXECUTION_REVERTED,
     InvalidJumpDestination: "invalid jump destination",
@@ -66,6 +66,6 @@ _WORDS: Final[dict[type[VMError], str]] = {
 }
 
 
-def words_of(fault: VMError) -> str:
+def reason_for(fault: VMError) -> str:
     """The message for users. Faults that aren't in the table have their own."""
-    return _WORDS.get(type(fault)) or str(fault)
+    return _REASONS.get(type(fault)) or str(fault)

@@ -60,7 +60,7 @@ class Frame:
         self.stack: list[int] = []
         self.memory = bytearray()
         self.floor = 0
-        """With less gas than this, a loop checks the time. 0 if there is no time limit."""
+        """The gas below which a loop checks the time; 0 if there is no time limit."""
         if world.out_of_time is not None:
             self.floor = max(gas - UNWATCHED_GAS_MAX, 0)
         self.return_data = b""

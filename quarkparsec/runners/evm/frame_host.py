@@ -122,16 +122,16 @@ class FrameHost:
     def store(self, slot: Hash32, word: int) -> None:
         store(self._frame, self.contract, Slot(slot), word)
 
-    def load_row(self, owner: Recipient, slot: Hash32) -> int:
-        row = self._row(owner, slot)
+    def load_row(self, holder: Recipient, slot: Hash32) -> int:
+        row = self._row(holder, slot)
         return load(self._frame, row.account, row.slot)
 
-    def store_row(self, owner: Recipient, slot: Hash32, word: int) -> None:
-        row = self._row(owner, slot)
+    def store_row(self, holder: Recipient, slot: Hash32, word: int) -> None:
+        row = self._row(holder, slot)
         store(self._frame, row.account, row.slot, word)
 
-    def credit_row(self, owner: Recipient, slot: Hash32, amount: int) -> None:
-        row = self._row(owner, slot)
+    def credit_row(self, holder: Recipient, slot: Hash32, amount: int) -> None:
+        row = self._row(holder, slot)
         credit(self._frame, row.account, row.slot, amount)
 
     def balance(self, recipient: Recipient) -> int:
@@ -171,9 +171,9 @@ class FrameHost:
         frame.consume_gas(gas)
         execute(frame)
 
-    def _row(self, owner: Recipient, slot: Hash32) -> RowPlace:
-        """Pay for access to the account of an owner's rows, and find a row there."""
-        row = row_of(self.contract, owner, slot, self._hash)
+    def _row(self, holder: Recipient, slot: Hash32) -> RowPlace:
+        """Pay for access to the account of a holder's rows, and find a row there."""
+        row = row_of(self.contract, holder, slot, self._hash)
         charge_access(self._frame, row.account)
         return row
 

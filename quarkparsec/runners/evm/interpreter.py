@@ -30,7 +30,7 @@ PYTHON_FRAMES_MAX: Final = 100_000
 traced."""
 
 _SHALLOW_CALLS_MAX: Final = 32
-"""So many nested calls fit into Python's usual recursion limit."""
+"""The nested calls that fit into Python's usual recursion limit."""
 
 
 def _allow_deep_calls() -> None:

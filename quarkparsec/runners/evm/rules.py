@@ -25,7 +25,7 @@ class Rules(NamedTuple):
     """Everything that differs between forks for a running frame."""
 
     instructions: tuple[Instruction, ...]
-    """One for each of the 256 opcodes."""
+    """An instruction for each of the 256 opcodes."""
     precompiles: Mapping[Recipient, Precompile]
     run: Callable[..., None]
     """Runs the code of a frame: the plain interpreter, or the native one."""

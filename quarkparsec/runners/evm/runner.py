@@ -18,7 +18,7 @@ from quarkparsec.errors import ExecutionFault, InvariantBroken, QuarkparsecError
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
-from quarkparsec.runners.evm.faults import words_of
+from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.outermost import (
     Outermost,
@@ -74,7 +74,7 @@ def run_again(
     trial: Trial,
     watcher: Watcher,
 ) -> Outcome:
-    """The same for a transaction that has already run, or that nobody keeps. `watcher` sees it.
+    """Run a transaction under the eyes of `watcher`: one that has already run, or that nobody keeps.
 
     Raises OutOfTime, and the watcher's errors.
     """
@@ -110,7 +110,7 @@ def _run_once(
         tuple(world.logs),
         outermost.output,
         outermost.contract,
-        words_of(fault) if fault else None,
+        reason_for(fault) if fault else None,
         trial.abandoned_gas,
         journal.sent_row_credits(),
     )

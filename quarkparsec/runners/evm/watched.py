@@ -17,7 +17,7 @@ from typing import Final, NamedTuple, Protocol
 from quarkparsec.limits import CALL_DEPTH_MAX, STACK_WORDS_MAX
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.call_data import CallData, call_data
-from quarkparsec.runners.evm.faults import Halt, VMError, words_of
+from quarkparsec.runners.evm.faults import Halt, VMError, reason_for
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS, recipient_of
 from quarkparsec.runners.evm.interpreter import check_stack
@@ -77,7 +77,7 @@ class Watcher(Protocol):
         """An instruction is about to run. `gas` is its constant price, which hasn't been paid yet."""
 
     def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
-        """It has run, or failed with `fault`. The calls that it made have ended."""
+        """An instruction has run, or failed with `fault`. The calls that it made have ended."""
 
 
 def watched(rules: Rules, watcher: Watcher) -> Rules:
@@ -202,7 +202,7 @@ class _Reports:
         self._next = None
         self._watcher.begin(begun, frame.state)
         fault = run()
-        error = words_of(fault) if fault else None
+        error = reason_for(fault) if fault else None
         self._watcher.end(CallEnded(begun.gas - frame.gas, frame.output, error), frame.state)
         return fault
 
@@ -238,7 +238,7 @@ class _Reports:
 
     def _report_refusal(self, call: CallBegun, fault: VMError, world: World) -> None:
         self._watcher.begin(call, world)
-        self._watcher.end(CallEnded(0, b"", words_of(fault)), world)
+        self._watcher.end(CallEnded(0, b"", reason_for(fault)), world)
 
     def selfdestruct(self, execute: Callable[[Frame], None]) -> Callable[[Frame], None]:
         """SELFDESTRUCT."""

@@ -76,7 +76,7 @@ class World:
         self.gas_price = gas_price
         self.out_of_time = out_of_time
         self.destinations: dict[bytes, Destinations] = {}
-        """For each code in which the plain interpreter has jumped."""
+        """The jump destinations of each code in which the plain interpreter has jumped."""
         self.translations: dict[bytes, Any] = {}
         """What other machines keep of their codes (`runners.host`)."""
         self.logs: list[Log] = []

@@ -28,7 +28,7 @@ class Bridge:
 
     running: Running | None
     arguments: tuple[LuaValue, ...]
-    """For the part of Lua that begins a program."""
+    """The arguments for the part of Lua that begins a program."""
     results: tuple[LuaValue, ...]
     """What it has returned."""
     error: BaseException | None

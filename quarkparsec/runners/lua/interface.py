@@ -71,7 +71,7 @@ class Signature(NamedTuple):
     """For each input of an event, whether it is a topic."""
     outputs: tuple[AbiType, ...]
     names: tuple[str, ...]
-    """Of the inputs, and then of the outputs. Only tools need them."""
+    """The names of the inputs, and then of the outputs. Only tools need them."""
     is_payable: bool
     is_view: bool
     """Whether it changes nothing."""
@@ -179,9 +179,10 @@ def _parameter(text: str) -> Parameter:
     is_indexed = "indexed" in words[1:2]
     if len(words) > 2:
         words = [word for word in words if word not in _LOCATIONS]
-    if len(words) - is_indexed > 2:
+    unindexed = len(words) - 1 if is_indexed else len(words)
+    if unindexed > 2:
         raise InvalidInput(f"this isn't a parameter: {' '.join(words)}")
     if is_indexed and kind.is_list:
         raise InvalidInput("a list can't be indexed")
-    name = words[-1] if len(words) - is_indexed == 2 else ""
+    name = words[-1] if unindexed == 2 else ""
     return Parameter(kind, name, is_indexed)

@@ -47,9 +47,9 @@ CAUGHT_BYTES_MAX: Final = 1_024
 caller's gas."""
 
 
-def balance(running: Running, owner: LuaValue = None) -> LuaValue:
+def balance(running: Running, account: LuaValue = None) -> LuaValue:
     """An account's balance, in wei."""
-    return to_lua(running.host.balance(recipient_of(owner)))
+    return to_lua(running.host.balance(recipient_of(account)))
 
 
 def call(running: Running, *target_and_values: LuaValue) -> tuple[LuaValue, ...]:

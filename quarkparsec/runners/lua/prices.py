@@ -15,32 +15,32 @@ from typing import Final
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 
 TOKEN: Final = 10
-"""For each word, number and sign of the source, on every call: a runtime may have to load the program. A line of the
-interface counts as 30 or so."""
+"""The price of each word, number and sign of the source, on every call: a runtime may have to load the program. A
+line of the interface counts as 30 or so."""
 
 INCLUDED_TOKENS: Final = 1_000
 """The 21,000 gas of a transaction pay for translating so much of the first program that it runs."""
 
 HASH_WORD: Final = 6
-"""For each 32 bytes that are hashed. It is the EVM's price."""
+"""The price of each 32 bytes that are hashed, as in the EVM."""
 
 
 @dataclass(frozen=True, eq=False)
 class Prices:
-    """Those that differ between revisions, or that the parts in Lua need."""
+    """The prices that differ between revisions, or that the parts in Lua need."""
 
     new_token: int
     """Besides TOKEN, the first time that a transaction runs a source: it may have to be translated."""
     frame: int
-    """For each call, because it needs a runtime."""
+    """The price of each call, which needs a runtime."""
     data_word: int
-    """For each 32 bytes of arguments and results."""
+    """The price of each 32 bytes of arguments and results."""
     list_item: int
-    """For each item of a list that leaves the program."""
+    """The price of each item of a list that leaves the program."""
     line_byte: int
-    """For each byte of a function's, event's or type's name that the program gives."""
+    """The price of each byte of a function's, event's or type's name that the program gives."""
     key: int
-    """For each key of a place in the storage, besides its hash."""
+    """The price of each key of a place in the storage, besides its hash."""
     language: Mapping[str, int]
     """The prices in a program, by what stands there."""
     library: Mapping[str, int]
@@ -80,7 +80,7 @@ FIRST_PRICES: Final = Prices(
         "ecrecover": 3000,
     },
 )
-"""Those of revision 0. With them, some programs take several times as long as their gas pays for."""
+"""The prices of revision 0. With them, some programs take several times as long as their gas pays for."""
 
 PRICES: Final = Prices(
     new_token=30,

@@ -37,11 +37,11 @@ class Script(NamedTuple):
 
     interface: Interface
     program: bytes
-    """In the Lua that the runtimes run."""
+    """The translated source, in the Lua that the runtimes run."""
     tokens: int
     """The measure of its translation."""
     prices: Prices
-    """Those that stand in the program."""
+    """The prices that are written into the program."""
 
 
 _SCRIPTS: Final[Cache[bytes, Script]] = Cache(SCRIPTS_MAX)
@@ -121,13 +121,13 @@ class Translation(NamedTuple):
     tokens: int
     """How many the source has: the measure of its translation."""
     program: bytes
-    """In the Lua that the runtimes run."""
+    """The translated source, in the Lua that the runtimes run."""
     lines: tuple[str, ...]
     """What the contract says about itself."""
     functions: frozenset[str]
     """The names of the contract's functions."""
     hidden: frozenset[str]
-    """Those of them that the contract can't call itself, because the library has the same names."""
+    """The functions that the contract can't call itself, because the library has the same names."""
 
 
 class Refusal(NamedTuple):

@@ -27,7 +27,7 @@ T = TypeVar("T", bound=Reusable)
 
 
 class Spares(Generic[T]):
-    """Those of one kind. Several threads may use them."""
+    """Spare objects of one kind. Several threads may use them."""
 
     def __init__(self, make: Callable[[], T]) -> None:
         self._make: Final = make
@@ -38,7 +38,7 @@ class Spares(Generic[T]):
         return len(self._waiting)
 
     def take(self) -> T:
-        """One that nobody else uses."""
+        """A spare object that nobody else uses."""
         try:
             return self._waiting.pop()
         except IndexError:

@@ -1,4 +1,4 @@
-"""The storage of contracts: their own, and rows that live with their owners."""
+"""The storage of contracts: their own, and rows that live with their holders."""
 
 from __future__ import annotations
 
@@ -32,25 +32,25 @@ def put(running: Running, *keys_and_value: LuaValue) -> None:
     running.host.store(_slot(running, tuple(keys)), unsigned(value))
 
 
-def read(running: Running, owner: LuaValue = None, *names: LuaValue) -> LuaValue:
-    """A number that lives with its owner."""
-    return to_lua(running.host.load_row(recipient_of(owner), _slot(running, names)))
+def read(running: Running, holder: LuaValue = None, *names: LuaValue) -> LuaValue:
+    """A number that lives with its holder."""
+    return to_lua(running.host.load_row(recipient_of(holder), _slot(running, names)))
 
 
-def write(running: Running, owner: LuaValue = None, *names_and_value: LuaValue) -> None:
-    """Set a number that lives with its owner."""
+def write(running: Running, holder: LuaValue = None, *names_and_value: LuaValue) -> None:
+    """Set a number that lives with its holder."""
     *names, value = _some(names_and_value)
     running.check_may_change()
     slot = _slot(running, tuple(names))
-    running.host.store_row(recipient_of(owner), slot, unsigned(value))
+    running.host.store_row(recipient_of(holder), slot, unsigned(value))
 
 
-def credit(running: Running, owner: LuaValue = None, *names_and_amount: LuaValue) -> None:
-    """Add to a number that lives with its owner, without reading it."""
+def credit(running: Running, holder: LuaValue = None, *names_and_amount: LuaValue) -> None:
+    """Add to a number that lives with its holder, without reading it."""
     *names, amount = _some(names_and_amount)
     running.check_may_change()
     slot = _slot(running, tuple(names))
-    running.host.credit_row(recipient_of(owner), slot, unsigned(amount))
+    running.host.credit_row(recipient_of(holder), slot, unsigned(amount))
 
 
 def hash_of(running: Running, text: LuaValue) -> Hash32:

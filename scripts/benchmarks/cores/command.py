@@ -22,7 +22,8 @@ from cluster.options import UserPath
 DIVIDED_SLAVES: Final = 8
 DIVIDED_GATEWAYS: Final = 4
 SHARE_MAX: Final = 0.2
-"""Of the CPU time, for any one process among so many. Such a cluster could keep at least five cores busy."""
+"""The highest share of the CPU time for any one process among so many. Such a cluster could keep at least five cores
+busy."""
 
 
 @benchmark("cores")

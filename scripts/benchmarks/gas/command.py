@@ -21,7 +21,7 @@ from cluster.engine import start_engine
 
 TRANSACTION_GAS: Final = 2**24
 SLOW_S: Final = 0.5
-"""For TRANSACTION_GAS. A loop that takes longer is marked."""
+"""The time for TRANSACTION_GAS above which a loop is marked."""
 
 
 @benchmark("gas")

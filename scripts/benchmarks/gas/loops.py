@@ -17,10 +17,10 @@ from quarkparsec.runners.evm.precompiles import alt_bn128, bls12_381
 from quarkparsec.types import Recipient
 
 CODE_BYTES: Final = 1_000
-"""Of an ordinary loop."""
+"""The size of an ordinary loop."""
 
 CODE_BYTES_LONG: Final = 24_000
-"""Of one that nearly fills a contract."""
+"""The size of a loop that nearly fills a contract."""
 
 SLOTS: Final = 16_384
 """Slots that are there to be read cold; as many accounts have a wei. 30 M gas pay for 14,286."""
@@ -64,7 +64,7 @@ COLD_CODES: Final = {
 """What fills contracts of nearly 24 KB."""
 
 COLD_CONTRACTS: Final = 64
-"""Of each: called in turn, none runs often enough to be compiled."""
+"""The contracts of each kind. They are called in turn, so none runs often enough to be compiled."""
 
 
 def cold_contract(kind: int, number: int) -> Recipient:
@@ -264,7 +264,7 @@ def _creations() -> Iterator[Loop]:
 
 
 def _cold_code() -> Iterator[Loop]:
-    """So much code that none of it runs often."""
+    """Loops over so much code that none of it runs often."""
     for kind, (name, body) in enumerate(COLD_CODES.items()):
         yield loop(f"{name}, 24 KB", body, "1", CODE_BYTES_LONG)
         first = hex(int.from_bytes(cold_contract(kind, 0), "big"))

@@ -18,7 +18,7 @@ from benchmarks.gas.loops import (
 from benchmarks.growth.pipeline import GENESIS_HASH, block_context
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, Permissions
-from quarkparsec.runners.evm.faults import words_of
+from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
 from quarkparsec.runners.evm.world import World
@@ -38,7 +38,7 @@ class Result(NamedTuple):
 
     name: str
     seconds: float
-    """Of processor time."""
+    """The processor time."""
     error: str | None
     """What ended it: a loop that fails for another reason than gas was measured wrongly."""
 
@@ -80,7 +80,7 @@ class Bench:
         before = time.process_time()
         outermost = run_outermost(world, CONTRACT, 0, loop.data, gas)
         seconds = time.process_time() - before
-        return Result(loop.name, seconds, words_of(outermost.fault) if outermost.fault else None)
+        return Result(loop.name, seconds, reason_for(outermost.fault) if outermost.fault else None)
 
     def close(self) -> None:
         self._store.close()

@@ -15,10 +15,10 @@ from quarkparsec.limits import PROGRAMS_LOADED_MAX
 from quarkparsec.runners.lua import PREFIX
 
 COPIES: Final = 20
-"""Of a body in its program. Each word of it costs gas on each call."""
+"""The copies of a body in its program. Each word of it costs gas on each call."""
 
 TURNS: Final = 200
-"""Of the loop around them."""
+"""The rounds of the loop around the copies."""
 
 _FIRST: Final = hex(int.from_bytes(PROGRAM, "big"))
 CALLER: Final = assemble(f"JUMPDEST 0 0 0 0 0 {_FIRST} GAS CALL POP 0 JUMP")
@@ -38,7 +38,7 @@ BIG: Final = "local a, b, c = (1 << 255) + 12345, (1 << 128) - 159, 3 "
 LONG: Final = "local s = 'x' for i = 1, 13 do s = s .. s end local r = s .. '' "
 """Two equal strings of 8 KB."""
 LONGEST: Final = LONG.replace("13", "18")
-"""Of 256 KB: they take a million gas."""
+"""Two equal strings of 256 KB, which take a million gas."""
 LIST: Final = "local t = {} for i = 1, 100 do t[i] = i * 7919 % 101 end "
 FIELDS: Final = "local t = {} for i = 1, 100 do t['field' .. i] = i end "
 
@@ -450,7 +450,7 @@ def _source(name: str, source: str) -> Loop:
 
 
 _SIZE: Final = 23_000
-"""Of a source that nearly fills a contract."""
+"""The size of a source that nearly fills a contract."""
 
 _SOURCES: Final = {
     "nothing": "",

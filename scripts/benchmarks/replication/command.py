@@ -16,11 +16,11 @@ from cluster.commands.loadtest.report import LoadReport
 
 REPLICAS: Final = (1, 3)
 SLAVES: Final = 3
-"""Also with one replica, so that only the replicas differ."""
+"""The slaves of every cluster, even with one replica, so that only the replicas differ."""
 TRACED_SHARE: Final = 5
 """Counting synced writes slows a cluster down, so that has a load of its own: a fifth of the other."""
 SHARE_MIN: Final = 0.5
-"""Of the rate with one replica."""
+"""The lowest share of the rate with one replica."""
 
 
 class ReplicaCost(NamedTuple):
@@ -29,7 +29,7 @@ class ReplicaCost(NamedTuple):
     replicas: int
     bytes_per_epoch: float
     syncs_per_epoch: float | None
-    """None without strace."""
+    """The syncs of the disk in an epoch; None without strace."""
     load: LoadReport
 
 

@@ -30,7 +30,7 @@ GWEI: Final = 10**9
 POLL_S: Final = 0.005
 CALL_TIMEOUT_S: Final = 10.0
 PATIENCE_S: Final = 60.0
-"""For a receipt, and until everybody is back after a round."""
+"""The time to wait for a receipt, and until everybody is back after a round."""
 
 View = dict[str, Any]
 

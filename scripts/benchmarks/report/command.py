@@ -39,7 +39,7 @@ from quarkparsec.versions import RELEASE
 
 BENCH: Final = ROOT / "scripts" / "bench"
 TIMEOUT_S: Final = 3_600
-"""For one run of a benchmark."""
+"""The time that one run of a benchmark may take."""
 RESULTS: Final = Path("bench-results")
 """Where benchmarks draw, from their working directory."""
 

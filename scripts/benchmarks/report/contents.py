@@ -14,7 +14,7 @@ class PagePart(NamedTuple):
     """A generated part of the page."""
 
     titles: tuple[str, ...] = ("",)
-    """It has the tables whose titles begin like one of these."""
+    """How the titles of its tables begin."""
     without: Collection[str] = ()
     """Rows and columns. Most would repeat a figure that another part has."""
 
@@ -25,9 +25,9 @@ class Source(NamedTuple):
     options: str
     parts: Mapping[str, PagePart]
     runs: int = ROUNDS
-    """One if the benchmark has rounds of its own."""
+    """How often it runs: once if the benchmark has rounds of its own."""
     picture: tuple[str, str] | None = None
-    """Its name in the benchmark's folder of results, and among the manual's pictures."""
+    """A picture's name in the benchmark's folder of results, and among the manual's pictures."""
 
 
 MAIN: Final = {

@@ -15,20 +15,20 @@ from benchmarks.reshard.watching import Heard
 from quarkparsec.errors import Unavailable
 
 SETTLING_BLOCKS: Final = 10
-"""After the block that splits."""
+"""The blocks that are measured after the one that splits."""
 
 
 class SplitGaps(NamedTuple):
     """One doubling, in milliseconds between two root blocks."""
 
     shard_count: int
-    """After it."""
+    """The number of shards after the doubling."""
     normal_ms: float
     normal_max_ms: float
     split_max_ms: float
     sweep_max_ms: float
     sweep_s: float
-    """From the block that splits to the one after which everything is swept."""
+    """The time from the block that splits to the one after which everything is swept."""
     sweep_blocks: int
     transactions_per_s: float
     """Committed during the split and the sweep, as long as the load lasted."""

@@ -26,9 +26,9 @@ from quarkparsec.types import ShardId
 
 LOADTEST: Final = ROOT / "scripts" / "loadtest.py"
 LOAD_TIMEOUT_S: Final = 120.0
-"""From the load's start to its first hundred blocks."""
+"""The time that a load may take for its first hundred blocks."""
 BUSY_BLOCKS: Final = 20
-"""With load before anything is measured."""
+"""The blocks with load before anything is measured."""
 
 
 class ReshardPlan(NamedTuple):
@@ -42,9 +42,9 @@ class ReshardPlan(NamedTuple):
     normal_s: float
     """Watched before each split."""
     settle_s: float
-    """After each sweep, before the databases are looked at."""
+    """The pause after each sweep, before the databases are looked at."""
     timeout_s: float
-    """For one sweep."""
+    """The time that one sweep may take."""
 
 
 class Doubling(NamedTuple):

@@ -34,9 +34,9 @@ class TransferCosts(msgspec.Struct, frozen=True):
     gas: int
     gateway: float
     home: float
-    """In the sender's slave."""
+    """The cost in the sender's slave."""
     token: float
-    """In the token's slave, if that is another one."""
+    """The cost in the token's slave, if that is another one."""
 
 
 class MeasuredCosts(msgspec.Struct, frozen=True):
@@ -48,6 +48,6 @@ class MeasuredCosts(msgspec.Struct, frozen=True):
     lent: TransferCosts
     lua: TransferCosts
     unspread: TransferCosts
-    """Of one token that senders of all shards pay new accounts with."""
+    """The costs of one token that senders of all shards pay new accounts with."""
     spread: TransferCosts
-    """The same load with a spread token."""
+    """The costs of that load with a spread token."""

@@ -60,7 +60,7 @@ class EpochSample(NamedTuple):
     epochs: int
 
     def distance_to(self, other: EpochSample) -> EpochSample:
-        """For two samples of the same load, this is the noise."""
+        """The difference to another sample. For two samples of the same load, this is the noise."""
         return EpochSample(
             abs(self.master - other.master),
             abs(self.gateway - other.gateway),
@@ -106,7 +106,7 @@ async def _sample(
 
 
 async def _send(client: RpcClient, rounds: Sequence[Sequence[Signed]]) -> int:
-    """Returns the number of the head once the last transfer has a receipt."""
+    """Send the rounds of transfers. Returns the number of the head once the last one has a receipt."""
     began = time.monotonic()
     for number, signed in enumerate(rounds):
         await asyncio.sleep(max(0.0, began + number * SENDING_S - time.monotonic()))

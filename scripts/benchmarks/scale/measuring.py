@@ -24,7 +24,7 @@ from cluster.commands.loadtest.workload import Workload
 
 FEW: Final = len(SLAVES)
 SPREAD_SLAVES: Final = 8
-"""With so many, nearly all slots are borrowed."""
+"""The slaves for a spread token. With so many, nearly all slots are borrowed."""
 CHECKED_SLAVES: Final = 4
 """No cost comes from a cluster of this size, so it can check the model."""
 FLOODED: Final = ("unspread", "spread")
@@ -54,7 +54,7 @@ class _ManyShards(NamedTuple):
 
 
 def measure_costs(sizes: ScaleSizes) -> list[MeasuredCosts]:
-    """Those of each round. Raises Rejected, Unavailable."""
+    """The costs of each round. Raises Rejected, Unavailable."""
     rounds, slaves = range(sizes.rounds), min(sizes.shards, SPREAD_SLAVES)
     with console.status("measuring costs"):
         with watched_cluster(sizes.shards) as local:
@@ -139,7 +139,7 @@ def _plain_transfers(
 def _one_token(
     local: LocalCluster, slaves: int, transactions: int, epoch: EpochCosts
 ) -> dict[str, TransferCosts]:
-    """The same load with both FLOODED tokens, so that the model can compare them. The costs include messages."""
+    """The costs of one load with both FLOODED tokens, so that the model can compare them. They include messages."""
 
     def costs(name: str) -> TransferCosts:
         report = flood(local, name, slaves, transactions)

@@ -17,7 +17,8 @@ from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
 HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
 CORES: Final = 8
 SHARD_COUNTS: Final = tuple(2**power for power in range(2, SHARDS_MAX.bit_length()))
-"""From those of a new cluster on. With a single shard, all senders would be beside every token."""
+"""The numbers of shards that are modelled, from those of a new cluster on. With a single shard, all senders would be
+beside every token."""
 EPOCHS: Final = 200
 GAS_TARGET: Final = BLOCK_GAS_MAX // 2
 """Above this, the base fee rises without end."""

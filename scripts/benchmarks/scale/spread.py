@@ -43,7 +43,7 @@ class Flood(NamedTuple):
     """What one load has cost."""
 
     slaves_us: float
-    """Of all slaves, for one transfer."""
+    """The time of all slaves for one transfer."""
     share: float
     """The busiest slave's part of that."""
 

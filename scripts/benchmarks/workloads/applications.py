@@ -27,7 +27,7 @@ class _Payments(Transfers):
 
 
 class _TokenPayments(OneToken):
-    """The same with one token."""
+    """Payments among the senders, with one token."""
 
     def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
         return spread_senders(count, shards, 1)

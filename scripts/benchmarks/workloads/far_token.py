@@ -28,7 +28,7 @@ from quarkparsec.runners.evm.instructions.opcodes import CALLER, ORIGIN, PUSH0, 
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
 
 PAYEES: Final = 10
-"""Of each sender. Together they are about as many as other loads have on two shards."""
+"""The payees of each sender. Together they are about as many as other loads have on two shards."""
 
 _FORWARD: Final = assemble(
     "68 0 0 CALLDATACOPY 0 0 68 0 0 68 CALLDATALOAD GAS CALL ISZERO 0 JUMPI"

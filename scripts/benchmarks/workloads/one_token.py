@@ -28,7 +28,7 @@ from quarkparsec.state.spreading import SPREAD_ADDRESS, part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot, home_key, shard_of
 
 PAYMENT_GAS: Final = 100_000
-"""In Lua, a payment to a new holder takes more gas than in Solidity."""
+"""The gas limit of a payment. In Lua, one to a new holder takes more gas than in Solidity."""
 
 BALANCES: Final = (1).to_bytes(32, "big")
 """The position of the mapping in the Solidity token."""

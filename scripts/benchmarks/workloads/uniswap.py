@@ -39,7 +39,8 @@ UNLIMITED: Final = 2**256 - 1
 POOL_FEE: Final = 3_000
 TICK_MAX: Final = 887_220
 FIRST_PRICE: Final = 2**96 + 2**80
-"""Its square root, as v3 counts. It is just above 1, so that swaps don't cross a word of the tick bitmap."""
+"""The square root of a pool's first price, as v3 counts. It is just above 1, so that swaps don't cross a word of the
+tick bitmap."""
 
 COIN_CALL_GAS: Final = 70_000
 LIQUIDITY_GAS: Final = 900_000
@@ -153,7 +154,8 @@ class UniswapV2(Uniswap):
 
 
 class UniswapV3(Uniswap):
-    """The same with pools that have one position over all prices. A pool calls the router back for its payment."""
+    """Swaps in Uniswap v3, whose pools have one position over all prices. A pool calls the router back for its
+    payment."""
 
     name = "Uniswap v3"
 

@@ -20,13 +20,15 @@ from quarkparsec.types import ShardId
 
 DEPLOY_GAS: Final = 15_000_000
 _FILLED_SLOTS: Final = 600
-"""So that most of its parts exist. Of one that doesn't, a shard knows all words at once."""
+"""The slots that a table has at first, so that most of its parts exist. Of one that doesn't, a shard knows all words
+at once."""
 _LAST_GAS: Final = 10_000
 """A walk ends when it has only this much left."""
 
 
 def creation_code(walking_gas: int) -> bytes:
-    """Of a contract that computes until it has only `walking_gas` left, and then walks until that is used up.
+    """The init code of a contract that computes until it has only `walking_gas` left, and then walks until that is
+    used up.
 
     Each slot follows from the word in the last one, and the first from the block's seed and the caller.
     """

@@ -31,7 +31,7 @@ def steps(scene: str, **options: Any) -> list[dict[str, Any]]:
 def test_the_step_that_fails_for_gas_or_stack_says_so(
     scene: str, error: str, op: str, charged: int
 ) -> None:
-    """Its cost is what was charged before it failed."""
+    """The step's cost is what was charged before it failed."""
     *others, last = steps(scene)
     assert (last["op"], last["error"], last["gasCost"]) == (op, error, charged)
     assert not any("error" in step for step in others)

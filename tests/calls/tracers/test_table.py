@@ -59,7 +59,7 @@ def _is_empty(account: dict[str, Any]) -> bool:
 
 
 def changes(theirs: Any, _: Any) -> None:
-    """The same."""
+    """Differences show neither accounts that didn't exist before, nor the coinbase."""
     accounts(theirs["pre"], {})
     theirs["post"].pop(COINBASE, None)
 

@@ -1,1 +1,1 @@
-"""The same random requests to hardhat's node and to a development chain."""
+"""Sends the same random requests to hardhat's node and to a development chain."""

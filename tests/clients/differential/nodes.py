@@ -62,7 +62,7 @@ class Node:
 
 @contextmanager
 def hardhat_node(toolbox):
-    """Its URL."""
+    """Start hardhat's node, and yield its URL."""
     command = [NODE, "node_modules/hardhat/dist/src/cli.js", "--config", "hardhat/node.config.js"]
     with _serving([*command, "node", "--hostname", "127.0.0.1"], toolbox.folder) as url:
         yield url
@@ -70,7 +70,7 @@ def hardhat_node(toolbox):
 
 @contextmanager
 def anvil_node(toolbox):
-    """Its URL."""
+    """Start anvil, and yield its URL."""
     with _serving(
         [toolbox.foundry_program("anvil"), "--host", "127.0.0.1"], toolbox.folder
     ) as url:

@@ -54,7 +54,7 @@ class Step(NamedTuple):
     take: Callable
     """Gets a node, and returns the view of its answers."""
     wanted: object
-    """That of hardhat's node."""
+    """The answer of hardhat's node."""
 
 
 def record(hardhat, seed, length):

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from cluster.bus.connection import listen
 from cluster.config import CONFIG_FILE, save_config
 from cluster.development.disks import FolderDisks
-from cluster.development.host import Host
+from cluster.development.service import ChainService
 from cluster.identity import Identity, load_identity
 from cluster.local.layout import DataDirectory
 from cluster.master.addresses import SlaveAddresses
@@ -95,7 +95,7 @@ def test_a_development_chain_takes_the_addresses_of_the_file(tmp_path: Path) -> 
     async def open_chain(identity: Identity) -> tuple[SlavePlace, ...]:
         with (
             closing(FolderDisks(tmp_path, "master-0")) as disks,
-            closing(Host(identity, disks, print)) as host,
+            closing(ChainService(identity, disks, print)) as host,
         ):
             return host.topology.slaves
 

@@ -26,7 +26,7 @@ def test_earliest_is_genesis() -> None:
 @pytest.mark.parametrize(
     "value", ["newest", "Latest", "latest ", "", "1", 1, "0x01", "0x" + "f" * 17, None, [], True]
 )
-def test_other_names_of_blocks_are_refused(value: object) -> None:
+def test_unknown_names_of_blocks_are_refused(value: object) -> None:
     with pytest.raises(InvalidInput):
         parse_block(value)
 

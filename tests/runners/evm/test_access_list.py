@@ -74,7 +74,7 @@ def test_the_list_is_that_of_the_call_with_the_list() -> None:
     assert found == ((CONTRACT, slots(0, 1)),)
 
 
-def test_a_failed_call_has_a_list_too() -> None:
+def test_a_failed_call_has_an_access_list() -> None:
     stage = Scene()
     stage.contract(CONTRACT, assemble("9 SLOAD 0 0 REVERT"))
     found, result = accesses(stage, CONTRACT)

@@ -63,6 +63,6 @@ def test_reading_a_balance_reports_nothing() -> None:
     assert stubs(f"{named(FOREIGN)} BALANCE") == ()
 
 
-def test_they_are_reported_whether_the_call_fails_or_not() -> None:
+def test_stubs_are_reported_whether_the_call_fails_or_not() -> None:
     assert stubs(f"{named(FOREIGN)} EXTCODESIZE", end="REVERT") == (FOREIGN,)
     assert stubs(f"{named(FOREIGN)} EXTCODESIZE", end="RETURN") == (FOREIGN,)

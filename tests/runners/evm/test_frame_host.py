@@ -62,7 +62,7 @@ def _hash_of_the_input(host: Host) -> None:
 
 
 def test_reading_the_input_costs_as_much_as_copying_it() -> None:
-    """Its caller has paid for the memory only once, however often it passes that on."""
+    """The caller has paid for the memory only once, however often it passes that on."""
 
     def gas(size: int) -> int:
         call = f"32 0 {size} 0 {number(CONTRACT)} GAS STATICCALL POP"
@@ -222,7 +222,7 @@ def _recurse(host: Host) -> None:
     host.call(host.contract, b"")
 
 
-def test_calls_of_machines_nest_1024_deep_too() -> None:
+def test_calls_of_other_machines_than_the_evm_nest_1024_deep() -> None:
     reached: list[int] = []
 
     def run() -> None:

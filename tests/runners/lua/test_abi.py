@@ -139,6 +139,6 @@ def test_a_value_must_be_of_its_type(name: str, value: Any) -> None:
         "function",
     ],
 )
-def test_other_types_are_refused(name: str) -> None:
+def test_types_that_lua_lacks_are_refused(name: str) -> None:
     with pytest.raises(InvalidInput, match="isn't supported"):
         type_named(name)

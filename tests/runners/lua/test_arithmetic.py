@@ -90,7 +90,7 @@ def test_a_loop_counts_with_all_numbers(first: int, step: int, turns: int, rest:
 
 @settings(max_examples=100, deadline=None)
 @given(NUMBERS)
-def test_unary_operators(number: int) -> None:
+def test_unary_operators_compute_on_256_bits(number: int) -> None:
     negated = outcome(f"return tostring(-({number}))", returns="string")
     if -number >= NUMBER_MIN:
         assert negated.output[64:].rstrip(b"\x00") == str(-number).encode()
@@ -151,5 +151,5 @@ def test_a_literal_is_a_whole_number(literal: str, number: int | None) -> None:
         ("~-1", "a negative number has no bits"),
     ],
 )
-def test_other_values_are_a_mistake(expression: str, reason: str) -> None:
+def test_arithmetic_on_what_is_no_number_is_a_mistake(expression: str, reason: str) -> None:
     assert outcome(f"\n return {expression}").reason.startswith(f"line 3: {reason}")

@@ -33,7 +33,9 @@ from quarkparsec.runners.lua.interface import interface_of, signature_of
         ("constructor(uint256 supply) payable", None, True, False),
     ],
 )
-def test_signatures(line: str, selector: str | None, is_payable: bool, is_view: bool) -> None:
+def test_signatures_are_read(
+    line: str, selector: str | None, is_payable: bool, is_view: bool
+) -> None:
     signature = signature_of(line)
     assert (signature.is_payable, signature.is_view) == (is_payable, is_view)
     if selector is not None:
@@ -60,7 +62,7 @@ def test_signatures(line: str, selector: str | None, is_payable: bool, is_view: 
         "function f(" + "uint8," * 200 + "uint8)",
     ],
 )
-def test_other_lines_are_refused(line: str) -> None:
+def test_lines_that_are_no_signatures_are_refused(line: str) -> None:
     with pytest.raises(InvalidInput):
         signature_of(line)
 

@@ -114,7 +114,7 @@ def test_rows_live_with_their_owner() -> None:
         ("tostring({})", "a string or a number expected, not table"),
     ],
 )
-def test_mistakes(body: str, reason: str) -> None:
+def test_mistakes_with_the_library_revert_with_their_reasons(body: str, reason: str) -> None:
     assert outcome(f"\n{body}").reason == f"line 3: {reason}"
 
 
@@ -168,7 +168,7 @@ def test_in_a_static_call_the_hosts_own_error_passes() -> None:
 # --- events and failures
 
 
-def test_events() -> None:
+def test_events_are_logged_as_solidity_logs_them() -> None:
     world = SmallWorld()
     source = """contract {
       "event Mixed(string indexed name, uint8 indexed small, string text, int16 less, bool indexed flag)",
@@ -333,7 +333,7 @@ def test_wei_can_be_paid_to_anybody() -> None:
     assert bank_and_client("pay(5, 101)")[1].error == "Revert"
 
 
-def test_balance() -> None:
+def test_balance_reads_the_money_of_an_account() -> None:
     _, result = bank_and_client("return balance(this)", "uint256")
     assert result.output == word(100)
 
@@ -341,7 +341,7 @@ def test_balance() -> None:
 # --- data
 
 
-def test_facts() -> None:
+def test_a_program_reads_the_facts_of_its_call_and_block() -> None:
     facts = {
         "this": number(BOB),
         "msg.sender": number(CAROL),
@@ -361,7 +361,7 @@ def test_facts() -> None:
     assert evaluate("#msg.data") == 4
 
 
-def test_hashes_and_encodings() -> None:
+def test_hashes_and_encodings_give_the_known_values() -> None:
     assert evaluate("keccak256('abc')") == int.from_bytes(keccak(b"abc"), "big")
     expression = "abi.encode('address, string,int8[] , bytes4', 5, 'hi', {-1, 2}, 0x12345678)"
     types = types_of("address,string,int8[],bytes4")
@@ -411,5 +411,5 @@ def test_conversions_keep_the_bits() -> None:
         ("table.concat({1, 'a', 1 << 70}, ', ')", f"1, a, {2**70}"),
     ],
 )
-def test_strings(expression: str, text: str) -> None:
+def test_functions_on_strings_give_the_known_values(expression: str, text: str) -> None:
     assert evaluate(expression, returns="string").decode() == text

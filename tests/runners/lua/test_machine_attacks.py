@@ -200,7 +200,7 @@ LONG_TEXTS = {
 
 @pytest.mark.parametrize(("work", "least"), LONG_TEXTS.values(), ids=LONG_TEXTS.keys())
 def test_long_strings_pay_whenever_they_are_read(work: str, least: int) -> None:
-    """These have 256 KB."""
+    """The strings have 256 KB."""
     body = """local s, n, x = 'x', '\\0num' .. 'ber_', 0
     for i = 1, 18 do s = s .. s end for i = 1, 15 do n = n .. n end
     local r, t = s .. '', {[s .. 1] = 1, [s .. 2] = 1}"""
@@ -252,7 +252,7 @@ def test_a_chain_of_strings_pays_for_each() -> None:
 
 
 def test_values_pay_for_each_function_that_returns_them() -> None:
-    """Otherwise a recursion could copy thousands of values at each level, for the price of a call."""
+    """Without that price, a recursion could copy thousands of values at each level, for the price of a call."""
     outside = (
         MANY
         + "local function pass(n, x) if n == 0 then return many(50, x) end return pass(n - 1, x) end"
@@ -278,7 +278,7 @@ def test_values_pay_for_each_function_that_returns_them() -> None:
     ],
 )
 def test_the_host_never_copies_one_string_many_times(body: str, reason: str) -> None:
-    """It would take gigabytes, and the program has paid for a few kilobytes."""
+    """The copies would take gigabytes, and the program has paid for a few kilobytes."""
     assert outcome(f"{LONG}{body}", outside=MANY).reason == reason
 
 

@@ -109,7 +109,7 @@ def test_a_line_of_the_interface_counts_as_30_words() -> None:
     assert 25 < sum(others) / len(others) - empty < 35
 
 
-def test_it_names_everything_in_the_library_and_nothing_else() -> None:
+def test_the_manual_names_everything_in_the_library_and_nothing_else() -> None:
     section = PAGE.split("## Storage")[1].split("## The language")[0]
     for name in {*SERVICES, *FACTS}:
         assert re.search(rf"\b{re.escape(name.removeprefix('block.'))}\b", section), name

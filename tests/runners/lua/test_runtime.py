@@ -26,7 +26,7 @@ from tests.runners.lua.small_world import ALICE, BOB, GAS, SmallHost, SmallWorld
     ],
 )
 def test_a_call_keeps_no_reference_to_its_host(body: str, gas: int, error: str | None) -> None:
-    """Otherwise the state of an old block would stay in memory until Python looks for cycles."""
+    """With a reference, the state of an old block would stay in memory until Python looks for cycles."""
     source = f"contract {{ 'function f() returns (uint256)' }} function f() {body} end"
     data = signature_of("f()").selector
     gc.disable()

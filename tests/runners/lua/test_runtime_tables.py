@@ -32,7 +32,7 @@ class ModelTable:
             self.length -= 1
 
     def text(self) -> str:
-        """Its length and content, in the order of `pairs`."""
+        """The table's length and content, in the order of `pairs`."""
 
         def order(key: Key) -> tuple[Any, ...]:
             if isinstance(key, str):
@@ -132,7 +132,7 @@ def test_sorting_is_stable_and_takes_all_numbers(numbers: list[int]) -> None:
         ("{x = 1, ['x'] = 2}", "0 x=2"),
     ],
 )
-def test_constructors(constructor: str, text: str) -> None:
+def test_table_constructors_give_their_tables(constructor: str, text: str) -> None:
     outside = (
         f"{PRINT} function two() return 1, 2 end function none() end"
         " function holes() return 1, nil, 3, nil end"
@@ -159,7 +159,7 @@ def test_constructors(constructor: str, text: str) -> None:
         ("table.concat({{}})", "a string or a number expected, not table"),
     ],
 )
-def test_mistakes_with_tables(body: str, reason: str) -> None:
+def test_mistakes_with_tables_revert_with_their_reasons(body: str, reason: str) -> None:
     assert outcome(body).reason == f"line 2: {reason}"
 
 

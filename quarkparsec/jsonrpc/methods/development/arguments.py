@@ -79,14 +79,15 @@ def parse_sending(value: object) -> Sending:
     price = optional(members, "gasPrice", parse_uint256)
     tip = optional(members, "maxPriorityFeePerGas", parse_uint256, price)
     fee_cap = optional(members, "maxFeePerGas", parse_uint256, price)
-    needs = {
-        "accessList": ACCESS_LIST * bool(call.request.access_list),
-        "maxFeePerGas": DYNAMIC_FEE * (price is None and fee_cap is not None),
-        "maxPriorityFeePerGas": DYNAMIC_FEE * (price is None and tip is not None),
-        "authorizationList": SET_CODE * bool(call.request.authorizations),
+    uses = {
+        "accessList": (ACCESS_LIST, call.request.access_list),
+        "maxFeePerGas": (DYNAMIC_FEE, price is None and fee_cap is not None),
+        "maxPriorityFeePerGas": (DYNAMIC_FEE, price is None and tip is not None),
+        "authorizationList": (SET_CODE, call.request.authorizations),
     }
-    is_listed = members.get("accessList") is not None
-    usual = max(DYNAMIC_FEE if price is None else ACCESS_LIST * is_listed, *needs.values())
+    needs = {name: least for name, (least, is_used) in uses.items() if is_used}
+    priced = LEGACY if members.get("accessList") is None else ACCESS_LIST
+    usual = max([DYNAMIC_FEE if price is None else priced, *needs.values()])
     kind = optional(_TYPE.of(value), "type", parse_number, usual)
     if kind not in (LEGACY, ACCESS_LIST, DYNAMIC_FEE, SET_CODE) or call.max_fee_per_blob_gas:
         raise InvalidInput(

@@ -1,4 +1,4 @@
-"""Blocks when the owner of a development chain wants them, the chain's clock, and the way back to earlier blocks."""
+"""Blocks when the user of a development chain wants them, the chain's clock, and the way back to earlier blocks."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ async def set_automine(dev_api: DevApi, at_once: bool) -> bool:
 
 
 async def set_automine_and_drain(dev_api: DevApi, at_once: bool) -> bool:
-    """The same. If it is turned on, what waits is mined now."""
+    """Turn the mining of each transaction on or off. If it is turned on, what waits is mined now."""
     await set_automine(dev_api, at_once)
     if at_once:
         await dev_api.order(Drain())

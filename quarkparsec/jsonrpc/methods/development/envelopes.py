@@ -11,7 +11,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Hash32
 
 Sign = Callable[[Hash32], tuple[int, int, int]]
-"""Returns parity, r and s."""
+"""Signs a hash. Returns parity, r and s."""
 
 
 def seal(

@@ -1,4 +1,4 @@
-"""What the owner of a development chain chooses for the next block, and the prices that follow from it."""
+"""What the user of a development chain chooses for the next block, and the prices that follow from it."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def gas_price(dev_api: DevApi) -> str:
 
 
 async def max_priority_fee_per_gas(dev_api: DevApi) -> str:
-    """That priority fee."""
+    """The priority fee that a development chain suggests."""
     return quantity(await usual_tip(dev_api, (await dev_api.next_plan()).base_fee))
 
 

@@ -41,7 +41,7 @@ _PRECOMPILE_NAMES: Final = (
     "BLS12_MAP_FP2_TO_G2",
     "P256VERIFY",
 )
-"""Those of EIP-7910, in the order of their addresses."""
+"""The names that EIP-7910 gives the precompiled contracts, in the order of their addresses."""
 
 TIME_UNKNOWN: Final = 2**53 - 1
 """The `activationTime` of a scheduled fork. Clients need a number, and must not take the fork for active. This is the

@@ -85,7 +85,7 @@ async def get_storage_values(
 
 
 async def _spread_words(node: Node, query: ReadStorage) -> list[int]:
-    """The same words from the parts of a spread contract."""
+    """The words that a query asks for, from the parts of a spread contract."""
     parts = by_part(query.recipient, dict.fromkeys(query.slots))
     copies = await node.request_all(
         [Lend(part, home_key(part), query.epoch, tuple(slots)) for part, slots in parts.items()]

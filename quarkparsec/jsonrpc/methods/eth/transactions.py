@@ -141,10 +141,10 @@ def _not_committed(
     if status is not None and status.stage is Stage.REFUSED:
         return Rejected(status.reason)
     if status is not None and status.is_queued:
-        words = "The transaction is in the pool, but waits for an earlier nonce or for money"
-        return RpcError(NOT_READY, words, data(wanted))
-    words = f"The transaction was added to the pool, but wasn't processed in {limit_ms} ms"
-    return RpcError(TIMED_OUT, words, data(wanted))
+        reason = "The transaction is in the pool, but waits for an earlier nonce or for money"
+        return RpcError(NOT_READY, reason, data(wanted))
+    reason = f"The transaction was added to the pool, but wasn't processed in {limit_ms} ms"
+    return RpcError(TIMED_OUT, reason, data(wanted))
 
 
 async def _block_of(node: Node, found: MinedTransaction | None) -> RootBlock | None:

@@ -30,7 +30,7 @@ CONSOLE: Final = b"console.log".rjust(20, b"\0")
 """The account that hardhat's and foundry's libraries call to print."""
 
 PRINTED_BYTES_MAX: Final = 2**14
-"""Of one such call. A contract can pass megabytes for a hundred gas."""
+"""The bytes that are printed of one call of console.log. A contract can pass megabytes for a hundred gas."""
 
 _RECIPIENT_MASK: Final = 2**160 - 1
 
@@ -140,7 +140,7 @@ def follow_delegation(frame: Frame, code: bytes) -> bytes:
 
 
 def _printing(console: Callable[[bytes], None]) -> Precompile:
-    """It costs and returns nothing, like any call of an account without code."""
+    """The contract behind console.log. It costs and returns nothing, like any account without code."""
 
     def run(data: CallData) -> bytes:
         console(bytes(data[:PRINTED_BYTES_MAX]))

@@ -56,7 +56,7 @@ TIMESTAMP: Final = 0x42
 NUMBER: Final = 0x43
 PREVRANDAO: Final = 0x44
 DIFFICULTY: Final = PREVRANDAO
-"""Its name before the merge."""
+"""The name of PREVRANDAO before the merge."""
 GASLIMIT: Final = 0x45
 CHAINID: Final = 0x46
 SELFBALANCE: Final = 0x47

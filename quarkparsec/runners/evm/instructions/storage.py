@@ -14,13 +14,13 @@ from quarkparsec.types import Recipient, Slot
 COLD_SLOT_GAS: Final = 2100
 WARM_SLOT_GAS: Final = 100
 SET_GAS: Final = 20_000
-"""From zero to another value."""
+"""The price of a store that changes zero to another value."""
 RESET_GAS: Final = 5000 - COLD_SLOT_GAS
-"""From one nonzero value to another."""
+"""The price of a store that changes one nonzero value to another."""
 CLEAR_REFUND: Final = 4800
-"""From a nonzero value to zero."""
+"""The refund for a store that changes a nonzero value to zero."""
 SENTRY_GAS: Final = 2300
-"""With only a call's stipend left, a store fails (EIP-2200)."""
+"""The gas, a call's stipend, at or below which a store fails (EIP-2200)."""
 
 
 def sload(frame: Frame) -> None:
@@ -33,32 +33,32 @@ def sstore(frame: Frame) -> None:
     store(frame, frame.msg.storage_address, slot, frame.stack.pop())
 
 
-def load(frame: Frame, owner: Recipient, slot: Slot) -> int:
+def load(frame: Frame, account: Recipient, slot: Slot) -> int:
     """Pay for a word in an account's storage, and return it."""
     journal = frame.state.journal
-    frame.consume_gas(COLD_SLOT_GAS if journal.make_warm(owner + slot) else WARM_SLOT_GAS)
-    return journal.storage(owner, slot)
+    frame.consume_gas(COLD_SLOT_GAS if journal.make_warm(account + slot) else WARM_SLOT_GAS)
+    return journal.storage(account, slot)
 
 
-def store(frame: Frame, owner: Recipient, slot: Slot, value: int) -> None:
+def store(frame: Frame, account: Recipient, slot: Slot, value: int) -> None:
     """Pay for a word in an account's storage, and change it."""
     if frame.msg.is_static:
         raise WriteProtection
     if frame.gas <= SENTRY_GAS:
         raise OutOfGas
     world, journal = frame.state, frame.state.journal
-    current = journal.storage(owner, slot)
-    original = journal.original_storage(owner, slot)
+    current = journal.storage(account, slot)
+    original = journal.original_storage(account, slot)
     gas = _store_gas(original, current, value)
-    if journal.make_warm(owner + slot):
+    if journal.make_warm(account + slot):
         gas += COLD_SLOT_GAS
     frame.consume_gas(gas)
     if value != current:
         world.refund += _store_refund(original, current, value)
-        journal.set_storage(owner, slot, value)
+        journal.set_storage(account, slot, value)
 
 
-def credit(frame: Frame, owner: Recipient, slot: Slot, amount: int) -> None:
+def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
     """Pay for an addition to a word in an account's storage, and make it.
 
     The price is always that of a new word, because nobody looks whether there is one. With a lower one, all shards
@@ -67,24 +67,24 @@ def credit(frame: Frame, owner: Recipient, slot: Slot, amount: int) -> None:
     if frame.msg.is_static:
         raise WriteProtection
     journal = frame.state.journal
-    if journal.make_warm(owner + slot):
+    if journal.make_warm(account + slot):
         frame.consume_gas(COLD_SLOT_GAS)
     frame.consume_gas(SET_GAS)
-    journal.credit_word(owner, slot, amount)
+    journal.credit_word(account, slot, amount)
 
 
 def tload(frame: Frame) -> None:
     slot = Slot(frame.stack.pop().to_bytes(WORD_BYTES, "big"))
-    owner = frame.msg.storage_address
-    frame.stack.append(frame.state.journal.transient_storage(owner, slot))
+    account = frame.msg.storage_address
+    frame.stack.append(frame.state.journal.transient_storage(account, slot))
 
 
 def tstore(frame: Frame) -> None:
     if frame.msg.is_static:
         raise WriteProtection
     slot = Slot(frame.stack.pop().to_bytes(WORD_BYTES, "big"))
-    owner = frame.msg.storage_address
-    frame.state.journal.set_transient_storage(owner, slot, frame.stack.pop())
+    account = frame.msg.storage_address
+    frame.state.journal.set_transient_storage(account, slot, frame.stack.pop())
 
 
 def _store_gas(original: int, current: int, value: int) -> int:

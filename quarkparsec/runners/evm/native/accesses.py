@@ -145,7 +145,7 @@ class CachingMachine(Machine):
         self._ask_to_fill(row, opcode, to, value)
 
     def _write_message(self, opcode: int, to: Value, value: Value, *ranges: Value) -> Value:
-        """Returns where the callee's frame is in the arena."""
+        """Write the callee's message. Returns where its frame is in the arena."""
         is_static = self.register(at.IS_STATIC)
         if opcode == op.CALL:
             self._leave_if(is_static.differs(0) & value.differs(0), at.WRITE_PROTECTION)
@@ -210,7 +210,7 @@ class CachingMachine(Machine):
         return (row + at.ROW_WARM_IN).load().equals(self._shared(at.TRANSACTION))
 
     def _make_warm(self, row: Value) -> Value:
-        """Returns whether it was cold. A word is the original one then."""
+        """Make a row of the cache warm, and return whether it was cold. Its word is the original one then."""
         was_cold = self._is_warm(row).equals(0)
         with self.when(was_cold):
             (row + at.ROW_WARM_IN).store(self._shared(at.TRANSACTION))

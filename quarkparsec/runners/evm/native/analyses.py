@@ -32,13 +32,14 @@ class Analysis(NamedTuple):
 
 
 class Analyses:
-    """Those of one host."""
+    """The analysed codes of one host."""
 
     def __init__(self, analyse: Callable[[int, int, int], object]) -> None:
         self._analyse: Final = analyse
         self._cached: Final[Cache[bytes, Analysis]] = Cache(ANALYSES_MAX)
         self._in_use: Final[dict[bytes, Analysis]] = {}
-        """Those of this transaction. It can call more contracts than the cache holds, each again for 100 gas."""
+        """The analyses that this transaction uses. It can call more contracts than the cache holds, each again for
+        100 gas."""
 
     def of_contract(self, code: bytes) -> Analysis:
         """The analysis of a code that may run again. It lives until `release`."""

@@ -22,7 +22,7 @@ class Arena:
     __slots__ = ("_mapped", "address", "bytes", "registers")
 
     def __init__(self) -> None:
-        """Raises OSError if the system refuses the addresses."""
+        """Reserve the memory. Raises OSError if the system refuses the addresses."""
         self._mapped: Final = mmap.mmap(-1, ARENA_BYTES + 2 * GUARD_BYTES, flags=mmap.MAP_PRIVATE)
         self.bytes: Final = memoryview(self._mapped)[GUARD_BYTES:-GUARD_BYTES]
         self.registers: Final = self.bytes.cast("q")

@@ -48,7 +48,7 @@ GAS_MAX: Final = 2**62
 """A frame with more gas than a register holds is left to the plain interpreter. Only test vectors have such."""
 
 _LARGE_GAS: Final = KEPT_BYTES // 2
-"""With less gas, a transaction can't touch much more of the arena than is kept, unless it nests calls deeply."""
+"""The gas below which a transaction can't touch much more of the arena than is kept, unless it nests calls deeply."""
 
 _KEPT_END: Final = at.FRAMES + KEPT_BYTES
 
@@ -73,7 +73,7 @@ _MEMORY, _MEMORY_BYTES, _HAS_BALANCE = (
 )
 
 _RESULT: Final = slice(at.RESULT, at.RESULT + WORD)
-_read_slot: Final = Struct(f"<{at.OWNER + 12}x20s32x32s32s").unpack_from
+_read_slot: Final = Struct(f"<{at.ACCOUNT + 12}x20s32x32s32s").unpack_from
 _read_account: Final = Struct(f"<{at.ARGUMENTS + 12}x20s").unpack_from
 _read_call: Final = Struct(f"<{at.CALLEE}x2q12x20s32x12x20s32s").unpack_from
 _read_arguments: Final = [Struct(f"<{at.ARGUMENTS}x" + "32s" * n).unpack_from for n in range(8)]
@@ -108,15 +108,15 @@ class MachineCode(NamedTuple):
 
     step: Callable[[int], int]
     analyse: Callable[[int, int, int], object]
-    owner: object
-    """They are valid as long as this lives."""
+    engine: object
+    """What holds the machine code in memory. The functions are valid as long as this lives."""
 
 
 class NativeInterpreter:
     """Runs frames for any number of threads. Each running transaction has a host and an arena of its own."""
 
     def __init__(self, machine: MachineCode) -> None:
-        """Raises OSError if there is no room for an arena."""
+        """Make the first host. Raises OSError if there is no room for its arena."""
         self._machine: Final = machine
         self._idle: Final = [_Host(machine)]
 
@@ -295,14 +295,14 @@ class _Host:
             if frame.gas < _ACCESS_GAS_MIN and status in _ACCESSES and registers[gas + _PARENT]:
                 self._starve(frame, status)
             elif status == _SLOAD:
-                owner, slot, _ = _read_slot(memory)
-                memory[_RESULT] = word = storage.load(frame, owner, slot).to_bytes(WORD)
+                account, slot, _ = _read_slot(memory)
+                memory[_RESULT] = word = storage.load(frame, account, slot).to_bytes(WORD)
                 registers[_RESUME] = at.PUSH_RESULT
-                cache.put_word(world.journal, owner, slot, word)
+                cache.put_word(world.journal, account, slot, word)
             elif status == _SSTORE:
-                owner, slot, word = _read_slot(memory)
-                storage.store(frame, owner, slot, _number(word))
-                cache.put_word(world.journal, owner, slot, word)
+                account, slot, word = _read_slot(memory)
+                storage.store(frame, account, slot, _number(word))
+                cache.put_word(world.journal, account, slot, word)
             elif status in _CALLS:
                 call(frame, status)
             elif status == at.HALTED:
@@ -340,8 +340,8 @@ class _Host:
         interpreter, the journal learns what it has tried to access."""
         memory, journal = self._memory, frame.state.journal
         if opcode == _SLOAD:
-            owner, slot, _ = _read_slot(memory)
-            journal.note_access(owner + slot)
+            account, slot, _ = _read_slot(memory)
+            journal.note_access(account + slot)
         elif opcode != _SSTORE:
             journal.note_access(_read_account(memory)[0])
         self._registers[_RETURNED_BYTES] = 0
@@ -351,12 +351,12 @@ class _Host:
         """Do one of the instructions that ordinary contracts hardly use."""
         memory, registers, world = self._memory, self._registers, frame.state
         if opcode == op.TLOAD:
-            owner, slot, _ = _read_slot(memory)
-            memory[_RESULT] = world.journal.transient_storage(owner, slot).to_bytes(WORD)
+            account, slot, _ = _read_slot(memory)
+            memory[_RESULT] = world.journal.transient_storage(account, slot).to_bytes(WORD)
             registers[_RESUME] = at.PUSH_RESULT
         elif opcode == op.TSTORE:
-            owner, slot, word = _read_slot(memory)
-            world.journal.set_transient_storage(owner, slot, _number(word))
+            account, slot, word = _read_slot(memory)
+            world.journal.set_transient_storage(account, slot, _number(word))
         elif opcode == op.SELFBALANCE:
             start, balance = (
                 index * REGISTER + at.BALANCE,

@@ -41,7 +41,7 @@ ROW, IS_BUFFERING, CALLEE, WANTED_GAS = _registers(32, 4)
 """For the host: the row in which to cache its answer, whether it must flush the write buffer, and the frame and the
 gas of a call."""
 
-OWNER, RESULT, ARGUMENTS = _words(64, 3)
+ACCOUNT, RESULT, ARGUMENTS = _words(64, 3)
 """For an instruction of the host: the frame's address, the word to push, and up to seven words that were popped."""
 
 OTHER_CODE, OTHER_CODE_BYTES = _registers(RESULT, 2)
@@ -111,7 +111,7 @@ MEMORY_BYTES_MAX: Final = 2**25
 FRAMES: Final = RETURNED + MEMORY_BYTES_MAX
 
 KEPT_BYTES: Final = 2**20
-"""Of the frames and of the return data, this much stays in memory between transactions."""
+"""The bytes of the frames and of the return data that stay in memory between transactions."""
 
 ARENA_BYTES: Final = 384 * 2**20
 """Only what is touched takes memory. The most that 100 M gas can use is 1,025 frames with 33 KB of stack

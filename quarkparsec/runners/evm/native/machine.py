@@ -27,7 +27,7 @@ from quarkparsec.runners.evm.rules import Instruction
 Meaning = Callable[..., Value | None]
 """Writes what an instruction does (`opcodes`)."""
 
-_FAR: Final = 2**36
+_OFFSET_MAX: Final = 2**36
 """Larger offsets and sizes count as this. No gas pays for so much memory, and sums of them can't overflow."""
 
 
@@ -39,7 +39,7 @@ class Span(NamedTuple):
 
 
 def near(word: Value) -> Value:
-    return word.at_most(_FAR).to(64)
+    return word.at_most(_OFFSET_MAX).to(64)
 
 
 def _words_in(size: Value) -> Value:
@@ -198,7 +198,7 @@ class Machine(Function):
         return Span(self._arena + at.RETURNED, (self._arena + at.RETURNED_BYTES).load())
 
     def position(self) -> Value:
-        """Of the next byte of the code."""
+        """The position of the next byte of the code."""
         return self._pc() - self.register(at.CODE)
 
     def immediate(self, size: int) -> Value:
@@ -270,7 +270,7 @@ class Machine(Function):
         memory = self._arena + self.register(at.MEMORY)
         with self.when(start + size > had, is_rare=True):
             before, words = had >> 5, _words_in(start + size)
-            self._leave_if(words >= _FAR // WORD, at.OUT_OF_GAS)
+            self._leave_if(words >= _OFFSET_MAX // WORD, at.OUT_OF_GAS)
             self._pay((words - before) * 3 + (words * words >> 9) - (before * before >> 9))
             room = self._arena + (at.ARENA_BYTES - 2 * at.FRAME_BYTES)
             is_full = (words << 5 > at.MEMORY_BYTES_MAX) | (memory + (words << 5) > room)
@@ -310,7 +310,7 @@ class Machine(Function):
 
     def _ask(self, opcode: int, *words: Value) -> None:
         """Let the host do the rest of an instruction."""
-        (self._arena + at.OWNER).store((self._frame() + at.ADDRESS).load(256))
+        (self._arena + at.ACCOUNT).store((self._frame() + at.ADDRESS).load(256))
         for n, word in enumerate(words):
             (self._arena + (at.ARGUMENTS + WORD * n)).store(word.swapped())
         self._leave(opcode)
@@ -323,7 +323,8 @@ class Machine(Function):
         self._ask(opcode, *words)
 
     def block_hash(self, number: Value) -> Value:
-        """Too cheap to ask the host each time, so the host leaves its answers in the mailbox."""
+        """The hash of a block. BLOCKHASH is too cheap to ask the host each time, so the host leaves its answers in
+        the mailbox."""
         current, place = self.shared_word(at.NUMBER), number.to(64) % BLOCK_HASH_WINDOW
         is_recent = (number < current) & (current - number <= BLOCK_HASH_WINDOW)
         with self.when(is_recent & (self._arena + at.HAS_HASH + place).load(8).equals(0)):
@@ -331,7 +332,8 @@ class Machine(Function):
         return is_recent.choose(self.shared_word(place * WORD + at.HASHES), 0)
 
     def own_balance(self) -> Value:
-        """Likewise. The answer holds until the frame calls or creates."""
+        """The frame's own balance. The host leaves its answer in the frame, where it holds until the frame calls or
+        creates."""
         with self.when(self.register(at.HAS_BALANCE).equals(0)):
             self._ask(op.SELFBALANCE)
         return self.word(at.BALANCE)

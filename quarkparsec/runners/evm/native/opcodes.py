@@ -23,7 +23,7 @@ def _signed(sign: Value, word: Value) -> Value:
 
 
 def _bits_above(byte: Value) -> Value:
-    """For a byte of a word, counted from the lowest."""
+    """How many bits of a word lie above one of its bytes, counted from the lowest."""
     return (~byte & 31) << 3
 
 

@@ -35,7 +35,7 @@ _PARENT, _DEPTH, _LACKS_CHECKPOINT = (
 )
 
 _Ends = tuple[int, ...]
-"""Of the warmed rows, the stores and the logs in the write buffer, and the refund up to there."""
+"""Where the warmed rows, the stores and the logs end in the write buffer, and the refund up to there."""
 
 _START: Final = at.WARMED, at.STORED, at.LOGGED, 0
 _EMPTY: Final = Struct("<5q").pack(*_START, at.LOG_DATA)
@@ -49,7 +49,7 @@ _number: Final = int.from_bytes
 
 
 class StateCache:
-    """That of one arena."""
+    """The cache and the write buffer of one arena."""
 
     def __init__(self, arena: Arena) -> None:
         self.checkpoints: Final[dict[int, Checkpoint]] = {}
@@ -61,7 +61,7 @@ class StateCache:
         self._analyses: Final[dict[int, Analysis]] = {}
         """By row. The machine has their addresses."""
         self._evicted: Final[list[Analysis]] = []
-        """Those that have lost their rows in this transaction. Their frames may still run."""
+        """The analyses that have lost their rows in this transaction. Their frames may still run."""
         self._valid_for: tuple[object, BlockContext] | None = None
         """The journal's version and the block when the last transaction ended."""
 
@@ -89,16 +89,16 @@ class StateCache:
 
     # --- after a miss
 
-    def put_word(self, journal: Journal, owner: Recipient, slot: Slot, word: bytes) -> None:
+    def put_word(self, journal: Journal, account: Recipient, slot: Slot, word: bytes) -> None:
         """Fill the row of a slot that has just been accessed."""
-        registers, key = self._registers, owner + slot
+        registers, key = self._registers, account + slot
         row, original, lasts = registers[_ROW], word, True
         if journal.spread_slots:  # the journal must see which of them each transaction uses
-            original, lasts = journal.original_storage(owner, slot).to_bytes(WORD), False
+            original, lasts = journal.original_storage(account, slot).to_bytes(WORD), False
         elif key in journal.originals:
             original = journal.originals[key].to_bytes(WORD)
         stamps = registers[_GENERATION], registers[_TRANSACTION], lasts
-        _write_slot_row(self._memory, row, owner, slot, word, original, *stamps)
+        _write_slot_row(self._memory, row, account, slot, word, original, *stamps)
         self._keys[row] = key
 
     def put_code(self, world: World, recipient: Recipient, analysis: Analysis) -> None:
@@ -146,7 +146,7 @@ class StateCache:
                 key = keys[row]
                 journal.set_storage(key[:RECIPIENT_BYTES], key[RECIPIENT_BYTES:], _number(word))
         if logged != logged_end:
-            for count, start, size, owner, *topics in _read_logs(memory[logged:logged_end]):
+            for count, start, size, account, *topics in _read_logs(memory[logged:logged_end]):
                 data = memory[start : start + size].tobytes()
-                world.logs.append(Log(owner, tuple(topics[:count]), data))
+                world.logs.append(Log(account, tuple(topics[:count]), data))
         world.refund += refund_end - refund

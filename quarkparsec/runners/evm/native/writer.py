@@ -80,7 +80,7 @@ class Value:
         return (self > most).choose(most, self)
 
     def swapped(self) -> Value:
-        """With its bytes in the opposite order."""
+        """The value with its bytes in the opposite order."""
         return Value(self.builder, self.builder.bswap(self.ir))
 
     def leading_zeros(self) -> Value:

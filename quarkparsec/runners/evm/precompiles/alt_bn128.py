@@ -70,13 +70,13 @@ def pairing(data: CallData) -> bytes:
 
 
 def _in_g1(point: bytes) -> bytes:
-    """The same point. Raises InvalidInput unless it is in G1."""
+    """Check a point, and return it. Raises InvalidInput unless it is in G1."""
     _point(point)
     return point
 
 
 def _point(data: bytes) -> affine.Point:
-    """Raises InvalidInput unless it is in G1."""
+    """Read a point. Raises InvalidInput unless it is in G1."""
     x, y = _number(data[:32]), _number(data[32:])
     if (x >= _P or y >= _P or (y * y - x * x * x) % _P != _B) and (x or y):
         raise InvalidInput("malformed point")

@@ -45,8 +45,8 @@ _G2 = c_uint64 * 24
 _Product = c_uint64 * 48
 
 _ALONE: Final = PyDLL(None, handle=lib._handle)
-"""The same library as `lib`, but its calls keep the interpreter lock. Most of them take microseconds, and a thread
-that releases the lock may wait 5 ms to get it back."""
+"""A second handle of mcl, whose calls keep the interpreter lock. Most of them take microseconds, and a thread that
+releases the lock may wait 5 ms to get it back."""
 
 
 def _function(

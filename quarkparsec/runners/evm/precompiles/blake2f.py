@@ -22,7 +22,7 @@ except ImportError:
 
 
 def gas(data: CallData) -> int:
-    """One per round. The first four bytes are the number of rounds."""
+    """The price: one gas for each round. The first four bytes are the number of rounds."""
     return int.from_bytes(data[:4], "big") if len(data) == _INPUT_BYTES else 0
 
 

@@ -153,7 +153,7 @@ def _split(data: CallData, size: int, exactly: int | None = None) -> list[bytes]
 
 
 def _element(data: bytes) -> mpz:
-    """Raises InvalidInput unless it is below p."""
+    """Read an element of the field. Raises InvalidInput unless it is below p."""
     number = _number(data)
     if number < _P:
         return number
@@ -164,7 +164,7 @@ def _element(data: bytes) -> mpz:
 
 
 def _over_fp(data: bytes) -> affine.Point:
-    """Raises InvalidInput unless y² = x³ + 4."""
+    """Read a point over the base field. Raises InvalidInput unless y² = x³ + 4."""
     x, y = _element(data[:64]), _element(data[64:])
     if (y * y - x * x * x) % _P != _B and (x or y):
         raise InvalidInput(_WRONG_POINT)
@@ -172,7 +172,7 @@ def _over_fp(data: bytes) -> affine.Point:
 
 
 def _over_fp2(data: bytes) -> affine.Point:
-    """Raises InvalidInput unless y² = x³ + 4 + 4i."""
+    """Read a point over the extension field. Raises InvalidInput unless y² = x³ + 4 + 4i."""
     x, x_i = _element(data[:64]), _element(data[64:128])
     y, y_i = _element(data[128:192]), _element(data[192:])
     square, square_i = x * x, x_i * x_i
@@ -184,18 +184,18 @@ def _over_fp2(data: bytes) -> affine.Point:
 
 
 def _native(data: CallData, count: int) -> bytes:
-    """So many field elements, without their padding. Raises InvalidInput."""
+    """The bytes of `count` field elements, without their padding. Raises InvalidInput."""
     elements = map(_element, _split(data, _ELEMENT_BYTES, exactly=count))
     return b"".join([each.to_bytes(_NATIVE_BYTES) for each in elements])
 
 
 def _g1(data: bytes) -> G1Point:
-    """Raises InvalidInput unless the point is in the subgroup."""
+    """Read a point of G1. Raises InvalidInput unless it is in the subgroup."""
     return _read(G1Point.from_xy_bytes_be, _native(data, 2)) if any(data) else G1Point.identity()
 
 
 def _g2(data: bytes) -> G2Point:
-    """Raises InvalidInput unless the point is in the subgroup."""
+    """Read a point of G2. Raises InvalidInput unless it is in the subgroup."""
     return _read(G2Point.from_xy_bytes_be, _native(data, 4)) if any(data) else G2Point.identity()
 
 

@@ -27,6 +27,6 @@ def test_malformed_arguments_change_nothing(chain, method, arguments):
     assert (block(chain), balance(chain, FIRST)) == before
 
 
-def test_a_balance_in_a_json_number_fits_a_word_too():
+def test_a_balance_in_a_json_number_must_fit_a_word():
     with pytest.raises(InvalidInput):
         parse_wei(2**256)

@@ -49,7 +49,7 @@ def test_the_answer_to_a_failed_transaction_is_the_reason(chain, code, error):
     assert chain.request("eth_getTransactionReceipt", mined)["status"] == "0x0"
 
 
-def test_a_signed_transaction_has_its_block_at_once_too(chain):
+def test_a_signed_transaction_has_its_block_at_once(chain):
     fields = {"to": chain.accounts[1].address, "gas": 21_000, "gasPrice": 2 * GWEI, "nonce": 0}
     signed = Wallet.sign_transaction(fields | {"chainId": chain.chain_id}, chain.accounts[0].key)
     sent = chain.request("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex())

@@ -99,6 +99,6 @@ def test_more_logs_than_one_answer_holds_are_refused(door: Door, cluster: Memory
         "filter-error-reversed-block-range",
     ],
 )
-def test_recorded_refusals_of_ranges_are_the_same(door: Door, name: str) -> None:
+def test_ranges_are_refused_as_geth_has_recorded(door: Door, name: str) -> None:
     request, answer = execution_apis.conversation("eth_getLogs", name)
     assert door.exchange(request) == answer

@@ -125,7 +125,7 @@ def test_coordinates_of_g2_have_one_encoding(part: int) -> None:
 
 
 def test_many_pairs_are_handled_like_few() -> None:
-    """They take another path through the library."""
+    """Many pairs take another path through the library."""
     pairs = (g1(3) + g2(5) + g1(-15) + g2(1)) * 10
     assert alt_bn128.pairing(pairs) == word(1)
     assert alt_bn128.pairing(pairs + g1(1) + g2(1)) == word(0)

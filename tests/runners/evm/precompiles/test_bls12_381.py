@@ -137,7 +137,7 @@ def test_both_parts_of_the_equation_over_fp2_are_checked() -> None:
         ours.g2_add(conjugate + G2)
 
 
-def test_py_evm_refuses_a_bad_input_too() -> None:
+def test_py_evm_refuses_the_bad_inputs_that_we_refuse() -> None:
     with pytest.raises(VMError):
         theirs.bls12_g1_msm(Computation(BAD["g1 msm outside"][1]))
 

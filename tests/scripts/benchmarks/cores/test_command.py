@@ -25,7 +25,9 @@ def test_a_process_with_more_than_a_fifth_of_the_work_is_a_miss():
 
 
 @pytest.mark.processes
-def test_it_measures_real_clusters_with_several_generators_and_draws_them(tmp_path, monkeypatch):
+def test_bench_cores_measures_real_clusters_with_several_generators_and_draws_them(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr(command, "DIVIDED_SLAVES", 2)
     monkeypatch.setattr(command, "DIVIDED_GATEWAYS", 2)
     monkeypatch.setattr(command, "SHARE_MAX", 1)  # tests don't judge time

@@ -55,7 +55,7 @@ def test_too_few_blocks_are_an_error() -> None:
             split_gaps(blocks, 0)
 
 
-def test_the_ratios_are_saved_too() -> None:
+def test_the_ratios_are_saved_with_the_gaps() -> None:
     plain = split_gaps(heard([30] * 5, [70], [50] * SETTLING_BLOCKS), 0).as_json()
     assert (plain["shard_count"], plain["sweep_blocks"]) == (8, 1)
     assert plain["split_ratio"] == pytest.approx(70 / 30)

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.development import host as host_module
+from cluster.development import service as service_module
 from cluster.development.disks import FolderDisks
-from cluster.development.host import Host
+from cluster.development.service import ChainService
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from quarkparsec.errors import Corrupt
@@ -27,13 +27,13 @@ def new_chain(folder, **options):
     return load_identity(directory.config)
 
 
-def obey(identity, *orders):
+def apply(identity, *orders):
     """Open the chain, carry out orders, and close it. Returns the latest block's number."""
 
     async def work():
         with (
             closing(FolderDisks(identity.folder, "master-0")) as disks,
-            closing(Host(identity, disks, print)) as host,
+            closing(ChainService(identity, disks, print)) as host,
         ):
             for order in orders:
                 await host.ask("master-0", order)
@@ -49,21 +49,21 @@ def test_only_blocks_wait_for_the_minimum_time_between_them(tmp_path, monkeypatc
         slept_s.append(seconds)
 
     clock = SimpleNamespace(monotonic=lambda: sum(slept_s), time_ns=lambda: 0)
-    monkeypatch.setattr(host_module, "time", clock)
+    monkeypatch.setattr(service_module, "time", clock)
     monkeypatch.setattr(asyncio, "sleep", sleep)
     identity = new_chain(tmp_path, min_epoch_ms=2_000)
-    assert obey(identity, Mine(1, 1), CHANGE, Mine(1, 1), Mine(1, 1), CHANGE) == 3
+    assert apply(identity, Mine(1, 1), CHANGE, Mine(1, 1), Mine(1, 1), CHANGE) == 3
     assert slept_s == [2, 2]
 
 
 def test_a_shard_that_has_lost_writes_takes_the_chain_back_with_a_warning(tmp_path, caplog):
     identity, shard = new_chain(tmp_path / "data"), tmp_path / "data" / "slave-0" / "shard-0000"
-    obey(identity, CHANGE, Mine(1, 1))
+    apply(identity, CHANGE, Mine(1, 1))
     shutil.copytree(shard, tmp_path / "earlier")
-    assert obey(identity, CHANGE, Mine(2, 1)) == 3
+    assert apply(identity, CHANGE, Mine(2, 1)) == 3
     shutil.rmtree(shard)
     with pytest.raises(Corrupt, match="is missing"):
-        obey(identity)
+        apply(identity)
     shutil.move(tmp_path / "earlier", shard)
-    assert obey(identity) == 1
+    assert apply(identity) == 1
     assert "goes back from block 3 to 1" in caplog.text

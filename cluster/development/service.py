@@ -56,16 +56,16 @@ from quarkparsec.wire.root_queries import (
 )
 
 FAILURES_KEPT: Final = 4_096
-"""Of so many failed transactions, the reason is known. A sender asks for it at once."""
+"""The failed transactions whose reasons are remembered. A sender asks for one at once."""
 
 log = logging.getLogger("master")
 
-Follower = Callable[[Message], None]
+Subscriber = Callable[[Message], None]
 _Change = queries.Admit | wire.Order | wire.Drop | Reshard | ChangeRules | Operation
 
 
-class Host:
-    """One chain, and its `Audience`."""
+class ChainService:
+    """Serves one development chain as a master and its slaves would, and listens to what it does."""
 
     def __init__(
         self, identity: Identity, disks: FolderDisks | MemoryDisks, console: Callable[[str], None]
@@ -74,7 +74,7 @@ class Host:
         open_root_chain(disks.root, identity.genesis, identity.config.places())
         self.failed: Final[asyncio.Future[None]] = asyncio.get_running_loop().create_future()
         """Gets the error after which the chain must be opened anew."""
-        self.followers: Final[list[Follower]] = []
+        self.subscribers: Final[list[Subscriber]] = []
         self._disks: Final = disks
         self._console: Final = console
         stored = RootStore(disks.root).head_number()
@@ -94,7 +94,7 @@ class Host:
         self._filters: Final = FilterStore()
         self._failures = Cache[bytes, queries.CallResponse](FAILURES_KEPT)
         self.topology = self._chain.databases.topology
-        """The one that followers know."""
+        """The topology that subscribers know."""
         self._pause_s: Final = identity.genesis.min_epoch_ms / 1000
         self._mined_s = -self._pause_s
         self._interval_ms = 0
@@ -121,16 +121,17 @@ class Host:
         has_blocks = chain.head.number != chain.genesis.empty_until
         return not (has_blocks or any(chain.amended_rows) or chain.pools)
 
-    def follow(self, follower: Follower) -> None:
+    def subscribe(self, subscriber: Subscriber) -> None:
         """Tell a gateway how things are, and from now on what changes."""
-        self.followers.append(follower)
-        follower(TopologyChanged(self.topology.encode()))
-        follower(RootCommitted(self._chain.head.encode(), 0))
-        follower(TroubleChanged("", {}))
-        follower(self._status.members())
+        self.subscribers.append(subscriber)
+        subscriber(TopologyChanged(self.topology.encode()))
+        subscriber(RootCommitted(self._chain.head.encode(), 0))
+        subscriber(TroubleChanged("", {}))
+        subscriber(self._status.members())
 
     async def ask(self, name: str, message: Message) -> Message:
-        """The same as `answer`, but what makes blocks waits until `min_epoch_ms` have passed since the last one."""
+        """Answer a message, but let one that makes blocks wait until `min_epoch_ms` have passed since the last
+        block."""
         while (  # noqa: ASYNC110 - another request may have mined meanwhile
             self._pause_s
             and self._mines(message)
@@ -216,7 +217,7 @@ class Host:
             return (
                 self._admit(name, message)
                 if isinstance(message, queries.Admit)
-                else self._obey(message)
+                else self._apply(message)
             )
         except Rejected:
             raise
@@ -246,13 +247,13 @@ class Host:
                 self._arrivals[slave].note(clock_ms, [each])
         return queries.Admitted(verdicts, acks)
 
-    def _obey(self, order: wire.Order | wire.Drop | Reshard | ChangeRules | Operation) -> Message:
+    def _apply(self, order: wire.Order | wire.Drop | Reshard | ChangeRules | Operation) -> Message:
         chain = self._chain
         if isinstance(order, wire.Reorg):
             reorganize(chain, _clock_ms(), order)
             return wire.CarriedOut()
         if isinstance(order, wire.Order):
-            value = chain.obey(_clock_ms(), order)
+            value = chain.apply(_clock_ms(), order)
             self._keep_time()
             return wire.CarriedOut(value)
         match order:
@@ -265,7 +266,7 @@ class Host:
                 wanted = RuleChange.from_item(rlp.decode(order.change))
                 block, before, after, _ = chain.change_rules(wanted, is_dry_run=order.is_dry_run)
                 return RulesChanged(block, before.encode(), after.encode())
-        moves = self._placing.obey(order)
+        moves = self._placing.apply(order)
         self._tell_topology()
         return moves
 
@@ -297,8 +298,8 @@ class Host:
             self._tell(self._status.members())
 
     def _tell(self, message: Message) -> None:
-        for follower in self.followers:
-            follower(message)
+        for subscriber in self.subscribers:
+            subscriber(message)
 
     def _print(self, call: bytes) -> None:
         if (line := line_of(call)) is not None:
@@ -310,6 +311,6 @@ def _clock_ms() -> int:
 
 
 def _start_timer(time_ms: int) -> Callable[[], bool]:
-    """It counts this thread's time alone, because the others may be a test's."""
+    """Begin to count CPU time: this thread's alone, because the others may be a test's."""
     end_s = time.thread_time() + time_ms / 1000
     return lambda: time.thread_time() > end_s
