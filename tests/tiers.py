@@ -37,7 +37,7 @@ SLOW = (
     "tests/reshard",
     "tests/runners/lua/test_machine_determinism.py",
     "tests/scripts",
-    "tests/shard/lanes/test_tickets_shuffled.py",
+    "tests/shard/lanes/tickets/test_lane_shuffled.py",
     "tests/simulation",
     "tests/sync/test_consistent_cut.py",
 )

@@ -22,9 +22,9 @@ from quarkparsec.root.states import AwaitingLane, awaiting_seals
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock, with_list_parts
 from quarkparsec.shard.checks.importing import import_round, report_of
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.open_round import begin_round
 from quarkparsec.shard.lanes.opening import open_block
+from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.rules import rules_of
 from quarkparsec.state.shard_state import ShardState

@@ -166,6 +166,14 @@ class LockTable:
             self._wound(holder, ticket, key)
         return verdict, self._take_replies()
 
+    def skip_to(self, position: int) -> None:
+        """Let this shard's next transaction come after a position that another shard has committed."""
+        self.position = max(self.position, position)
+
+    def use_position(self) -> None:
+        """Give the next position to a transaction that this shard has executed."""
+        self.position += 1
+
     def holders(self, key: bytes) -> Mapping[int, LockType]:
         """The tickets that hold a key, and the types of their locks."""
         lock = self._locks.get(key)
@@ -208,7 +216,7 @@ class LockTable:
             return
         self._move(ticket, transition.to)
         if transition.answer is TicketCommitted and isinstance(command, CommitTicket):
-            self.position = max(self.position, command.last_position)
+            self.skip_to(command.last_position)
         if transition.answer is Granted and isinstance(command, TryLock):
             self._lock(ticket, command.needs)
         else:

@@ -111,14 +111,15 @@ class Sequencer:
         printed = len(self._printed)
         for _ in range(RUNS_MAX):
             del self._printed[printed:]
-            lender = draft.journal.lender = _Lender(self._draft_at, draft.journal.owns, places)
+            lender = _Lender(self._draft_at, draft.journal.owns, places)
             # The sender's account stands in for whatever this shard has of the same recipient.
             sender = lender.account(transaction.sender, transaction.origin_key)
             try:
-                outcome = run_in_call(draft, () if sender is None else (sender,), transaction, key)
+                outcome = run_in_call(
+                    draft, () if sender is None else (sender,), transaction, key, lender=lender
+                )
             except ExecutionFault as fault:
                 outcome = Failed(str(fault), True)
-            draft.journal.lender = None
             if not isinstance(outcome, NeedKeys):
                 break
             places |= {need.recipient: need.shard_key for need in outcome.needs}

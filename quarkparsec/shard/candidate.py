@@ -2,7 +2,7 @@
 
 The gas limit bounds how long a transaction can run. So there are three kinds: *payments*, which can run hardly any
 code, *light* and *heavy* transactions. The pool selects each kind separately, and a block has a separate time budget
-for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/turn.py`) are a fourth kind.
+for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/tickets/turn.py`) are a fourth kind.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class Candidate(Struct, frozen=True, gc=False):
 
     @property
     def needs_turn(self) -> bool:
-        """Whether it runs only in a turn (lanes/turn.py)."""
+        """Whether it runs only in a turn (lanes/tickets/turn.py)."""
         return self.misses >= MISSES_MAX
 
     @property

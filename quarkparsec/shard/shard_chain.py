@@ -27,9 +27,9 @@ from quarkparsec.shard.blocks.rows import (
 )
 from quarkparsec.shard.blocks.splitting import parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.open_round import OpenRound, begin_round
 from quarkparsec.shard.lanes.opening import open_block, open_block_again
+from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
 from quarkparsec.state.journal import Journal

@@ -80,8 +80,8 @@ class VisibleAccounts:
         self.missing: Final = Missing()
         """What the running transaction has needed of other shards."""
         self.lender: Lender | None = None
-        """Set while a batch runs a transaction. A replay has all copies from the start."""
-        self.stale: StaleCopies | None = None
+        """What gives copies to the transaction that `run_in_call` runs. A replay has all copies from the start."""
+        self._stale: StaleCopies | None = None
         """What stands in for missing entries; without it, they are empty."""
         self.history: HistoryContract | None = None
         """None in a block that doesn't have it."""
@@ -94,6 +94,10 @@ class VisibleAccounts:
         self._others: Final[dict[Recipient, Entry]] = {}
         """This shard's entries of accounts that aren't residents."""
         self._borrowed: Final = BorrowedAccounts(self.entries)
+
+    def use_stale_copies(self, stale: StaleCopies) -> None:
+        """Let these copies stand in for missing entries, for the rest of the epoch."""
+        self._stale = stale
 
     # --- what a transaction sees
 
@@ -131,7 +135,7 @@ class VisibleAccounts:
         # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
         keys = recipient, code_key_of(recipient)
         self.missing.note(*[Need(key, entry.shard_key) for key in keys])
-        return b"" if self.stale is None else self.stale.code(recipient)
+        return b"" if self._stale is None else self._stale.code(recipient)
 
     def code_hash(self, recipient: Recipient) -> Hash32:
         """The hash of `code`."""
@@ -186,7 +190,7 @@ class VisibleAccounts:
             word = self.lender.word(recipient, slot)
         if word is None:
             self.missing.note(Need(recipient + slot, entry.shard_key))
-            word = 0 if self.stale is None else self.stale.word(recipient, slot)
+            word = 0 if self._stale is None else self._stale.word(recipient, slot)
         entry.storage[slot] = entry.loaded[slot] = word
         return word
 
@@ -199,8 +203,8 @@ class VisibleAccounts:
         account = reference.to_account() if self._is_reference(reference) else None
         if self._take(recipient, account and account.shard_key, slot):
             return self.entries.get(recipient) or self._find(recipient, slot)
-        if self.stale is not None and (account or reference is row):
-            stale = self.stale.contract(recipient)
+        if self._stale is not None and (account or reference is row):
+            stale = self._stale.contract(recipient)
             is_same = stale and (account is None or account.shard_key == stale.shard_key)
             account = stale if is_same and stale and not self.owns(stale.shard_key) else account
         shard_key = account.shard_key if account else home_key(recipient)

@@ -141,7 +141,7 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """The time that it has spent on heavy transactions in this epoch so far."""
 
     wants_turn: bool = False
-    """Whether a transaction of its pool waits for a turn (shard/lanes/turn.py)."""
+    """Whether a transaction of its pool waits for a turn (shard/lanes/tickets/turn.py)."""
 
     has_run_turn: bool = False
     """Whether it has locked all shards for a turn in this epoch."""

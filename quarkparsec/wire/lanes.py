@@ -71,7 +71,7 @@ class Submit(Struct, frozen=True, tag=True, array_like=True):
     number: CountField
     transactions: tuple[Submitted, ...]
     is_turn: bool = False
-    """Whether they get the epoch's turn (shard/lanes/turn.py)."""
+    """Whether they get the epoch's turn (shard/lanes/tickets/turn.py)."""
 
 
 class Obstacle(IntEnum):

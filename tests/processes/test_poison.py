@@ -11,7 +11,7 @@ from benchmarks.workloads import walks
 from eth_account.signers.local import LocalAccount
 from web3 import Web3
 
-from quarkparsec.shard.lanes.submitter import ALWAYS_NEW
+from quarkparsec.shard.lanes.tickets.submitter import ALWAYS_NEW
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient
 from tests.patience import PATIENCE_S, wait_for

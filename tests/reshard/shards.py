@@ -28,12 +28,12 @@ from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.lanes.tickets import TicketLane
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.shard.shard_chain import commit_batch
 from quarkparsec.shard.txpool.pooled import Pooled

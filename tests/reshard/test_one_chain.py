@@ -7,7 +7,7 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from quarkparsec.shard.lanes.fetching_loan import FetchingLoan
+from quarkparsec.shard.lanes.tickets.fetching_loan import FetchingLoan
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Recipient
 from tests.plants import Symptom, expect

@@ -24,12 +24,12 @@ from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Invalid
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import ticket_lane_ms
-from quarkparsec.shard.lanes.tickets import TicketLane
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules

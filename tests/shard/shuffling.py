@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
-from quarkparsec.shard.lanes.tickets import TicketLane
+from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import Round

@@ -14,15 +14,15 @@ from quarkparsec.broker.ticket_states import Granted, Reply, TicketState
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.root.store import RootStore
 from quarkparsec.runners.outcome import Done, NeedKeys
-from quarkparsec.shard.lanes import decider as deciders
-from quarkparsec.shard.lanes import loan as loans
-from quarkparsec.shard.lanes import participant as participants
-from quarkparsec.shard.lanes.batcher import Batcher
-from quarkparsec.shard.lanes.decider import Decider, Decision
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import apply_write_set, run_in_call
-from quarkparsec.shard.lanes.loan import Loan, Wanted
-from quarkparsec.shard.lanes.participant import Participant, copies
+from quarkparsec.shard.lanes.tickets import decider as deciders
+from quarkparsec.shard.lanes.tickets import loan as loans
+from quarkparsec.shard.lanes.tickets import participant as participants
+from quarkparsec.shard.lanes.tickets.batcher import Batcher
+from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
+from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
+from quarkparsec.shard.lanes.tickets.participant import Participant, copies
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.account import Account
 from quarkparsec.state.borrowed_accounts import BorrowedAccounts
@@ -221,9 +221,9 @@ def _never_rolls_back(self: Decider, *arguments: Any) -> Decision:
         journal.rollback = rollback  # type: ignore[method-assign]
 
 
-def _asks_no_homes(*arguments: Any) -> Any:
+def _asks_no_homes(*arguments: Any, **options: Any) -> Any:
     """Creates contracts without asking their home shards."""
-    outcome = _RUN_CALL(*arguments)
+    outcome = _RUN_CALL(*arguments, **options)
     if not isinstance(outcome, NeedKeys):
         return outcome
     unasked = {need.recipient for need in outcome.needs}
@@ -231,7 +231,7 @@ def _asks_no_homes(*arguments: Any) -> Any:
         return outcome
     draft, borrowed, *rest = arguments
     free = [EntryCopy(need.recipient, b"") for need in outcome.needs]
-    outcome = _RUN_CALL(draft, (*borrowed, *free), *rest)
+    outcome = _RUN_CALL(draft, (*borrowed, *free), *rest, **options)
     for recipient in unasked if isinstance(outcome, Done) else ():
         _keep_from_home(draft.journal, recipient)
     return outcome

@@ -2,8 +2,7 @@
 
     0  sweep      rewrites some of the entries that a split has left behind: `legs`
     1  in_shard   executes transactions that need no other shard
-    2  tickets    executes transactions that need several shards: `submitter` sends them, `batcher` borrows a
-                  `loan` for many at once, `participant` lends, `decider` executes, and `hints` save runs
+    2  tickets    executes transactions that need several shards, under locks; that folder has a map of its own
     3  transfers  sends money to other shards
     4  credits    receives money from other shards, and the epoch's tips: `legs`
 

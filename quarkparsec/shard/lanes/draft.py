@@ -41,7 +41,9 @@ class Extent(NamedTuple):
 class BlockDraft:
     """The work of one shard in one round."""
 
-    def __init__(self, journal: Journal, context: BlockContext) -> None:
+    def __init__(
+        self, journal: Journal, context: BlockContext, *, has_turn: bool = False, kept_gas: int = 0
+    ) -> None:
         self.journal = journal
         self.context = context
         journal.history = context.history_contract()
@@ -59,15 +61,15 @@ class BlockDraft:
         """What the lanes have learned about transactions that keep waiting."""
         self.stuck: set[Hash32] = set()
         """Transactions that need a shard that is away."""
-        self.has_turn = False
-        """Whether the epoch's turn is for the transactions of this shard's pool (`turn`)."""
+        self.has_turn = has_turn
+        """Whether the epoch's turn is for the transactions of this shard's pool (`tickets.turn`)."""
         self.wants_turn = False
-        """Whether one of them still waits for a turn."""
+        """Whether a transaction of this shard's pool still waits for a turn."""
         self.turn_gas = 0
-        """The highest gas limit of those that lane 1 has seen."""
+        """The highest gas limit among the transactions that want a turn, as far as lane 1 has seen them."""
         self.turn_sequences: Final[dict[Recipient, int]] = {}
-        """By their senders, their sequence numbers in the pool."""
-        self.kept_gas = 0
+        """By sender, the pool's sequence number of its first transaction for the turn."""
+        self.kept_gas = kept_gas
         """What no other transaction gets until the turn of this epoch has begun here, or lane 2 is over."""
         self.has_run_turn = False
         """Whether this shard has locked all shards for a turn."""
@@ -81,7 +83,7 @@ class BlockDraft:
         self.credits: dict[ShardId, tuple[Credit | RowCredit, ...]] = {}
         """What other shards have sent."""
         self._contract_keys: Final[dict[Recipient, ShardKey]] = {}
-        """Of the called contracts whose code runs where they live. Neither code nor key can change."""
+        """The keys of the called contracts whose code runs where they live. Neither code nor key can change."""
 
     @property
     def gas_left(self) -> int:
@@ -194,6 +196,28 @@ class BlockDraft:
     def defer(self, candidate: Candidate) -> None:
         """Leave a transaction to a later lane."""
         self.deferred.setdefault(candidate.transaction.sender, []).append(candidate)
+
+    # --- turns
+
+    def ask_for_turn(self) -> None:
+        """Record that a transaction of this shard's pool waits for a turn. The master hears it after the lane."""
+        self.wants_turn = True
+
+    def line_up_for_turn(self, transaction: Transaction, sequence: int) -> None:
+        """Enter a transaction for this epoch's turn, or ask for a later one. `sequence` is its number in the pool."""
+        self.turn_gas = max(self.turn_gas, transaction.gas_limit)
+        if self.has_turn:
+            self.turn_sequences.setdefault(transaction.sender, sequence)
+        else:
+            self.wants_turn = True
+
+    def note_turn(self) -> None:
+        """Record that this shard locks all shards for a turn."""
+        self.has_run_turn = True
+
+    def release_kept_gas(self) -> None:
+        """Let transactions use the gas that the block has kept for the turn."""
+        self.kept_gas = 0
 
 
 class Positions:

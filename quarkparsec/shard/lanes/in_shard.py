@@ -52,8 +52,8 @@ from quarkparsec.runners.outcome import Done, Failed, NeedKeys
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints, function_of
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, Hash32, Recipient, shard_of
@@ -87,9 +87,8 @@ def run_in_shard(
     """
     context = draft.context
     # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
-    draft.journal.stale = (
-        hints.stale if len(lane_router.present) == lane_router.shard_count else None
-    )
+    if len(lane_router.present) == lane_router.shard_count:
+        draft.journal.use_stale_copies(hints.stale)
     turns = Turns(draft, lane_router, time, hints)
     engines = OrderingMachine(
         Worker(lane_router.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
@@ -151,11 +150,9 @@ class Turns:
         # Turns begin with revision 1, when all processes know them.
         if draft.context.revision < ONLY_GAS_DECIDES or not self._lane_router.can_serve(candidate):
             return self._wait_for_shards(transaction) if candidate.needs_turn else None
-        draft.turn_gas = max(draft.turn_gas, transaction.gas_limit)
+        draft.line_up_for_turn(transaction, pooled.sequence)
         if draft.has_turn:
-            draft.turn_sequences.setdefault(transaction.sender, pooled.sequence)
             return self._defer(candidate)
-        draft.wants_turn = True
         return self._pass_over(transaction) if candidate.needs_turn else None
 
     def _is_here(self, candidate: Candidate) -> bool:
@@ -210,7 +207,7 @@ class Turns:
             outcome = NeedKeys(needs, outcome.gas_used)
         elif draft.journal.spread_slots:
             # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
-            self._hints.unexplained.put(function_of(transaction), True)
+            self._hints.doubt_formulas(transaction)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs)
         draft.learn(candidate)
         if not self._lane_router.can_reach(outcome.needs):

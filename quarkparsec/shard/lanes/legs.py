@@ -31,6 +31,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import Account
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.visible_accounts import Lender
 from quarkparsec.types import Address, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -47,11 +48,22 @@ def run_in_call(
     transaction: Transaction,
     frame_key: ShardKey,
     trial: Trial = FIRST_TRIAL,
+    *,
+    lender: Lender | None = None,
+    hashed: dict[int, bytes] | None = None,
 ) -> Outcome:
-    """Execute a transaction, with these copies and those that its call has already. `rollback(0)` can undo it."""
-    return execute_ticketed(
-        draft.journal, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial
-    )
+    """Execute a transaction, with these copies and those that its call has already. `rollback(0)` can undo it.
+
+    `lender` gives further copies when the run asks for them. `hashed` gets the pairs of words that the run hashes.
+    """
+    journal = draft.journal
+    journal.lender, journal.hashed = lender, hashed
+    try:
+        return execute_ticketed(
+            journal, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial
+        )
+    finally:
+        journal.lender = journal.hashed = None
 
 
 def include_in_call(draft: BlockDraft, transaction: Transaction, done: Done) -> None:

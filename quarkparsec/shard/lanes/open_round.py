@@ -15,9 +15,9 @@ from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.worker import order_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
+from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.shard_state import ShardState
@@ -97,8 +97,7 @@ def begin_round(
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
     is_ordinary = event.given is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
-    draft = BlockDraft(state.journal(), context)
-    draft.has_turn, draft.kept_gas = event.has_turn, event.turn_gas
+    draft = BlockDraft(state.journal(), context, has_turn=event.has_turn, kept_gas=event.turn_gas)
     return OpenRound(
         event.round,
         opening,

@@ -23,8 +23,8 @@ from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
-from quarkparsec.shard.lanes.submitter import takes_tickets
-from quarkparsec.shard.lanes.tickets import TicketLane
+from quarkparsec.shard.lanes.tickets.lane import TicketLane
+from quarkparsec.shard.lanes.tickets.submitter import takes_tickets
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Lane, ShardId, home_key
@@ -77,7 +77,7 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
             open_round.hints,
         )
     if number == Lane.TRANSFERS:
-        draft.kept_gas = 0
+        draft.release_kept_gas()
         return TransferLane(draft, lane_router)
     raise InvalidInput(f"lane {number} is never opened")
 

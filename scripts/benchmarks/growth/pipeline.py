@@ -14,10 +14,10 @@ from quarkparsec.shard.blocks.rows import block_batch
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
+from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.entry import GenesisEntry

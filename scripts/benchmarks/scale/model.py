@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 
 from benchmarks.scale.costs import EpochCosts, MeasuredCosts, TransferCosts
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX, BLOCK_GAS_MAX, BLOCK_TIME_MS, SHARDS_MAX
-from quarkparsec.shard.lanes.batcher import BATCH_MAX
 from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
+from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 
 HOSTS: Final = (1, 2, 4, 8, 16, 32, 64, 128)
 CORES: Final = 8

@@ -11,7 +11,6 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
 from quarkparsec.shard.lanes.opening import Opening
@@ -24,7 +23,8 @@ from quarkparsec.shard.lanes.run import (
     take_early,
     to_messages,
 )
-from quarkparsec.shard.lanes.tickets import TicketLane
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId, ShardKey, Wei
 from quarkparsec.wire import lanes

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
 from quarkparsec.root.schedule import Pace
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX, Trial
 from quarkparsec.shard.candidate import Kind
-from quarkparsec.shard.lanes import decider, submitter
-from quarkparsec.shard.lanes.decider import Decider, Task
+from quarkparsec.shard.lanes.tickets import decider, submitter
+from quarkparsec.shard.lanes.tickets.decider import Decider
+from quarkparsec.shard.lanes.tickets.task import Task
 from tests.plants import Symptom
 from tests.simulation.sabotage_lanes import Patch
 
@@ -27,7 +29,7 @@ def _gives_up(self: Decider, task: Task, loan: Any) -> Any:
     if task.kind is not Kind.IN_TURN:
         return _RUN(self, task, loan)
     trial = Trial(ABANDONED_RUNS_MAX * task.submitted.gas_limit)
-    with patch.object(decider, "run_in_call", lambda *arguments: _RUN_CALL(*arguments, trial)):
+    with patch.object(decider, "run_in_call", partial(_RUN_CALL, trial=trial)):
         return _RUN(self, task, loan)
 
 

@@ -14,21 +14,21 @@ from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.lua.machine import PREFIX
 from quarkparsec.shard.candidate import DELAYS_MAX, MISSES_MAX
-from quarkparsec.shard.lanes import fetching_loan, turn
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.submitter import ALWAYS_NEW, SETBACKS_MAX, Submitter
-from quarkparsec.shard.lanes.turn import FETCHES, TOO_MUCH_CODE
+from quarkparsec.shard.lanes.tickets import fetching_loan, turn
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.submitter import ALWAYS_NEW, SETBACKS_MAX, Submitter
+from quarkparsec.shard.lanes.tickets.turn import FETCHES, TOO_MUCH_CODE
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Demand, Epoch, Recipient, ShardId
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
-from tests.shard.lanes import test_decider as deciding
-from tests.shard.lanes.test_tickets_borrowing import relay, said
-from tests.shard.lanes.test_tickets_progress import statuses
+from tests.shard.lanes.tickets import test_decider as deciding
+from tests.shard.lanes.tickets.test_lane_borrowing import relay, said
+from tests.shard.lanes.tickets.test_lane_progress import statuses
 from tests.shard.neighbours import ETHER, PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import word_of
 

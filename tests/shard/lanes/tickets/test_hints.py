@@ -10,12 +10,12 @@ import pytest
 from cluster.commands.loadtest import token as erc20
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.shard.lanes.hints import Hints
+from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
-from tests.shard.lanes.test_batcher import CROWD, crowded
-from tests.shard.lanes.test_tickets_progress import statuses
-from tests.shard.lanes.test_tickets_spread import OWNER, call, spread
+from tests.shard.lanes.tickets.test_batcher import CROWD, crowded
+from tests.shard.lanes.tickets.test_lane_progress import statuses
+from tests.shard.lanes.tickets.test_lane_spread import OWNER, call, spread
 from tests.shard.neighbours import SHARDS, Neighbours, home_of, sign
 from tests.simulation.contracts import words
 

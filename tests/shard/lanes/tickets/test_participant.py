@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.participant import Participant
+from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.state.account import Account
 from quarkparsec.types import LockType, Recipient, ShardId, ShardKey, Slot, Wei
 from quarkparsec.wire import lanes

@@ -1,11 +1,4 @@
-"""Lane 2: transactions that need several shards run in batches, under tickets.
-
-Each shard has one TicketLane in a round. It connects the shard's four roles:
-
-    submitter     sends its senders' transactions to the shards that execute them
-    batcher       executes what is sent here. The `broker` locks for each batch, the `decider` runs it on that `loan`
-    turn          executes what batches can't finish, with all shards locked
-    participant   lends entries to other shards' tickets
+"""The part of one shard in lane 2 of a round. It connects the submitter, the batcher, the turn and the participant.
 
 Each step takes messages from other shards and returns messages for them. Messages from the shard to itself stay
 inside the step. There is no concurrency.
@@ -21,15 +14,15 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.broker.broker import Broker
-from quarkparsec.shard.lanes.batcher import Batcher
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.decider import Decider
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.participant import Participant
-from quarkparsec.shard.lanes.submitter import Submitter
-from quarkparsec.shard.lanes.turn import Turn
+from quarkparsec.shard.lanes.tickets.batcher import Batcher
+from quarkparsec.shard.lanes.tickets.decider import Decider
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.participant import Participant
+from quarkparsec.shard.lanes.tickets.submitter import Submitter
+from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets
@@ -37,7 +30,7 @@ from quarkparsec.wire.lanes import LaneItem, Outgoing
 
 
 class TicketLane:
-    """The part of one shard in lane 2 of a round."""
+    """The roles of one shard in lane 2, and the messages between them."""
 
     number: Final = Lane.TICKETS
     ordered: Final = ()
@@ -52,7 +45,7 @@ class TicketLane:
         time: BlockTime,
         hints: Hints,
     ) -> None:
-        """`lane_ms`: for how long batches may begin, and wait for their locks."""
+        """`lane_ms` says for how long batches may begin, and wait for their locks."""
         self._here: Final = lane_router.shard_id
         broker = self._broker = Broker(tickets, draft.tickets, hints.round_trips)
         participant = self._participant = Participant(draft)

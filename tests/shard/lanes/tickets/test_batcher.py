@@ -10,12 +10,12 @@ import pytest
 
 from quarkparsec.chain.legs import Call, WriteSet
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.shard.lanes.batcher import BATCH_MAX
+from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.types import Recipient, home_key
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
-from tests.shard.lanes.test_tickets_borrowing import said
-from tests.shard.lanes.test_tickets_progress import MINTING, statuses
+from tests.shard.lanes.tickets.test_lane_borrowing import said
+from tests.shard.lanes.tickets.test_lane_progress import MINTING, statuses
 from tests.shard.neighbours import (
     ETHER,
     PEOPLE,

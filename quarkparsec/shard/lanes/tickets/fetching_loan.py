@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Set
 from typing import Final
 
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.loan import Lent, Loan, lent_of
+from quarkparsec.shard.lanes.tickets.loan import Lent, Loan, lent_of
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.types import Recipient, ShardId, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code

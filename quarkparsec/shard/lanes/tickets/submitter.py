@@ -38,7 +38,7 @@ from quarkparsec.wire.lanes import (
 )
 
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
-"""Of several transactions together. So a submission fits in a frame wherever a single transaction does."""
+"""The size of a submission with several transactions. It fits in a frame wherever a single transaction does."""
 
 SETBACKS_MAX: Final = 8
 """A transaction is dropped after this many turns without a result and without progress."""
@@ -151,7 +151,8 @@ class Submitter:
             return False
         first = draft.deferred[self._for_turn[0]][0] if self._for_turn else row[0]
         joins = router.destination_of(row[0]) == router.destination_of(first)
-        draft.wants_turn |= not joins
+        if not joins:
+            draft.ask_for_turn()
         return joins
 
     def _submit_turn(self, now_ms: int) -> list[Outgoing]:
@@ -159,7 +160,8 @@ class Submitter:
         destination = self._lane_router.destination_of(draft.deferred[senders[0]][0])
         self._gas_left.pop(destination, None)  # the destination must hear if it lacks the gas
         candidates = self._choose(destination, senders, is_turn=True)
-        draft.wants_turn |= bool(senders)
+        if senders:
+            draft.ask_for_turn()
         while senders:
             draft.deferred[senders.pop()].clear()
         return [self._send(now_ms, destination, candidates, is_turn=True)] if candidates else []
@@ -181,7 +183,7 @@ class Submitter:
         if not takes_tickets(row, self._lane_router):
             return
         if row[0].needs_turn:
-            self._draft.wants_turn = True
+            self._draft.ask_for_turn()
             row.clear()
         else:
             self._ready[self._lane_router.destination_of(row[0])].append(sender)
@@ -228,7 +230,8 @@ class Submitter:
         draft, candidate = self._draft, sent.candidates[refusal.index]
         transaction, obstacle = candidate.transaction, refusal.obstacle
         draft.deferred[transaction.sender].clear()
-        draft.wants_turn |= candidate.wants_turn
+        if candidate.wants_turn:
+            draft.ask_for_turn()
         known = replace(
             candidate,
             needs=refusal.needs or candidate.needs,
@@ -257,8 +260,9 @@ class Submitter:
 
 def _after_turn(candidate: Candidate, progress: int) -> Candidate:
     """The candidate after a turn without a result."""
-    is_setback = progress <= candidate.progress
-    return replace(candidate, progress=progress, setbacks=candidate.setbacks + is_setback)
+    if progress > candidate.progress:
+        return replace(candidate, progress=progress)
+    return replace(candidate, progress=progress, setbacks=candidate.setbacks + 1)
 
 
 def takes_tickets(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:

@@ -16,9 +16,9 @@ from quarkparsec.state.spreading import SPREAD_ADDRESS, part_of
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire import lanes
 from tests.runners.assembler import deploying
-from tests.shard.lanes.test_batcher import CROWD, crowded
-from tests.shard.lanes.test_tickets_borrowing import said
-from tests.shard.lanes.test_tickets_progress import statuses
+from tests.shard.lanes.tickets.test_batcher import CROWD, crowded
+from tests.shard.lanes.tickets.test_lane_borrowing import said
+from tests.shard.lanes.tickets.test_lane_progress import statuses
 from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, Settled, home_of, sign
 from tests.simulation.contracts import TALLY_CODE, words
 from tests.simulation.spread_tokens import MINT, NEW_TOKEN, PAUSE, PAUSED, TRANSFER

@@ -10,9 +10,9 @@ import pytest
 from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
-from quarkparsec.shard.lanes.hints import HINT_NEEDS_MAX, Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.loan import LOAN_KEYS_MAX, Loan, Wanted
+from quarkparsec.shard.lanes.tickets.hints import HINT_NEEDS_MAX, Hints
+from quarkparsec.shard.lanes.tickets.loan import LOAN_KEYS_MAX, Loan, Wanted
 from quarkparsec.state.account import Account
 from quarkparsec.types import Nonce, Recipient, ShardKey, Slot, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need

@@ -19,7 +19,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from greenlet import getcurrent, greenlet
-from msgspec.structs import replace
 
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
@@ -28,11 +27,12 @@ from quarkparsec.errors import invariant
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.decider import Decider, Task
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.fetching_loan import Copies, FetchingLoan
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.loan import Wanted
+from quarkparsec.shard.lanes.tickets.decider import Decider
+from quarkparsec.shard.lanes.tickets.fetching_loan import Copies, FetchingLoan
+from quarkparsec.shard.lanes.tickets.loan import Wanted
+from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.types import LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResponse
@@ -74,7 +74,10 @@ class Turn:
         self._tasks: list[Task] = []
         self._agent: Agent | None = None
         self._run: greenlet | None = None
-        """Its stack never refers to this object. So when a round is aborted, dropping the turn ends the run."""
+        """The coroutine that executes the tasks. Its stack never refers to this object, so when a round is aborted,
+        dropping the turn ends the run."""
+        self._wounds: Final[list[Outgoing]] = []
+        """Messages to the tickets that the run has wounded since it last stopped."""
         self._began_ms = 0
         self._fetches = 0
         self._answer: SubmitResponse | None = None
@@ -92,7 +95,8 @@ class Turn:
         ticket = self._broker.oldest_number()
         if ticket is None:
             return []
-        self._agent, self._draft.has_run_turn = Agent(ticket), True
+        self._agent = Agent(ticket)
+        self._draft.note_turn()
         locks = dict.fromkeys(sorted(self._lane_router.present), _EVERYTHING)
         return self._broker.lock(now_ms, self._agent, locks, None)
 
@@ -102,7 +106,11 @@ class Turn:
         if self._asked is None or self._answer is not None:
             return []
         if agent is not None and agent.stage is not AgentStage.FINISHED:
-            return self._go_on(now_ms, agent) if agent.stage is AgentStage.EXECUTING else []
+            if agent.stage is not AgentStage.EXECUTING:
+                return []
+            said = self._go_on(now_ms, agent) + self._wounds
+            self._wounds.clear()
+            return said
         for task in self._tasks:
             if not task.is_executed and task.refusal is None:
                 task.refuse(Obstacle.NO_ROOM)
@@ -115,11 +123,16 @@ class Turn:
         """Begin the run, or resume it with the copies that have arrived."""
         self._time.switch_to(Kind.IN_TURN)
         if self._run is None:
-            self._draft.kept_gas = 0
+            self._draft.release_kept_gas()
             self._began_ms, self._run = now_ms, greenlet(_run_all)
-            self._locks.position = max(self._locks.position, agent.position)
+            self._locks.skip_to(agent.position)
             needs = self._run.switch(
-                self._tasks, agent.ticket, self._decider, self._loan, self._lane_router
+                self._tasks,
+                agent.ticket,
+                self._decider,
+                self._loan,
+                self._lane_router,
+                self._wounds,
             )
         else:
             needs = self._run.switch(agent.copies)
@@ -152,7 +165,12 @@ def _stop_for(needs: Mapping[ShardId, Needs]) -> Copies | None:
 
 
 def _run_all(
-    tasks: Sequence[Task], ticket: int, decider: Decider, loan: FetchingLoan, router: LaneRouter
+    tasks: Sequence[Task],
+    ticket: int,
+    decider: Decider,
+    loan: FetchingLoan,
+    router: LaneRouter,
+    wounds: list[Outgoing],
 ) -> None:
     """Execute a turn's transactions in their order, for as long as it can fetch."""
     wanted = Wanted(router)
@@ -167,17 +185,18 @@ def _run_all(
         if loan.used_in_time is not None:
             return
         if sender not in held_back and decider.obstacle_to(task) is None:
-            _run_one(task, ticket, decider, loan)
+            _run_one(task, ticket, decider, loan, wounds)
         if not task.is_executed:
             held_back.add(sender)
 
 
-def _run_one(task: Task, ticket: int, decider: Decider, loan: FetchingLoan) -> None:
-    known = set(task.needs)
-    task.needs.clear()  # guesses that this run doesn't confirm would pile up
-    decider.decide(task, ticket, loan)
+def _run_one(
+    task: Task, ticket: int, decider: Decider, loan: FetchingLoan, wounds: list[Outgoing]
+) -> None:
+    known = task.forget_needs()  # guesses that this run doesn't confirm would pile up
+    decider.decide(task, ticket, loan, wounds)
     decider.end_call(loan)
     if task.has_missed and loan.has_too_much_code:
         task.refuse(Obstacle.INVALID, TOO_MUCH_CODE)
     elif task.refusal is not None:
-        task.refusal = replace(task.refusal, progress=len(known & (loan.used_in_time or set())))
+        task.report_progress(len(known & (loan.used_in_time or set())))

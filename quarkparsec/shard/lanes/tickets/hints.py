@@ -17,6 +17,7 @@ from quarkparsec.broker.round_trips import RoundTrips
 from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.prediction import Called, predictor
+from quarkparsec.shard.candidate import Kind, kind_of
 from quarkparsec.state.missing import StaleCopies
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, LockType, Recipient, Slot, home_key
@@ -41,7 +42,7 @@ class _Formulas(NamedTuple):
     keys_of: Callable[[Called], list[bytes]]
     lock_types: list[LockType]
     predicted: Cache[Hash32, Needs]
-    """By transaction, because each lane asks again."""
+    """The predictions so far, by transaction. They are kept because each lane asks again."""
 
 
 class Hints:
@@ -54,10 +55,9 @@ class Hints:
         """What the last call needed, and that together with what the one before needed: buying and selling differ."""
         self._targets: Final[set[Recipient | None]] = set()
         """The contracts that have hints or formulas. Most calls need neither, and find that out here."""
-        self.batch_size: int | None = None
-        """How many transactions the last batch could run, if its time was up before all had."""
+        self._batch_size: int | None = None
         self._formulas: Final[Cache[bytes, _Formulas]] = Cache(FUNCTIONS_MAX)
-        self.unexplained: Final[Cache[bytes, bool]] = Cache(FUNCTIONS_MAX)
+        self._doubted: Final[Cache[bytes, bool]] = Cache(FUNCTIONS_MAX)
         """Functions whose formulas are missing, or have been wrong."""
 
     def of(self, transaction: Transaction) -> Needs:
@@ -66,17 +66,29 @@ class Hints:
         if transaction.to not in self._targets:
             return ()
         found = self._hints.get(_call(transaction))
-        formulas = self._formulas.get(function_of(transaction))
+        formulas = self._formulas.get(_function_of(transaction))
         last = () if found is None else found[1]
         return last if formulas is None else last + _predict(formulas, transaction)
 
-    def explain(
+    def doubt_formulas(self, transaction: Transaction) -> None:
+        """Note that a run has lacked slots of a spread contract, so its function's formulas are missing or wrong."""
+        self._doubted.put(_function_of(transaction), True)
+
+    def wants_preimages(self, transaction: Transaction) -> bool:
+        """Whether a run should record its KECCAK inputs, for `learn_formulas`.
+
+        Recording needs the plain interpreter, which is too slow for a heavy transaction.
+        """
+        is_doubted = self._doubted.get(_function_of(transaction)) is not None
+        return is_doubted and kind_of(transaction) is not Kind.HEAVY
+
+    def learn_formulas(
         self, transaction: Transaction, used: Mapping[bytes, LockType], hashed: Mapping[int, bytes]
     ) -> None:
         """Find a function's formulas, from the slots (contract ‖ slot) that a call has used and what it has
         hashed."""
-        function = function_of(transaction)
-        self.unexplained.pop(function)
+        function = _function_of(transaction)
+        self._doubted.pop(function)
         if 0 < len(used) <= HINT_NEEDS_MAX:
             self._add_target(transaction)
             keys_of = predictor(transaction, list(used), hashed)
@@ -90,19 +102,28 @@ class Hints:
             self._add_target(transaction)
             self._hints.put(call, (needs, tuple(dict.fromkeys(needs + before))))
 
+    @property
+    def batch_size(self) -> int | None:
+        """How many transactions the first batch of a round should have; None until a batch has run."""
+        return self._batch_size
+
+    def learn_batch_size(self, size: int) -> None:
+        """Remember the size that would have suited this round's first batch."""
+        self._batch_size = size
+
     def _add_target(self, transaction: Transaction) -> None:
         if len(self._targets) == HINTS_MAX:  # those that are still called come back after one miss
             self._targets.clear()
         self._targets.add(transaction.to)
 
 
-def function_of(transaction: Transaction) -> bytes:
+def _function_of(transaction: Transaction) -> bytes:
     """The contract and the selector."""
     return (transaction.to or b"") + transaction.data[:_SELECTOR_BYTES]
 
 
 def _call(transaction: Transaction) -> bytes:
-    return transaction.sender + function_of(transaction)
+    return transaction.sender + _function_of(transaction)
 
 
 def _predict(formulas: _Formulas, transaction: Transaction) -> Needs:

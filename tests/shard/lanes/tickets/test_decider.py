@@ -21,13 +21,13 @@ from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
 from quarkparsec.shard.candidate import HEAVY_RUN_MISSES, MISSES_MAX, Kind
-from quarkparsec.shard.lanes import decider as deciders
 from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS, BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import run_in_call
-from quarkparsec.shard.lanes.tickets import TicketLane
+from quarkparsec.shard.lanes.tickets import decider as deciders
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.state.account import Account
 from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes
@@ -247,9 +247,9 @@ def test_a_transaction_does_not_run_again_before_the_conflict_is_over(
 ) -> None:
     shard, runs = Shard(), list[Transaction]()
 
-    def counted(*arguments: Any) -> Outcome:
+    def counted(*arguments: Any, **options: Any) -> Outcome:
         runs.append(arguments[2])
-        return run_in_call(*arguments)
+        return run_in_call(*arguments, **options)
 
     monkeypatch.setattr(deciders, "run_in_call", counted)
     shard.hold(holder, LOCAL, prepared=True)
@@ -312,9 +312,9 @@ def test_the_time_of_a_shard_begins_when_its_first_submission_arrives() -> None:
 def test_transactions_that_keep_missing_have_only_a_share_of_the_time() -> None:
     shard, now_ms = Shard(ALL_SHARDS - {home_of(AWAY)}), [0.0]
 
-    def slowly(*arguments: Any) -> Outcome:
+    def slowly(*arguments: Any, **options: Any) -> Outcome:
         now_ms[0] += UNPAID_TIME_MS
-        return run_in_call(*arguments)
+        return run_in_call(*arguments, **options)
 
     with (
         shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)),

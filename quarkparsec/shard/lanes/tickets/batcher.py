@@ -22,11 +22,12 @@ from typing import Final, NamedTuple
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
 from quarkparsec.broker.lock_table import LockTable, Verdict
-from quarkparsec.shard.lanes.decider import Decider, Decision, Task
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import HINT_NEEDS_MAX, Hints
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.loan import Loan, Wanted
+from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
+from quarkparsec.shard.lanes.tickets.hints import HINT_NEEDS_MAX, Hints
+from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
+from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
 
@@ -46,7 +47,7 @@ class _Submission:
     tasks: list[Task]
     deadline_ms: int
     commits: list[Agent] = field(default_factory=list)
-    """Of the batches that have executed some of it."""
+    """Agents whose commits must finish before this submission is answered."""
 
 
 class _Member(NamedTuple):
@@ -62,7 +63,7 @@ class _Batch:
     """A batch that hasn't been committed yet."""
 
     members: deque[_Member]
-    """Those that are still to run."""
+    """The transactions that are still to run."""
     loan: Loan | None = None
     held_back: set[tuple[ShardId, Recipient]] = field(default_factory=set)
     """The senders whose next transaction wasn't executed."""
@@ -87,7 +88,7 @@ class Batcher:
     ) -> None:
         self._lane_ms: Final = lane_ms
         self._deadlines_ms: Final[dict[ShardId, int]] = {}
-        """By the shard that submits."""
+        """When each submitting shard's time in this lane ends."""
         self._draft: Final = draft
         self._lane_router: Final = lane_router
         self._broker: Final = broker
@@ -96,10 +97,10 @@ class Batcher:
         self._hints: Final = hints
         self._open: list[_Submission] = []
         self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
-        """For each submission that was heard, in case its answer gets lost."""
+        """The answer to each submission that was heard, in case it gets lost; None until there is one."""
         self._waiting: list[_Member] = []
         self._agent: Agent | None = None
-        """The one with the ticket under which nothing has been executed yet."""
+        """The agent of the ticket under which nothing has been executed yet."""
         self._batch: _Batch | None = None
         self._size = hints.batch_size or BATCH_MAX
         self._is_first = True
@@ -126,16 +127,16 @@ class Batcher:
         self._waiting += [
             _Member(each, submission, (source, each.submitted.sender)) for each in tasks
         ]
-        self._waiting.sort(key=lambda each: each.task.index)  # so that all shards take turns
+        self._waiting.sort(key=lambda each: each.task.index)  # so that the shards alternate
         return []
 
     def advance(self, now_ms: int) -> list[Outgoing]:
         """Do whatever can be done now."""
-        said: list[Outgoing] = []
+        said, wounds = list[Outgoing](), list[Outgoing]()
         while True:
             agent, batch = self._agent, self._batch
             if agent is not None and batch is not None and agent.stage is AgentStage.EXECUTING:
-                if not self._run(batch, agent):
+                if not self._run(batch, agent, wounds):
                     break
                 said += self._commit(now_ms, batch, agent)
             elif agent is not None and agent.stage is not AgentStage.FINISHED:
@@ -143,9 +144,7 @@ class Batcher:
             said += self._begin(now_ms)
             if self._batch is None:
                 break
-        said += self._decider.said
-        self._decider.said.clear()
-        return said + self._answer()
+        return said + wounds + self._answer()
 
     # --- a batch
 
@@ -190,7 +189,7 @@ class Batcher:
             wanted.suggest(self._last_missed.known_needs()[:HINT_NEEDS_MAX])
         return members, wanted
 
-    def _run(self, batch: _Batch, agent: Agent) -> bool:
+    def _run(self, batch: _Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
         """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
         loan = batch.loan = batch.loan or self._open_loan(agent)
         while batch.members and batch.missed_again <= batch.executed + 1:
@@ -198,7 +197,9 @@ class Batcher:
             if sender not in batch.held_back:
                 has_missed = task.has_missed
                 is_first = not (batch.executed or batch.held_back)
-                decision = self._decider.decide(task, agent.ticket, loan, is_first=is_first)
+                decision = self._decider.decide(
+                    task, agent.ticket, loan, wounds, is_first=is_first
+                )
                 if decision is Decision.WAITS:
                     self._decider.end_call(loan)
                     return False
@@ -210,15 +211,17 @@ class Batcher:
                     batch.held_back.add(sender)
                     batch.is_cut_short |= self._decider.obstacle_to(task) is not None
                     if decision is Decision.MISSED:
-                        batch.missed_again += has_missed
+                        if has_missed:
+                            batch.missed_again += 1
                         self._last_missed = task
-                    self._draft.tickets.retries += decision is not Decision.REFUSED
+                    if decision is not Decision.REFUSED:
+                        self._draft.tickets.retries += 1
             batch.members.popleft()
         self._decider.end_call(loan)
         return True
 
     def _open_loan(self, agent: Agent) -> Loan:
-        self._locks.position = max(self._locks.position, agent.position)
+        self._locks.skip_to(agent.position)
         for copies in agent.copies.values():
             for copy in copies:
                 self._hints.stale.remember(copy)
@@ -229,10 +232,11 @@ class Batcher:
         self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
         # Locks for transactions that the lane has no time for would slow down the others in every round.
         if batch.is_cut_short and self._is_first:
-            self._hints.batch_size = max(BATCH_MIN, min(BATCH_MAX, batch.executed * 5 // 4))
+            self._hints.learn_batch_size(max(BATCH_MIN, min(BATCH_MAX, batch.executed * 5 // 4)))
         elif self._is_first and batch.executed:
-            self._hints.batch_size = self._size
-        self._is_first &= not batch.executed
+            self._hints.learn_batch_size(self._size)
+        if batch.executed:
+            self._is_first = False
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None

@@ -20,84 +20,29 @@ In the lane's serial order, a transaction comes after everything that any of its
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
 from quarkparsec.broker.lock_table import Verdict
-from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
-from quarkparsec.shard.candidate import MISSES_MAX, Kind, kind_by_gas, kind_of, misses_of
+from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.hints import Hints, function_of
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_call, end_call, include_in_call, run_in_call
-from quarkparsec.shard.lanes.loan import Loan
-from quarkparsec.shard.lanes.participant import Participant
-from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
+from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.loan import Loan
+from quarkparsec.shard.lanes.tickets.participant import Participant
+from quarkparsec.shard.lanes.tickets.task import Task
+from quarkparsec.types import LockType
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_code
-from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Outgoing, Submitted
-
-_NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
-"""What every run accesses. So none begins while a turn has locked the shard."""
-
-
-class Task:
-    """A submitted transaction in the shard that executes it."""
-
-    def __init__(
-        self, index: int, submitted: Submitted, chain_id: int, *, is_in_turn: bool = False
-    ) -> None:
-        self.index: Final = index
-        self.submitted: Final = submitted
-        self.transaction: Final = transaction_of(
-            submitted.raw, submitted.sender, submitted.fields, chain_id
-        )
-        self.kind: Final = Kind.IN_TURN if is_in_turn else kind_by_gas(submitted.gas_limit)
-        self.needs: Final[dict[bytes, LockType]] = {}
-        """What it is known to need of other shards."""
-        self.places: Final[dict[Recipient, ShardKey]] = {}
-        """Where those accounts live, by the latest word. All keys of an account are locked in one place."""
-        self.accessed: Mapping[bytes, LockType] = _NOTHING_YET
-        """What its last run accessed here, if another ticket held some of that."""
-        self.misses = submitted.misses
-        """Counts its abandoned runs, those of earlier epochs included."""
-        self.has_missed = False
-        """Whether a run was abandoned in this epoch."""
-        self.is_executed = False
-        self.refusal: NotExecuted | None = None
-        self.need(submitted.needs)
-
-    @property
-    def is_likely_unpaid(self) -> bool:
-        """Whether it has missed again and again, and runs in the time of ordinary transactions."""
-        return self.misses > 1 and self.kind is not Kind.IN_TURN
-
-    def need(self, needs: Iterable[Need]) -> None:
-        """Add to what it needs. Each key keeps its strongest lock."""
-        for need in needs:
-            self.places[need.recipient] = need.shard_key
-            if self.needs.get(need.key) is not LockType.WRITE:
-                self.needs[need.key] = need.lock_type
-
-    def known_needs(self) -> Needs:
-        places, locks = self.places, self.needs.items()
-        return tuple(
-            [Need(key, places[Recipient(key[:RECIPIENT_BYTES])], it) for key, it in locks]
-        )
-
-    def refuse(self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None) -> None:
-        """This block won't include it. Its pool keeps what its runs have found."""
-        needs = self.known_needs() if self.has_missed else ()
-        self.refusal = NotExecuted(
-            self.index, obstacle, needs=needs, reason=reason, shard_key=key, misses=self.misses
-        )
+from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
 
 
 class Decision(Enum):
@@ -106,10 +51,11 @@ class Decision(Enum):
     EXECUTED = auto()
     REFUSED = auto()
     MISSED = auto()
-    """It needs more of other shards."""
+    """The run has lacked something of other shards, and a later batch borrows that."""
     GAVE_WAY = auto()
+    """Blocked by an older ticket; the transaction is left to a later batch."""
     WAITS = auto()
-    """And so does its batch."""
+    """Blocked by a prepared, younger ticket; the whole batch waits."""
 
 
 class Decider:
@@ -125,8 +71,6 @@ class Decider:
         take_number: Callable[[], int | None],
     ) -> None:
         """`take_number` gives each call the ticket under which blocks know it."""
-        self.said: list[Outgoing] = []
-        """For the tickets that were wounded."""
         self._draft: Final = draft
         self._participant: Final = participant
         self._locks: Final = participant.locks
@@ -134,7 +78,8 @@ class Decider:
         self._time: Final = time
         self._hints: Final = hints
         self._take_number: Final = take_number
-        self._has_explained = False
+        self._has_recorded_preimages = False
+        """Whether a run of this round has recorded its KECCAK inputs. One is enough, because such a run is slow."""
         self._call: Call | None = None
         """The position and the ticket of the call that the next transaction joins."""
 
@@ -150,9 +95,12 @@ class Decider:
             return Obstacle.OUT_OF_TIME
         return None
 
-    def decide(self, task: Task, ticket: int, loan: Loan, *, is_first: bool = True) -> Decision:
+    def decide(
+        self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool = True
+    ) -> Decision:
         """Execute a transaction under the ticket of its batch or its turn.
 
+        `wounds` gets the messages to the tickets that lose their locks to it.
         `is_first`: whether no other transaction of its batch has run before it.
         """
         # First of all, because the journal is in the middle of a transaction while a turn fetches.
@@ -171,7 +119,7 @@ class Decider:
         can_share = can_share_call(self._draft, transaction)
         if not can_share:
             self.end_call(loan)
-        decision = self._try(task, ticket, loan, is_first=is_first)
+        decision = self._try(task, ticket, loan, wounds, is_first=is_first)
         if decision is not Decision.EXECUTED or not can_share or self._draft.journal.must_end_call:
             self.end_call(loan)
         return decision
@@ -188,12 +136,14 @@ class Decider:
         loan.settle(position, ticket, self._draft.journal.returned())
         self._call = None
 
-    def _try(self, task: Task, ticket: int, loan: Loan, *, is_first: bool) -> Decision:
+    def _try(
+        self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool
+    ) -> Decision:
         """Run a transaction, and keep it or undo it."""
         try:
             outcome = self._run(task, loan)
         except ExecutionFault as fault:
-            task.misses += 1
+            task.count_misses(1)
             task.refuse(Obstacle.NEEDS_TURN, str(fault))
             return Decision.REFUSED
         if isinstance(outcome, Failed):
@@ -203,15 +153,14 @@ class Decider:
             return Decision.REFUSED
         lacking = self._lacking(outcome, loan) if isinstance(outcome, Done) else outcome.needs
         if isinstance(outcome, Done) and not lacking:
-            return self._judge(task, ticket, loan, outcome)
+            return self._judge(task, ticket, loan, outcome, wounds)
         self._draft.journal.rollback(0)
         if task.is_likely_unpaid:
             self._time.count_as_unpaid()
         # Callers of a popular contract change what the next one needs. That needs no turn: each will be first once.
         if is_first or not task.has_missed:
-            task.misses += misses_of(outcome.gas_used)
-        task.has_missed = True
-        task.need(loan.used(self._accessed_by(task.transaction)) + lacking)
+            task.count_misses(misses_of(outcome.gas_used))
+        task.miss(loan.used(self._accessed_by(task.transaction)) + lacking)
         return self._after_miss(task, lacking)
 
     def _run(self, task: Task, loan: Loan) -> Outcome:
@@ -220,31 +169,23 @@ class Decider:
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key
         sender = None if journal.owns(origin_key) else loan.account(transaction.sender, origin_key)
-        journal.lender = loan
-        hashed = journal.hashed = {} if self._is_to_explain(transaction) else None
-        try:
-            outcome = run_in_call(
-                self._draft,
-                () if sender is None else (sender,),
-                transaction,
-                task.submitted.frame_key,
-            )
-        finally:
-            journal.lender = journal.hashed = None
-        if hashed is not None:
-            self._has_explained = True
-            self._hints.explain(transaction, journal.spread_touches(), hashed)
-        elif journal.spread_slots and isinstance(outcome, NeedKeys):
-            self._hints.unexplained.put(function_of(transaction), True)
-        return outcome
-
-    def _is_to_explain(self, transaction: Transaction) -> bool:
-        """Such a run is slow. So there is one in a round, and never that of a heavy transaction."""
-        return (
-            not self._has_explained
-            and self._hints.unexplained.get(function_of(transaction)) is not None
-            and kind_of(transaction) is not Kind.HEAVY
+        hashed: dict[int, bytes] | None = None
+        if not self._has_recorded_preimages and self._hints.wants_preimages(transaction):
+            hashed = {}
+        outcome = run_in_call(
+            self._draft,
+            () if sender is None else (sender,),
+            transaction,
+            task.submitted.frame_key,
+            lender=loan,
+            hashed=hashed,
         )
+        if hashed is not None:
+            self._has_recorded_preimages = True
+            self._hints.learn_formulas(transaction, journal.spread_touches(), hashed)
+        elif journal.spread_slots and isinstance(outcome, NeedKeys):
+            self._hints.doubt_formulas(transaction)
+        return outcome
 
     def _lacking(self, done: Done, loan: Loan) -> Needs:
         """What a run that has found everything still lacks: locks for writing, or the shards of its row credits."""
@@ -258,22 +199,21 @@ class Decider:
         return loan.unlocked(journal.returned())  # it may have written what was there
 
     def _after_miss(self, task: Task, lacking: Needs) -> Decision:
-        transaction = task.transaction
-        if transaction.sender in task.places:
-            task.places[transaction.sender] = transaction.origin_key
         if not self._lane_router.can_reach(lacking):
             task.refuse(Obstacle.SHARD_AWAY)
         elif task.misses >= MISSES_MAX or task.kind is Kind.IN_TURN:
             task.refuse(Obstacle.NEEDS_TURN)
         return Decision.MISSED if task.refusal is None else Decision.REFUSED
 
-    def _judge(self, task: Task, ticket: int, loan: Loan, done: Done) -> Decision:
+    def _judge(
+        self, task: Task, ticket: int, loan: Loan, done: Done, wounds: list[Outgoing]
+    ) -> Decision:
         """Commit the run, unless another ticket holds something that it accessed."""
         transaction, locks = task.transaction, self._locks
         if not locks.is_empty:
             accessed = self._accessed_by(transaction)
             verdict, replies = locks.judge(ticket, accessed)
-            self.said += self._participant.answers(replies)
+            wounds += self._participant.answers(replies)
             if verdict is not Verdict.PROCEED:
                 self._draft.journal.rollback(0)
                 task.accessed = accessed
@@ -285,7 +225,7 @@ class Decider:
                 task.refuse(Obstacle.NO_ROOM)
                 return Decision.REFUSED
             self._call = Call(locks.position + 1, number, ())
-        locks.position += 1
+        locks.use_position()
         include_in_call(self._draft, transaction, done)
         self._learn(task, loan)
         loan.keep()
@@ -309,7 +249,7 @@ class Decider:
         self._hints.learn(transaction, tuple(needs))
 
     def _will_be_needed(self, need: Need, transaction: Transaction) -> bool:
-        """The sender is known anyway, a new contract lives here, and so does all code from now on."""
+        """Whether a need belongs in a hint. The sender is known anyway, and a new contract and all code stay here."""
         journal = self._draft.journal
         entry = journal.entries.get(need.recipient)
         if (

@@ -1,0 +1,89 @@
+"""A submitted transaction in the shard that executes it: what its runs have found, and what has become of it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.decoded_fields import transaction_of
+from quarkparsec.shard.candidate import Kind, kind_by_gas
+from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
+from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
+
+_NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
+"""What every run accesses. So none begins while a turn has locked the shard."""
+
+
+class Task:
+    """One transaction of a submission."""
+
+    def __init__(
+        self, index: int, submitted: Submitted, chain_id: int, *, is_in_turn: bool = False
+    ) -> None:
+        self.index: Final = index
+        self.submitted: Final = submitted
+        self.transaction: Final = transaction_of(
+            submitted.raw, submitted.sender, submitted.fields, chain_id
+        )
+        self.kind: Final = Kind.IN_TURN if is_in_turn else kind_by_gas(submitted.gas_limit)
+        self.needs: Final[dict[bytes, LockType]] = {}
+        """What it is known to need of other shards."""
+        self.places: Final[dict[Recipient, ShardKey]] = {}
+        """Where those accounts live, as far as is known. All keys of an account are locked in one place."""
+        self.accessed: Mapping[bytes, LockType] = _NOTHING_YET
+        """What its last run accessed here, if another ticket held some of that."""
+        self.misses = submitted.misses
+        """Counts its abandoned runs, those of earlier epochs included."""
+        self.is_likely_unpaid = self.misses > 1 and not is_in_turn
+        """Whether it has missed again and again, and runs in the time of ordinary transactions."""
+        self.has_missed = False
+        """Whether a run was abandoned in this epoch."""
+        self.is_executed = False
+        self.refusal: NotExecuted | None = None
+        self.need(submitted.needs)
+
+    def count_misses(self, count: int) -> None:
+        """Count an abandoned run as this many misses."""
+        self.misses += count
+        self.is_likely_unpaid = self.misses > 1 and self.kind is not Kind.IN_TURN
+
+    def miss(self, needs: Iterable[Need]) -> None:
+        """Record what an abandoned run has needed. The sender's account stays under the key that has signed."""
+        self.has_missed = True
+        self.need(needs)
+        if self.transaction.sender in self.places:
+            self.places[self.transaction.sender] = self.transaction.origin_key
+
+    def forget_needs(self) -> set[bytes]:
+        """Forget what the transaction is known to need, and return those keys."""
+        known = set(self.needs)
+        self.needs.clear()
+        return known
+
+    def need(self, needs: Iterable[Need]) -> None:
+        """Add to what it needs. Each key keeps its strongest lock."""
+        for need in needs:
+            self.places[need.recipient] = need.shard_key
+            if self.needs.get(need.key) is not LockType.WRITE:
+                self.needs[need.key] = need.lock_type
+
+    def known_needs(self) -> Needs:
+        places, locks = self.places, self.needs.items()
+        return tuple(
+            [Need(key, places[Recipient(key[:RECIPIENT_BYTES])], it) for key, it in locks]
+        )
+
+    def refuse(self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None) -> None:
+        """Leave the transaction out of this block. Its pool keeps what its runs have found."""
+        needs = self.known_needs() if self.has_missed else ()
+        self.refusal = NotExecuted(
+            self.index, obstacle, needs=needs, reason=reason, shard_key=key, misses=self.misses
+        )
+
+    def report_progress(self, progress: int) -> None:
+        """Add to the refusal, if there is one, how many of the keys that were known before its turn has used."""
+        if self.refusal is not None:
+            self.refusal = replace(self.refusal, progress=progress)
