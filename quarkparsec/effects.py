@@ -3,7 +3,7 @@
 A machine (`quarkparsec.shard.machine`, `quarkparsec.root.machine`) takes one event per step and returns effects. Its
 driver must carry them out:
 
-1. Persist: apply the batches of one machine IN THE ORDER GIVEN. Send `Persisted(token)` back only AFTER the batch has
+1. Persist: apply a machine's write batches IN THE ORDER GIVEN. Send `Persisted(token)` back only AFTER the batch has
    been applied and, with `sync`, would survive a power cut. A synced write must make all earlier writes durable, too,
    as `quarkparsec.store` demands.
 2. Send: send the message at once. Order doesn't matter, and messages may be lost. The machine itself waits for
@@ -14,7 +14,7 @@ driver must carry them out:
 4. WakeAt: send `Tick()` at that time. A newer WakeAt replaces the last one. Extra ticks are harmless.
 
 All other effects are announcements; their classes say what they mean. When a shard is split, it asks its driver for
-more (`quarkparsec.shard.events`: Divide, HandOver). These must be done in order, after the batches that came before
+more (`quarkparsec.shard.events`: Divide, HandOver). These must be done in order, after the writes that came before
 them.
 
 After an exception in a step, the machine's state is undefined: stop it, and start it again from its store.
@@ -38,7 +38,7 @@ class Stopwatch(NamedTuple):
 
 
 STOPPED: Final = Stopwatch(lambda: 0.0, lambda: 0.0)
-"""For code that runs outside a job."""
+"""A stopwatch that stands still, for code that runs outside a job."""
 
 Job = Callable[[Stopwatch], Any]
 
@@ -53,7 +53,7 @@ class Send(NamedTuple, Generic[Message]):
 
 
 class Persist(NamedTuple):
-    """Write a batch. With `sync`, it must survive a power cut."""
+    """Apply a write batch. With `sync`, it must survive a power cut."""
 
     batch: WriteBatch
     sync: bool
@@ -76,7 +76,7 @@ class WakeAt(NamedTuple):
 
 
 class Persisted(NamedTuple):
-    """The batch of `Persist(token)` has been written, and synced if that was asked for."""
+    """The write batch of `Persist(token)` has been written, and synced if that was asked for."""
 
     token: int
 
@@ -103,7 +103,7 @@ class Machine(Protocol):
 
 
 class Effects(Generic[Announced]):
-    """Collects the effects of one step. Batches and jobs are numbered from 1."""
+    """Collects the effects of one step. Writes and jobs are numbered from 1."""
 
     def __init__(self) -> None:
         self._numbers = 0
@@ -114,7 +114,7 @@ class Effects(Generic[Announced]):
         self._gathered.append(Send(message))
 
     def persist(self, batch: WriteBatch, *, sync: bool) -> int:
-        """Write a batch. Returns the token that `Persisted` will have."""
+        """Apply a write batch. Returns the token that `Persisted` will have."""
         self._numbers += 1
         self._gathered.append(Persist(batch, sync, self._numbers))
         return self._numbers

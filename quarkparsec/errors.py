@@ -62,7 +62,7 @@ class TooManyResults(Rejected):
 
 
 class Unavailable(QuarkparsecError):
-    """Not available now, but perhaps later."""
+    """Something isn't available now, but perhaps later."""
 
 
 class PrunedHistory(Unavailable):

@@ -22,8 +22,8 @@ ROOT_HASHES_KEPT: Final = 2 * HISTORY_WINDOW
 development chain can go back some thousand blocks, and its shards lack none."""
 
 SHARDS_MAX: Final = 256
-"""With this many shards, a root block's headers take 200 KB, and lane 2 may involve all of them. Measured up to
-64."""
+"""The most shards. With this many, a root block's headers take 200 KB, and lane 2 may involve all of them. Measured
+up to 64."""
 
 # --- transactions
 
@@ -69,7 +69,7 @@ MENTIONS_MAX: Final = 32
 """How many words of a creation's data are checked for such a contract, and how many pushed addresses."""
 
 MENTIONED_CODE_TIMEOUT_MS: Final = 1_000
-"""How long a gateway waits for the code of those contracts. Other transactions of the same batch wait, too."""
+"""How long a gateway waits for the code of those contracts. The rest of the JSON-RPC batch waits, too."""
 
 LOCATION_CACHE_MAX: Final = 200_000
 """Accounts whose shard key a gateway caches: about 40 MB."""
@@ -78,13 +78,14 @@ SUBMITTED_CACHE_MAX: Final = 200_000
 """Transactions whose shards a gateway remembers: a minute at full load."""
 
 BACKPRESSURE_TURN_MS: Final = 120
-"""After a block, a gateway lets batches in for this long. Token transfers then make an epoch of about 0.2 seconds."""
+"""For how long a gateway lets transactions in after a block. Token transfers then make an epoch of about 0.2
+seconds."""
 
 BACKPRESSURE_PAUSE_MS: Final = 250
-"""Then they wait at most this long for the next block: as long as a shard may spend on them."""
+"""How long later transactions wait at most for the next block: as long as a shard may spend on them."""
 
 BACKPRESSURE_FREE_TRANSACTIONS: Final = 256
-"""So many are let in for each block without any pause. They can't make it much longer."""
+"""Transactions that are let in for each block without any pause. They can't make it much longer."""
 
 RESUBMISSIONS_MAX: Final = 20_000
 """Accepted transactions that a gateway remembers, to offer them again to a new leader: usually 4 MB."""
@@ -123,7 +124,7 @@ PROGRAM_DEPTH_MAX: Final = 200
 """Functions of a program that call each other. Lua's own stack has room for 3,900."""
 
 SENT_BYTES_MAX: Final = 2**20
-"""All strings that a program gives to the host at once. They could be one long string, many times."""
+"""All strings that a program gives to the node at once. They could be one long string, many times."""
 
 LUA_BYTES_MAX: Final = 256 * 2**20
 """What one Lua runtime may allocate. Gas ends a program long before: 100 M gas pay for 7 MB."""
@@ -310,7 +311,7 @@ ASKED_BYTES_PER_MS: Final = 8_192
 """A query for many entries costs more, by its size. So a call can read about 20,000 words a second."""
 
 ANSWERED_BYTES_PER_MS: Final = 2**19
-"""So does a large answer, which has code."""
+"""The bytes of a large answer, such as code, that count as a millisecond of a call's time."""
 
 SINGLE_QUERIES_MAX: Final = 8
 """Entries of other shards that a run of a call asks for one by one. For so few, another run wouldn't pay off."""
@@ -364,7 +365,7 @@ BATCH_BLOCKS_MAX: Final = 256
 """Root blocks that a producer signs at once for a follower. Reading them takes 30 ms."""
 
 BATCH_UNSIGNED_MAX: Final = 2_048
-"""Root blocks of one batch. A follower's signatures can be further apart, if it has crashed within a batch."""
+"""Root blocks of one block range. A follower's signatures can be further apart, if it has crashed within one."""
 
 SUCCESSIONS_AT_ONCE: Final = 16
 """Blocks that change the producer or the owner, in one answer."""

@@ -8,7 +8,7 @@ from typing import Final, Protocol, TypeVar
 Step = TypeVar("Step")
 
 MANY_STEPS: Final = 2_000
-"""So many accounts take some 50 ms in each stage. Fewer aren't worth a bar."""
+"""The fewest accounts that are worth a progress bar. They take some 50 ms in each stage."""
 
 
 class Track(Protocol):

@@ -1,9 +1,9 @@
-"""The store that a shard or the root chain needs: ordered keys, snapshots and atomic batches.
+"""The store that a shard or the root chain needs: ordered keys, snapshots and atomic write batches.
 
-A batch maps keys to values, or to None for deletion. It is applied completely or not at all. Keys are compared as
+A write batch maps keys to values, or to None for deletion. It is applied wholly or not at all. Keys are compared as
 bytes. A running node uses `cluster.disk.leveldb`; the simulator and tests use `MemoryStore`, which needs no disk.
 
-A power cut leaves a prefix of the batches: all up to the last synced one, and perhaps some of the next ones.
+A power cut leaves a prefix of the write batches: all up to the last synced one, and perhaps some of the next ones.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ class MemoryStore:
 
 
 class Overlay:
-    """A `Reader` of what a store will hold once a batch is written."""
+    """A `Reader` of what a store will hold once a write batch is applied."""
 
     def __init__(self, reader: Reader, batch: Mapping[bytes, bytes | None]) -> None:
         self._reader: Final = reader

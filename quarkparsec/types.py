@@ -90,17 +90,17 @@ class Stage(IntEnum):
     again."""
 
     REFUSED = 0
-    """It left the pool without being executed, and must be submitted again."""
+    """The transaction left the pool without being executed, and must be submitted again."""
     ADMITTED = 1
-    """It waits in a pool, in memory, and a crash may lose it."""
+    """The transaction waits in a pool, in memory, and a crash may lose it."""
     ORDERED = 2
-    """It has a place in the order of the current epoch."""
+    """The transaction has a place in the order of the current epoch."""
     EXECUTED = 3
-    """It has a receipt that isn't visible yet."""
+    """The transaction has a receipt that isn't visible yet."""
     SEALED = 4
-    """Its shard's block is durable. The shard doesn't know yet whether the root block is."""
+    """The transaction's shard block is durable. The shard doesn't know yet whether the root block is."""
     COMMITTED = 5
-    """It is final."""
+    """The transaction is final."""
 
 
 class LockType(IntEnum):

@@ -35,13 +35,13 @@ UPGRADED_PROTOCOL: Final = 8
 """The oldest protocol of a process that knows the latest revision of the rules."""
 
 DATA_FORMAT: Final = 7
-"""Of databases, root logs and backups with the latest revision of the rules."""
+"""The format of databases, root logs and backups with the latest revision of the rules."""
 
 TRUE_BLOCKS_FORMAT: Final = 6
-"""Of those with true blocks of revision 0. Each revision adds one."""
+"""The format of databases, root logs and backups with true blocks of revision 0. Each revision adds one."""
 
 FIRST_FORMAT: Final = 5
-"""Of those without any, and of the other files in a data directory."""
+"""The format of databases, root logs and backups without true blocks, and of the other files in a data directory."""
 
 FORMAT_ROW: Final = b"m:schema"
 """Where every database has its mark. No release may move it."""

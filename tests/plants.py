@@ -18,7 +18,7 @@ from tests.serializability.violation import Violation
 class Symptom(NamedTuple):
     """The error by which a planted bug must be found."""
 
-    words: str
+    pattern: str
     """A regular expression that its message contains."""
     error: type[Exception] = Violation
 
@@ -29,7 +29,7 @@ def expect(symptom: Symptom, run: Callable[[int], object], seeds: Iterable[int])
         try:
             run(seed)
         except Exception as error:
-            if isinstance(error, symptom.error) and re.search(symptom.words, str(error)):
+            if isinstance(error, symptom.error) and re.search(symptom.pattern, str(error)):
                 return
             error.add_note(f"seed {seed}; the planted bug should cause {symptom}")
             raise

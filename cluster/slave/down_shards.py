@@ -64,20 +64,20 @@ class DownShards:
     def words(self, shard_id: ShardId) -> str:
         """Why a shard is down, and what to do. Empty if it isn't."""
         down = self._down.get(shard_id)
-        return "" if down is None else down.failure.words
+        return "" if down is None else down.failure.reason
 
     def record(self, shard_id: ShardId, error: BaseException, *, has_others: bool) -> None:
         """Record a shard that has stopped, or couldn't be opened. `has_others`: there are other replicas."""
         last = self._last.get(shard_id)
         failure = judge(shard_id, error, now_ms(), last, has_others=has_others)
-        failure = failure._replace(words=as_typed(self._without_paths(failure.words)))
+        failure = failure._replace(reason=as_typed(self._without_paths(failure.reason)))
         self._last[shard_id] = failure
         folder = self._folders.inode(shard_id)
         opened = self._open.pop(shard_id, folder)
         failed = folder if folder == opened else None  # it has already been replaced
         self._down[shard_id] = _DownShard(failure, failed)
-        log.error("shard %d is down: %s", shard_id, failure.words)
-        self._report(shard_id, failure.words)
+        log.error("shard %d is down: %s", shard_id, failure.reason)
+        self._report(shard_id, failure.reason)
 
     def note_open(self, shard_id: ShardId) -> None:
         """Record that a shard was opened."""

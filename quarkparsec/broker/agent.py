@@ -40,7 +40,7 @@ class AgentStage(Enum):
     COMMITTING = auto()
     ROLLING_BACK = auto()
     FINISHED = auto()
-    """It holds no locks."""
+    """The ticket holds no locks."""
 
 
 Transitions = Mapping[tuple[AgentStage, type], Callable[[Any, ShardId, Any], list[Outgoing]]]
@@ -48,21 +48,21 @@ Transitions = Mapping[tuple[AgentStage, type], Callable[[Any, ShardId, Any], lis
 
 
 class Agent:
-    """One ticket."""
+    """The leader of one ticket."""
 
     def __init__(self, ticket: int) -> None:
         self.ticket: Final = ticket
         self.attempt = 0
         self.stage = AgentStage.FINISHED
         self.locks: Mapping[ShardId, Needs] = {}
-        """Those of this attempt, by shard."""
+        """The locks of this attempt, by shard."""
         self.copies: dict[ShardId, tuple[EntryCopy, ...]] = {}
         """What they cover, or what the last fetch has brought."""
         self.position = 0
         """The highest one that the prepared shards have committed."""
         self.wounds = 0
         self.deadline_ms: int | None = None
-        """After this, it releases its locks unless it is decided."""
+        """When the agent releases its locks unless the ticket is decided."""
         self.asked_ms = 0
         """When the messages that this stage waits for were first sent."""
         self.said_ms = 0

@@ -33,13 +33,13 @@ class TicketEnding(Enum):
     EXECUTED = auto()
     INVALID = auto()
     LATER = auto()
-    """It waits for another epoch."""
+    """The transaction waits for another epoch."""
     NEEDS_DRY_RUN = auto()
     """Counts nothing. The metric keeps the label for those who query it."""
     NEEDS_TURN = auto()
-    """It waits for a turn."""
+    """The transaction waits for a turn."""
     DROPPED = auto()
-    """It has needed something new in every turn, or this node can't run it."""
+    """The transaction has needed something new in every turn, or this node can't run it."""
 
 
 @dataclass(slots=True)
@@ -47,7 +47,7 @@ class TicketCounts:
     """What lane 2 has done in one shard in a round, for operators."""
 
     endings: dict[TicketEnding, int] = field(default_factory=lambda: defaultdict(int))
-    """Of its senders' transactions."""
+    """How the transactions of this shard's senders have ended."""
     retries: int = 0
     """Runs that were left to another batch, and wounds."""
 

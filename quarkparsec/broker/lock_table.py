@@ -209,7 +209,7 @@ class LockTable:
         self._follow(_Ticket(ticket.number, attempt), command)
 
     def _follow(self, ticket: _Ticket, command: TicketCommand) -> None:
-        """One step through the table."""
+        """Carry out a command as the table of states says."""
         transition = TRANSITIONS[ticket.state][type(command)]
         if transition.unless and self._is_barred(ticket, command, transition):
             self._respond(ticket, transition.unless)
@@ -237,7 +237,7 @@ class LockTable:
             self._release(ticket)
         invariant(
             to is not TicketState.PREPARED or not ticket.requests,
-            "lock rule 4: a ticket is prepared only once all its batches are answered",
+            "lock rule 4: a ticket is prepared only once all its requests are answered",
         )
         ticket.state = to
         self._tickets[ticket.number] = ticket

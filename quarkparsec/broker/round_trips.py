@@ -12,7 +12,7 @@ from typing import Final
 from quarkparsec.types import ShardId
 
 SAMPLES: Final = 4
-"""For each shard: those of about two batches."""
+"""Round trips that are kept for each shard: those of about two batches."""
 
 SAMPLE_LIFETIME_MS: Final = 60_000
 """A shard that hasn't answered for this long doesn't count."""

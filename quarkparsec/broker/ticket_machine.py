@@ -73,7 +73,7 @@ class TicketMachine:
     def grant(
         self, brokers: Sequence[ShardId], term: int, count_each: int
     ) -> dict[ShardId, Tickets]:
-        """The same count of numbers for each broker, interleaved in the given order.
+        """Give each broker an equal count of numbers, interleaved in the given order.
 
         Raises Unavailable if too few are reserved, and Rejected if the term is over.
         """

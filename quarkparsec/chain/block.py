@@ -95,7 +95,7 @@ class BlockEntries(tuple[BodyEntry, ...]):
 
     @classmethod
     def of(cls, entries: Sequence[BodyEntry]) -> BlockEntries:
-        """The same entries, and their encodings if they have them already."""
+        """Entries as `BlockEntries`. If they are that already, they keep their encodings."""
         return entries if isinstance(entries, cls) else cls(entries)
 
     @cached_property
@@ -211,7 +211,8 @@ def extra_data_of(
 
 
 def hash_body(body: bytes, rules: ChainRules) -> Hash32:
-    """The same under a producer. It covers every byte, so whoever passes a block on can't make it invalid."""
+    """The extra data of a shard block under a producer. It covers every byte of the body, so whoever passes a block
+    on can't make it invalid."""
     return keccak(body + rules.encode())
 
 
@@ -238,7 +239,7 @@ class ShardSummary(NamedTuple):
     sweep: bytes = SWEPT
     """The first recipient that may still need sweeping after a split, or SWEPT."""
     minted: Wei = Wei(0)
-    """What the owner of a development chain has given to accounts."""
+    """What the user of a development chain has given to accounts."""
 
     outline: bytes = b""
     """Where its transactions belong in a true block (`block_order`)."""
@@ -340,7 +341,7 @@ class RootBlock:
     """The highest demand of any shard. The base fee follows it (chain/fees.py)."""
 
     rules: ChainRules | None = None
-    """None in block 0, and before the first true block."""
+    """The rules under which the block was made; None in block 0, and before the first true block."""
 
     upcoming: tuple[RuleChange, ...] = ()
     """The changes of rules in later blocks, in their order."""

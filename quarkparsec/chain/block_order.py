@@ -46,7 +46,7 @@ class Run(NamedTuple):
 
     shard_id: ShardId
     positions: range
-    """Their positions in the shard's block."""
+    """The positions of the run's transactions in the shard's block."""
 
     shift: Offsets
     """What other shards have before them. It turns a count within the shard's block into one within the
@@ -59,7 +59,7 @@ class BlockOrder:
     def __init__(self, outlines: Mapping[ShardId, bytes], only: ShardId | None = None) -> None:
         """A shard needs `only` its own runs, which is much quicker. Raises InvalidInput."""
         self.runs: Final[list[Run]] = []
-        """In the order of the block."""
+        """The runs, in the order of the block."""
         self._of_shard: Final[dict[ShardId, list[Run]]] = {each: [] for each in outlines}
         own = dict.fromkeys(outlines, (0, 0, 0))
         count = logs = gas = 0
@@ -74,7 +74,7 @@ class BlockOrder:
 
     @property
     def shards(self) -> list[ShardId]:
-        """Those that have transactions."""
+        """The shards that have transactions."""
         return [shard_id for shard_id, runs in self._of_shard.items() if runs]
 
     def runs_of(self, shard_id: ShardId) -> Sequence[Run]:

@@ -137,7 +137,7 @@ def list_parts(
 
 
 def whole_lists(block: ShardBlock) -> bytes:
-    """The same for the only shard with transactions. Its own header has the roots already."""
+    """Like `list_parts`, for the only shard with transactions. Its own header has the roots already."""
     roots = block.header.transactions_root, block.header.receipts_root
     return msgspec.msgpack.encode(
         [[(0, len(block.entries), hash_reference(root))] for root in roots]

@@ -149,7 +149,7 @@ class Header:
 
 
 def differences(found: Header, wanted: Header) -> Iterator[str]:
-    """In words, each field in which a header differs from the one that its epoch gives."""
+    """A description of each field in which a header differs from the one that its epoch gives."""
     for field in fields(Header) if found != wanted else ():
         have, want = getattr(found, field.name), getattr(wanted, field.name)
         if have != want:

@@ -6,7 +6,7 @@ Lane 2, in the serial order of the lane (position, then ticket):
   ticketed entries. `borrowed` is what they read of other shards, so a replay needs nothing else. Before revision 1 of
   the rules, a call has one transaction.
 - *WriteSet*: what the transactions of a call in another shard changed here, all together.
-- *Intervention*: what the owner of a development chain changed here. It comes before all transactions.
+- *Intervention*: what the user of a development chain changed here. It comes before all transactions.
 
 Lane 3: transfers are entries of the body like any other. *Row credits* are sent, too: what transactions of lanes 1
 and 2 have added to rows of other shards. Lane 4: *credits*, money or row credits, by the shard that sent them,
@@ -50,10 +50,10 @@ class Call(NamedTuple):
     """The next ticketed entries were executed here."""
 
     position: int
-    """That of its first transaction. The others have the next ones."""
+    """The position of the call's first transaction. The others have the next ones."""
     ticket: int
     borrowed: tuple[EntryCopy, ...]
-    """As it was before the first transaction."""
+    """What the call has borrowed, as it was before the first transaction."""
     size: int = 1
     """How many transactions it has."""
 
@@ -74,11 +74,11 @@ class WriteSet(NamedTuple):
 
 
 class Intervention(NamedTuple):
-    """What the owner of a development chain changed here. Nobody else needs the accounts, so there is no ticket."""
+    """What the user of a development chain changed here. Nobody else needs the accounts, so there is no ticket."""
 
     position: int
     ticket: int
-    """0"""
+    """Always 0."""
     returned: tuple[EntryCopy, ...]
 
     def encode(self) -> bytes:
@@ -160,7 +160,7 @@ class CreditsFrom(NamedTuple):
 
 class _LegFields(NamedTuple):
     tickets: tuple[TicketLeg, ...] = ()
-    """In the serial order of lane 2."""
+    """The legs of lane 2, in its serial order."""
     transfer_count: int = 0
     """How many of the body's entries, the last ones, are transfers of lane 3."""
     credits: tuple[CreditsFrom, ...] = ()
@@ -228,7 +228,7 @@ class Legs(_LegFields):
 NO_LEGS: Final = Legs()
 
 _SKIMMED_TICKETS_MAX: Final = 64
-"""Each takes 5 us, and a block may have thousands."""
+"""The most tickets of a block that `Crossings` names. Each takes 5 us, and a block may have thousands."""
 
 
 class Crossings(NamedTuple):

@@ -71,7 +71,7 @@ class BlockReceipts(tuple[Receipt, ...]):
 
     @classmethod
     def of(cls, receipts: Sequence[Receipt]) -> BlockReceipts:
-        """The same receipts, and what is encoded of them already."""
+        """Receipts as `BlockReceipts`. If they are that already, they keep what is encoded of them."""
         return receipts if isinstance(receipts, cls) else cls(receipts)
 
     @cached_property

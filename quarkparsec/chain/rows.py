@@ -1,18 +1,18 @@
-"""Rows: words that a contract keeps where their owners live.
+"""Rows: words that a contract keeps where their holders live.
 
-A contract's storage is in one shard. A *row* belongs to an owner, usually a user, and is in the owner's shard. So
+A contract's storage is in one shard. A *row* belongs to a holder, usually a user, and is in the holder's shard. So
 payments between neighbours need no other shard, and a contract can be as fast as all shards together.
 
-A row is a word in the storage of a *row account*. There is one for each contract and owner:
+A row is a word in the storage of a *row account*. There is one for each contract and holder:
 
-    seed       keccak256(contract ‖ owner), each padded to 32 bytes
-    account    the first 16 bytes of the seed ‖ the last four bytes of the owner
+    seed       keccak256(contract ‖ holder), each padded to 32 bytes
+    account    the first 16 bytes of the seed ‖ the last four bytes of the holder
     slot       keccak256(seed ‖ the slot that the contract names)
 
-The last four bytes are the home key. So the account has its home where the owner has it, and locks, loans, proofs and
-splits treat it like any other. Its address is a hash: nobody can have its private key, or create a contract there.
-Two pairs of contract and owner with the same 16 bytes could be found with enormous effort. That would be of no use,
-because the slots depend on the whole seed.
+The last four bytes are the home key. So the account has its home where the holder has it, and locks, loans, proofs
+and splits treat it like any other. Its address is a hash: nobody can have its private key, or create a contract
+there. Two pairs of contract and holder with the same 16 bytes could be found with enormous effort. That would be of
+no use, because the slots depend on the whole seed.
 """
 
 from __future__ import annotations
@@ -36,11 +36,14 @@ class RowPlace(NamedTuple):
 def row_of(
     contract: Recipient, owner: Recipient, slot: bytes, hash_of: Callable[[bytes], bytes] = keccak
 ) -> RowPlace:
-    """The place of a row. A transaction has a `hash_of` of its own, which remembers what it has hashed."""
+    """The place of a row whose holder is `owner`.
+
+    A transaction has a `hash_of` of its own, which remembers what it has hashed.
+    """
     seed = hash_of(contract.rjust(32, b"\0") + owner.rjust(32, b"\0"))
     return RowPlace(row_account(seed, owner), Slot(hash_of(seed + slot)))
 
 
 def row_account(seed: bytes, owner: bytes) -> Recipient:
-    """The account of an owner's rows."""
+    """The account of the rows whose holder is `owner`."""
     return Recipient(seed[:_SEED_BYTES] + owner[-SHARD_KEY_BYTES:])

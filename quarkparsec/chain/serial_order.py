@@ -22,11 +22,11 @@ from quarkparsec.chain.legs import Call, Legs
 from quarkparsec.types import Epoch, Fingerprint, Lane
 
 LANES: Final = (Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS)
-"""Those that execute transactions."""
+"""The lanes that execute transactions."""
 
 
 class Turn(NamedTuple):
-    """A transaction's place in the serial order."""
+    """A transaction's place in the serial order. Despite the name, it has nothing to do with a turn of lane 2."""
 
     fingerprint: Fingerprint
     call: Call | None
@@ -53,7 +53,7 @@ class SerialOrder(_OrderFields):
         ]
 
     def turn(self, index: int) -> Turn:
-        """The turn of the transaction at `index` in the body."""
+        """The place in the serial order of the transaction at `index` in the body."""
         starts = self.starts
         if index < starts[0]:
             return Turn(Fingerprint(self.epoch, Lane.IN_SHARD, index), None)

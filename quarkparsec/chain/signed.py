@@ -79,7 +79,7 @@ class SignedBlock(NamedTuple):
     """`ShardBlock.body` of each participant."""
 
     signature: BlockSignature | None = None
-    """Only the last block of a batch has one."""
+    """The producer's signature. Only the last block of a block range has one."""
 
 
 def rules_after(genesis: Genesis, parent: RootBlock) -> ChainRules:

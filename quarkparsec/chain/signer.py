@@ -25,7 +25,7 @@ class Unsigned(NamedTuple):
     max_fee_per_gas: int
     gas_limit: int
     to: Recipient | None
-    """None creates a contract."""
+    """The recipient; None creates a contract."""
     value: int
     data: bytes = b""
     access_list: AccessList = ()

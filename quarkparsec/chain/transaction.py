@@ -54,9 +54,9 @@ UNPROTECTED: Final = "only replay-protected (EIP-155) transactions allowed over 
 _LEGACY_FIELDS: Final = 9
 _TYPED_FIELDS: Final = {ACCESS_LIST: 11, DYNAMIC_FEE: 12, SET_CODE: 13, NATIVE: 14}
 _LEGACY_BITS: Final = 256, 256, 256, 64, 64, 256
-"""Of r, s, gas price, nonce, gas limit and value."""
+"""The most bits of a legacy transaction's r, s, gas price, nonce, gas limit and value."""
 _TYPED_BITS: Final = 64, 64, 256, 256, 64, 256, 8, 256, 256
-"""Of chain id, nonce, tip, fee cap, gas limit, value, parity, r and s."""
+"""The most bits of a typed transaction's chain id, nonce, tip, fee cap, gas limit, value, parity, r and s."""
 
 
 # --- access lists (EIP-2930)
@@ -108,7 +108,7 @@ class Authorization(NamedTuple):
     """
 
     chain_id: int
-    """0 means any chain."""
+    """The chain on which the authorization holds; 0 means any chain."""
     recipient: Recipient
     nonce: int
     parity: int
@@ -164,7 +164,7 @@ class Transaction(Struct, frozen=True, gc=False):
     max_fee_per_gas: int
     gas_limit: int
     to: Recipient | None
-    """None creates a contract."""
+    """The recipient; None creates a contract."""
     value: int
     data: bytes
     access_list: AccessList

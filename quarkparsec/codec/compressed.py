@@ -8,7 +8,7 @@ from typing import Final
 _GZIP: Final = b"\x1f\x8b"
 _WITH_HEADER: Final = zlib.MAX_WBITS | 16
 _PIECE_BYTES: Final = 2**13
-"""So many inflate to 8 MB at most."""
+"""Compressed bytes that are inflated at once. They become 8 MB at most."""
 
 
 def unpacked(given: bytes, bytes_max: int) -> bytes | None:

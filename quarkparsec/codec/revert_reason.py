@@ -1,4 +1,4 @@
-"""Why a contract has reverted, in geth's words (accounts/abi: UnpackRevert), because libraries show them.
+"""Why a contract has reverted, in geth's wording (accounts/abi: UnpackRevert), because libraries show them.
 
 Solidity encodes the reason as a call of a function that doesn't exist: `Error(string)` for `require` and `revert`,
 and `Panic(uint256)` for the compiler's own checks.
@@ -14,7 +14,7 @@ _ERROR: Final = bytes.fromhex("08c379a0")
 _PANIC: Final = bytes.fromhex("4e487b71")
 """The selector of Panic(uint256)."""
 
-_PANIC_WORDS: Final = {
+_PANIC_REASONS: Final = {
     b"\x00": "generic panic",
     b"\x01": "assert(false)",
     b"\x11": "arithmetic underflow or overflow",
@@ -37,13 +37,13 @@ def reason_of(returned: bytes) -> str | None:
     if selector == _ERROR:
         return _decode_string(arguments)
     if selector == _PANIC and len(arguments) >= _WORD:
-        return _panic_words(arguments[:_WORD])
+        return _panic_reason(arguments[:_WORD])
     return None
 
 
-def _panic_words(code: bytes) -> str:
-    words = None if any(code[:-1]) else _PANIC_WORDS.get(code[-1:])
-    return words or f"unknown panic code: {int.from_bytes(code, 'big'):#x}"
+def _panic_reason(code: bytes) -> str:
+    reason = None if any(code[:-1]) else _PANIC_REASONS.get(code[-1:])
+    return reason or f"unknown panic code: {int.from_bytes(code, 'big'):#x}"
 
 
 def encode_reason(reason: str) -> bytes:

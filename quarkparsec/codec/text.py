@@ -26,12 +26,12 @@ def as_utf8(text: bytes) -> bytes:
 
 
 def plain_text(text: bytes) -> bytes:
-    """The same, with lines that end as on Unix."""
+    """The text in UTF-8, with lines that end as on Unix."""
     return as_utf8(text).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
 
 
 def plain_json(text: bytes) -> bytes:
-    """The same for JSON, without the comments that Besu and many editors allow. Lines keep their numbers.
+    """JSON as `plain_text`, without the comments that Besu and many editors allow. Lines keep their numbers.
 
     Raises InvalidInput.
     """
@@ -47,7 +47,7 @@ def plain_json(text: bytes) -> bytes:
 
 
 def with_line(error: Exception, text: bytes) -> str:
-    """The words of an error that msgspec has found in a text, with a line number instead of a byte offset."""
+    """The message of an error that msgspec has found in a text, with a line number instead of a byte offset."""
 
     def line(offset: re.Match[str]) -> str:
         number = text.count(b"\n", 0, int(offset[1])) + 1

@@ -15,7 +15,7 @@ from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.types import Recipient
 
 TEST_MNEMONIC: Final = "test test test test test test test test test test test junk"
-"""anvil and hardhat use it, too."""
+"""The mnemonic of the test accounts. anvil and hardhat use it, too."""
 
 TEST_ACCOUNTS: Final = 10
 """How many of its accounts have money on development chains."""

@@ -22,7 +22,7 @@ from quarkparsec.ordering.messages import (
     KVSWrite,
     Message,
     ProtocolViolation,
-    SealBatch,
+    SealOrder,
     SpawnExecutor,
     TransactionRequest,
     UpdateSeenAll,
@@ -35,7 +35,7 @@ Step = Callable[[Any], Iterable[Any]]
 
 TO_WORKER: Final = (
     TransactionRequest,
-    SealBatch,
+    SealOrder,
     ExecutorPIDAssigned,
     KVSLockAcquired,
     ExecutorFinished,

@@ -6,7 +6,7 @@ which one may work.
 
     request   user → worker          TransactionRequest
               worker → user          TransactionAck
-    order     shard → worker         SealBatch
+    order     shard → worker         SealOrder
               worker → supervisor    SpawnExecutor, ExecuteTransaction
               supervisor → worker    ExecutorPIDAssigned
               worker → timeline      KVSAcquireLock, UpdateSeenAll
@@ -50,15 +50,15 @@ class TransactionRequest(Struct, frozen=True):
     """Order them again unless they already have a place after this one (R3)."""
 
 
-class SealBatch(Struct, frozen=True):
+class SealOrder(Struct, frozen=True):
     """Give numbers to all waiting candidates."""
 
     seed: Hash32 | None = None
-    """Shuffles the batch; None keeps the order of arrival."""
+    """Shuffles the candidates; None keeps the order of arrival."""
 
 
 class SpawnExecutor(Struct, frozen=True):
-    """Each of these needs a new executor. They follow one another in the order."""
+    """A request for a new executor for each of some strands, which follow one another in the order."""
 
     fingerprints: tuple[Fingerprint, ...]
     after: Fingerprint | None
@@ -105,7 +105,7 @@ class KVSAcquireLock(Struct, frozen=True):
 
 
 class KVSLockAcquired(Struct, frozen=True):
-    """They are recorded (R7)."""
+    """The answer that the locks of some strands are recorded (R7)."""
 
     fingerprints: tuple[Fingerprint, ...]
 
@@ -156,18 +156,18 @@ class Ended(Struct, frozen=True, gc=False):
 
     fingerprint: Fingerprint
     endings: tuple[Ending, ...]
-    """Those of its transactions, in order."""
+    """The endings of the strand's transactions, in order."""
     values_read: Values
 
 
 class ExecutorFinished(Struct, frozen=True):
-    """To the worker: these have ended. Everything that they wrote was sent before."""
+    """The report to the worker that some strands have ended. Everything that they wrote was sent before."""
 
     ended: tuple[Ended, ...]
 
 
 class ExecutionSummary(Struct, frozen=True):
-    """The same for the users who issued them."""
+    """The report that some strands have ended, for the users who issued their transactions."""
 
     ended: tuple[Ended, ...]
 
@@ -176,13 +176,13 @@ class ProtocolViolation(Struct, frozen=True):
     """An engine broke a promise. The message had no effect."""
 
     fingerprint: Fingerprint
-    words: str
+    reason: str
 
 
 Message = Union[
     TransactionRequest,
     TransactionAck,
-    SealBatch,
+    SealOrder,
     SpawnExecutor,
     ExecutorPIDAssigned,
     ExecuteTransaction,

@@ -107,7 +107,7 @@ Values = Mapping[Key, Value]
 
 
 class Success(NamedTuple):
-    """It ran to its end. Keys of the label that aren't in `writes` were not written."""
+    """The transaction ran to its end. Keys of the label that aren't in `writes` were not written."""
 
     writes: Values
     result: Any = None
@@ -115,19 +115,20 @@ class Success(NamedTuple):
 
 
 class Wants(NamedTuple):
-    """It can't continue without these values."""
+    """The transaction can't continue without these values."""
 
     keys: Iterable[Key]
 
 
 class NoEffect(NamedTuple):
-    """It has no effect, and won't have one in this epoch."""
+    """The transaction has no effect, and won't have one in this epoch."""
 
     reason: str
 
 
 class Miss(NamedTuple):
-    """It has no effect here because its label was too small (R16). It runs again later, with this label."""
+    """The transaction has no effect here because its label was too small (R16). It runs again later, with this
+    label."""
 
     label: Label
 

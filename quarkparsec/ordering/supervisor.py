@@ -45,12 +45,12 @@ class Supervisor:
         self._strands: dict[Fingerprint, Strand] = {}
         self._known: dict[Fingerprint, Values] = {}
         """Values for strands that don't work yet."""
-        self._followers: dict[Fingerprint | None, tuple[Fingerprint, ...]] = {}
+        self._successors: dict[Fingerprint | None, tuple[Fingerprint, ...]] = {}
         """Spawned strands, by the one before them, until that one is known."""
         self._last: Fingerprint | None = None
         """Up to here, the spawned strands have no gap."""
         self._queue: deque[Fingerprint] = deque()
-        """Those of them that haven't begun to work."""
+        """The strands up to the first gap that haven't begun to work."""
         self._working: dict[Fingerprint, Executor] = {}
         self._requests: list[KVSReadRequest] = []
         self._writings: list[Writing] = []
@@ -75,10 +75,10 @@ class Supervisor:
             if fingerprint not in numbers:
                 numbers[fingerprint] = len(numbers)
         if message.after == self._last or message.after is not None:
-            self._followers.setdefault(message.after, message.fingerprints)
-        while followers := self._followers.pop(self._last, ()):
-            self._queue.extend(followers)
-            self._last = followers[-1]
+            self._successors.setdefault(message.after, message.fingerprints)
+        while successors := self._successors.pop(self._last, ()):
+            self._queue.extend(successors)
+            self._last = successors[-1]
         return ExecutorPIDAssigned(tuple([(each, numbers[each]) for each in message.fingerprints]))
 
     def _hear(self, message: KVSRead) -> None:
@@ -116,7 +116,8 @@ class Supervisor:
                 working[fingerprint] = executor
 
     def _run(self, fingerprint: Fingerprint, executor: Executor) -> bool:
-        """Returns whether the strand has ended. Then all its markers are resolved, however it ended (R15)."""
+        """Let a strand work. Returns whether it has ended. Then all its markers are resolved, however it ended
+        (R15)."""
         ended = executor.run(fingerprint, self._program)
         if not isinstance(ended, Ended):
             self._requests += ended

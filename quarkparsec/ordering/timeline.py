@@ -54,7 +54,7 @@ class Markers(Struct):
     fingerprint: Fingerprint
     label: Label
     values: Values | None = None
-    """None while its write markers are pending."""
+    """What the strand has written; None while its write markers are pending."""
     released: set[Key] | None = None
     """Lazy reads that are no longer may-read markers."""
     is_open: bool = False
@@ -106,7 +106,7 @@ class Timeline:
         self._seen = BEFORE_ALL
         """Covered by every worker's write watermark."""
         self._markers: dict[Fingerprint, Markers] = {}
-        """Those of every transaction that isn't done, or is above the lowest read watermark."""
+        """The markers of every transaction that isn't done, or is above the lowest read watermark."""
         self._closed: list[Markers] = []
         """Recorded, but not covered by the write watermark yet."""
         self._drawn: dict[Key, tuple[Markers, ...]] = {}
@@ -193,7 +193,7 @@ class Timeline:
             self._open(markers)
 
     def _open(self, markers: Markers) -> None:
-        """Nothing can appear below it any more: serve its reads, and add it to its rows."""
+        """Serve a strand's reads, and add it to its rows, now that nothing can appear below it any more."""
         label = markers.label
         markers.is_open = True
         self._pending.append(markers)
@@ -337,7 +337,7 @@ class Timeline:
             self._let_whole_begin()
 
     def _resolve_whole(self, markers: Markers, values: Values) -> None:
-        """It no longer blocks every key, and becomes a writer of the keys that it wrote."""
+        """Turn a strand that has blocked every key into a writer of the keys that it wrote."""
         self._whole.remove(markers)
         rows = self._rows
         for key in values:
@@ -395,8 +395,8 @@ class Timeline:
 
     # --- replies
 
-    def _violate(self, fingerprint: Fingerprint, words: str) -> None:
-        self._violations.append(ProtocolViolation(fingerprint, words))
+    def _violate(self, fingerprint: Fingerprint, reason: str) -> None:
+        self._violations.append(ProtocolViolation(fingerprint, reason))
 
     def _replies(self) -> list[Reply]:
         replies: list[Reply] = []

@@ -1,12 +1,12 @@
 """The worker: takes requests, puts them in order, and says how far the order is known.
 
-Requests are acknowledged with the epoch that will include them (R2). When a batch is sealed, all waiting candidates
+Requests are acknowledged with the epoch that will include them (R2). When the order is sealed, all waiting candidates
 get numbers, dense from 0 in the epoch (R4), and with them their final places (R1). The worker then spawns executors,
 sends locks, and has each strand executed as soon as it has its executor. Locks don't wait for executors, nor
 executors for locks.
 
-*The order of a batch* is that of arrival, or a pseudo-random one that can't be foreseen. Each candidate gets a rank
-from the epoch's seed and the content of the whole batch, so a sender that doesn't know the other transactions can't
+*The order* is that of arrival, or a pseudo-random one that can't be foreseen. Each candidate gets a rank
+from the epoch's seed and the content of all candidates, so a sender that doesn't know the other transactions can't
 choose its place. Places are given out by rank. If one sender has several places, its candidates take them in the
 order of their nonces. The result depends only on seed and content, not on the order of arrival, so all replicas
 agree.
@@ -34,7 +34,7 @@ from quarkparsec.ordering.messages import (
     ExecutorPIDAssigned,
     KVSAcquireLock,
     KVSLockAcquired,
-    SealBatch,
+    SealOrder,
     SpawnExecutor,
     Strand,
     TransactionCandidate,
@@ -71,9 +71,9 @@ class Worker:
         self._order: list[Fingerprint] = []
         """The places of all strands."""
         self._strands: dict[Fingerprint, Strand] = {}
-        """Those that haven't ended: a worker has to keep them that long."""
+        """The strands that haven't ended: a worker has to keep them that long."""
         self._missed: dict[Fingerprint, list[TransactionCandidate]] = {}
-        """Those that need another place."""
+        """The candidates that need another place."""
         self._recorded: Final = _Prefix(self._order)
         self._finished: Final = _Prefix(self._order)
         self._reads_covered = BEFORE_ALL
@@ -83,7 +83,7 @@ class Worker:
         match message:
             case TransactionRequest():
                 return self._take(message)
-            case SealBatch():
+            case SealOrder():
                 return self._seal(message.seed)
             case ExecutorPIDAssigned():
                 return self._execute(message)

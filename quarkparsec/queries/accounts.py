@@ -29,10 +29,10 @@ from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey
 from quarkparsec.wire.borrowing import EntryCopy
 
 PROOF_LIGHT_SLOTS_MAX: Final = 32
-"""So many slots are proved in about a millisecond. More are proved in a thread."""
+"""The most slots that are proved without a thread. They take about a millisecond."""
 
 PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
-"""So few bytes of later changes take some milliseconds, and need no thread."""
+"""The most bytes of later changes that a proof undoes without a thread. They take some milliseconds."""
 
 READ_ACCOUNTS_MAX: Final = 200
 """Accounts in one `ReadAccounts`. Each takes two seeks, while the slave's shards wait."""
@@ -120,7 +120,7 @@ class ReadAccountInfosAtHome(
     frozen=True,
     tag="ReadPursesAtHome",
 ):
-    """The same for accounts that have their home in one shard; None for contracts that live elsewhere.
+    """Read the balances and nonces of accounts whose home is one shard; None for contracts that live elsewhere.
 
     A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
     """
@@ -255,7 +255,7 @@ class Prove(KeyQuery[SentProof, Proof], frozen=True):
 
     slots: tuple[Slot, ...]
     epoch: Epoch | None = None
-    """None for the shard's last block."""
+    """The epoch whose state is proved; None for the shard's last block."""
 
     @property
     def since(self) -> Epoch:
@@ -294,7 +294,7 @@ class Prove(KeyQuery[SentProof, Proof], frozen=True):
 
 
 class ProveBeforeSplit(Prove, frozen=True, kw_only=True):
-    """The same after an epoch that a split has followed: the new half lacks the headers of that time."""
+    """Prove an account after an epoch that a split has followed: the new half lacks the headers of that time."""
 
     roots: tuple[Hash32, ...]
     """The state roots of all shards then."""

@@ -47,7 +47,7 @@ class ReadGlances(ShardQuery[list[Glance], Sequence[Glance]], frozen=True):
     """Glance at some blocks of a shard."""
 
     places: tuple[TransactionPlace, ...]
-    """One for each block, ascending. The transaction there is its specimen."""
+    """The place of each block's specimen, ascending."""
 
     @property
     def since(self) -> Epoch:

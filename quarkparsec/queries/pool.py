@@ -30,7 +30,7 @@ class WaitingTransaction(NamedTuple):
 
 
 class SentTransaction(Struct, frozen=True, array_like=True):
-    """The same on its way."""
+    """A `WaitingTransaction` in the form in which it is sent."""
 
     raw: bytes
     sender: Recipient

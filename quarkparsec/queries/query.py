@@ -46,7 +46,7 @@ class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=Tru
         return None
 
     def under(self, key: ShardKey) -> Self:
-        """The same query under a shard key, unless it already has one or doesn't depend on it."""
+        """This query under a shard key, unless it already has one or doesn't depend on it."""
         return self
 
     def is_heavy(self, shard: Shard) -> bool:

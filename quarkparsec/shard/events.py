@@ -25,7 +25,7 @@ class BlockCommitted(NamedTuple):
     invalid: tuple[Invalid, ...]
     """Transactions that the pool dropped because the block couldn't include them."""
     tickets: TicketCounts | None
-    """None if the block was replayed: only the process that built it knows."""
+    """What lane 2 has done. None if the block was replayed: only the process that built it knows."""
     faults: tuple[Fault, ...] = ()
     """What has gone wrong in this node while it made the block."""
 
@@ -51,7 +51,7 @@ class DatabaseSplit(NamedTuple):
 
 
 class HandOver(NamedTuple):
-    """These transactions belong to the new half now: admit them there, in this order."""
+    """An order to admit transactions to the new half of a split, in this order, because they belong there now."""
 
     shard_id: ShardId
     """The id of the new half."""

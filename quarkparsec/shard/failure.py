@@ -7,7 +7,7 @@ the error:
     Corrupt        repair: the database contradicts itself or the root chain, and would do so again. The shard is
                    reopened only when its database has been replaced
     Incompatible   a restart with the release that wrote the database, which stays as it is
-    Unavailable    time: the shard depends on others, such as its followers. It is reopened after the first delay
+    Unavailable    time: the shard depends on others, such as its replicas. It is reopened after the first delay
     anything else  time: a bug may not show again, and neither may an ExecutionFault. The shard is reopened from its
                    database after a delay, as after a crash. The delay doubles each time; after several failures in
                    a row, the shard stays down
@@ -26,7 +26,7 @@ SHARD_RESTART_DELAY_MS: Final = 1_000
 """Delay before a shard that failed because of a bug is reopened. It doubles with each further failure."""
 
 SHARD_RESTARTS_MAX: Final = 6
-"""After this many failures in a row, about a minute, the shard stays down until its slave restarts."""
+"""Failures in a row, about a minute of them, after which the shard stays down until its slave restarts."""
 
 SHARD_STEADY_MS: Final = 300_000
 """A shard that runs this long after it was reopened counts as healthy."""
@@ -48,8 +48,8 @@ class ShardFailure(NamedTuple):
     """Why a shard has stopped."""
 
     restart_policy: RestartPolicy
-    words: str
-    """For operators: what happened, and what to do."""
+    reason: str
+    """What happened, and what an operator should do."""
     since_ms: int
     tries: int = 0
     """How many times in a row the shard has been reopened after a delay."""
@@ -99,10 +99,10 @@ def judge(
         return ShardFailure(
             RestartPolicy.TIME, f"{error}; the shard will be reopened", now_ms, tries=1
         )
-    words = f"it failed ({type(error).__name__}: {error})"
+    reason = f"it failed ({type(error).__name__}: {error})"
     is_in_a_row = before is not None and now_ms - before.since_ms < SHARD_STEADY_MS
     tries = 1 + (before.tries if before is not None and is_in_a_row else 0)
     if tries > SHARD_RESTARTS_MAX:
         advice = "read its slave's log, then restart the slave"
-        return ShardFailure(RestartPolicy.RESTART, f"{words} repeatedly; {advice}", now_ms, tries)
-    return ShardFailure(RestartPolicy.TIME, f"{words} and will be reopened", now_ms, tries)
+        return ShardFailure(RestartPolicy.RESTART, f"{reason} repeatedly; {advice}", now_ms, tries)
+    return ShardFailure(RestartPolicy.TIME, f"{reason} and will be reopened", now_ms, tries)

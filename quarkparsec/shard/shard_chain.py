@@ -54,7 +54,7 @@ class RootHead(NamedTuple):
     """When it was applied here; None if that was before this process started."""
 
     rules: ChainRules | None = None
-    """Those of the next epoch; None before the first true block."""
+    """The rules of the next epoch; None before the first true block."""
 
     first_kept: int = 0
     """Earlier blocks may be pruned. 0 says nothing."""
@@ -85,7 +85,7 @@ class ShardChain:
     """The end of a shard's chain."""
 
     def __init__(self, genesis: Genesis, store: Store, state: ShardState) -> None:
-        """Raises Corrupt if the store's last block doesn't belong to `state`."""
+        """Open the chain at the head of `state`. Raises Corrupt if the store's last block doesn't belong to that."""
         self.state: Final = state
         self.blocks: Final = BlockStore(store)
         self.block_hash = self.blocks.head_header(state).hash
@@ -177,7 +177,7 @@ class ShardChain:
         return batch if head.rules == self.root_head.rules else batch | rules_batch(head.rules)
 
     def follow(self, head: RootHead, built: BuiltBlock | None) -> None:
-        """Move to the new head once that batch is written."""
+        """Move to the new head once the write batch for that is applied."""
         self.root_head = head
         if built is not None:
             self.state.commit(built.state)
@@ -200,7 +200,7 @@ class ShardChain:
         return parent_batch(self.state.place)
 
     def divide(self) -> None:
-        """Move to the new shard count once that batch is written."""
+        """Move to the new shard count once the write batch for that is applied."""
         self.state.divide(self.root_head.shard_count)
 
 

@@ -50,7 +50,7 @@ class Joining(NamedTuple):
     record: SealedRecord | None
     """The sealed block that may have been committed."""
     built: BuiltBlock | None
-    """The same block with its state, unless a crash has lost that."""
+    """The sealed block together with its state, unless a crash has lost that."""
     hashes_since: Epoch | None = None
     """The first root block whose hash it has asked for, because a Welcome had too few."""
 

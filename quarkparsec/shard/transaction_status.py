@@ -76,7 +76,7 @@ def status_of(
 def settled_status(
     shard_id: ShardId, pool: Pool, blocks: BlockStore, transaction_hash: Hash32
 ) -> FoundStatus | None:
-    """The same for a transaction that isn't in the open round."""
+    """How far a transaction has come that isn't in the open round; None if the shard doesn't know it."""
     if (place := blocks.place(transaction_hash)) is not None:
         return FoundStatus(
             shard_id, Stage.COMMITTED, place.epoch, blocks.fingerprint(place), place.position
@@ -84,7 +84,9 @@ def settled_status(
     if (item := pool.find(transaction_hash)) is not None:
         return FoundStatus(shard_id, Stage.ADMITTED, item.epoch, is_queued=pool.is_queued(item))
     refusal = pool.refusals.find(transaction_hash)
-    return refusal and FoundStatus(shard_id, Stage.REFUSED, refusal.epoch, reason=refusal.reason)
+    if refusal is None:
+        return None
+    return FoundStatus(shard_id, Stage.REFUSED, refusal.epoch, reason=refusal.reason)
 
 
 def furthest(statuses: Iterable[FoundStatus | None]) -> FoundStatus | None:

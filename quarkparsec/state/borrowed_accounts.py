@@ -91,7 +91,7 @@ class BorrowedAccounts:
             self.codes[keccak(code)] = code
 
     def dismiss(self) -> list[Recipient]:
-        """Forget them all, and return those that live here now."""
+        """Forget all borrowed accounts, and return those that live here now."""
         arrived = []
         for borrowed_account in self._present:
             if self._has_moved_in(borrowed_account):

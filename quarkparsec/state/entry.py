@@ -54,7 +54,7 @@ class Entry:
         self.storage: dict[Slot, int] = {}
         """The words of all slots that this epoch has read or written."""
         self.loaded: dict[Slot, int] = {}
-        """The same slots when the epoch began; all 0 after a deletion."""
+        """The words of the slots in `storage` when the epoch began; all 0 after a deletion."""
 
     @property
     def is_empty(self) -> bool:
@@ -102,7 +102,7 @@ class EntryChange(Struct, frozen=True, gc=False):
     storage: dict[Slot, int]
     """The new words of all slots that changed."""
     loaded: dict[Slot, int]
-    """Their words when the epoch began; 0 if `drops_storage`."""
+    """The words of the changed slots when the epoch began; 0 if `drops_storage`."""
     is_new_contract: bool = False
     """Whether the epoch created a contract here, perhaps one without code."""
 

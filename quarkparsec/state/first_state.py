@@ -67,10 +67,10 @@ def first_accounts(reader: Reader) -> dict[Recipient, GenesisEntry]:
         entry = GenesisEntry(account.shard_key, account.nonce, account.balance, code, {})
         found[Recipient(recipient)] = entry
     for key, word in _rows(reader, STORAGE):
-        owner = found.get(Recipient(key[:RECIPIENT_BYTES]))
-        if owner is None:
+        account_entry = found.get(Recipient(key[:RECIPIENT_BYTES]))
+        if account_entry is None:
             raise Corrupt("the first state has storage without an account")
-        owner.storage[Slot(key[RECIPIENT_BYTES:])] = decode_word(word)
+        account_entry.storage[Slot(key[RECIPIENT_BYTES:])] = decode_word(word)
     return found
 
 
@@ -126,9 +126,9 @@ def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
     Corrupt."""
     words = store.snapshot().scan(STORAGE, prefix_stop(STORAGE))
     roots = {}
-    for owner, group in groupby(words, key=lambda row: row[0][len(STORAGE) : _SLOT_START]):
+    for recipient, group in groupby(words, key=lambda row: row[0][len(STORAGE) : _SLOT_START]):
         leaves = ((keccak(key[_SLOT_START:]), rlp.encode_bytes(word)) for key, word in group)
-        roots[ACCOUNT + owner] = _write_trie(store, STORAGE_NODE + owner, leaves)
+        roots[ACCOUNT + recipient] = _write_trie(store, STORAGE_NODE + recipient, leaves)
     accounts, codes = list(store.scan(ACCOUNT, prefix_stop(ACCOUNT))), set()
     for key, encoded in accounts:
         account, name = decode_account(encoded), key[len(ACCOUNT) :].hex()
@@ -169,8 +169,8 @@ def _garbage_in(reader: Reader) -> Callable[[bytes], bool]:
     """Tells whether a key is that of a word which a split has left behind."""
 
     @lru_cache(maxsize=1)
-    def is_listed(owner: bytes) -> bool:
-        return reader.get(GARBAGE_STORAGE + owner) is not None
+    def is_listed(recipient: bytes) -> bool:
+        return reader.get(GARBAGE_STORAGE + recipient) is not None
 
     return lambda key: key.startswith(STORAGE) and is_listed(key[len(STORAGE) : _SLOT_START])
 

@@ -47,7 +47,7 @@ class HistoryContract:
         self._number = number
         self._block_hash: Final = block_hash
         self.code = HISTORY_CODE
-        """Only a call can assume another one."""
+        """The contract's code. Only a call can assume another one."""
         self.code_hash = HISTORY_CODE_HASH
         self.written: Final[dict[Slot, int]] = {}
         """Words that a call assumes, or that the system address has written. They are never stored."""

@@ -77,7 +77,7 @@ class Journal(VisibleAccounts):
         self.warm: set[bytes] = set()
         """Recipients, and recipients ‖ slots."""
         self.transient: dict[bytes, int] = {}
-        """recipient ‖ slot → word."""
+        """Transient storage (EIP-1153): recipient ‖ slot → word."""
         self.originals: dict[bytes, int] = {}
         """recipient ‖ slot → the word before the transaction, for slots that it wrote (EIP-2200)."""
         self.row_credits: dict[bytes, int] = {}
@@ -87,7 +87,7 @@ class Journal(VisibleAccounts):
         self.accessed: set[bytes] = set()
         """Everything that this transaction made warm, even if it was rolled back: locks must cover that, too."""
         self.hashed: dict[int, bytes] | None = None
-        """If somebody sets it: the pairs of words that are hashed, by their hashes (runners/prediction.py)."""
+        """The pairs of words that a run hashes, by their hashes, if they are recorded (runners/prediction.py)."""
         self.newborn: list[Entry] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
         self.keeps_borrowed = False
@@ -413,7 +413,7 @@ class Journal(VisibleAccounts):
         return key in self.warm
 
     def make_warm(self, key: bytes) -> bool:
-        """Returns whether it was cold."""
+        """Make a key warm. Returns whether it was cold."""
         if key in self.warm:
             return False
         self.warm.add(key)
@@ -444,7 +444,7 @@ class Journal(VisibleAccounts):
         return found | dict.fromkeys(written, LockType.WRITE)
 
     def spread_touches(self) -> dict[bytes, LockType]:
-        """The same for the slots of spread contracts alone, as contract ‖ slot."""
+        """The slots of spread contracts that the transaction has read or written, as contract ‖ slot."""
         return {
             contract + key[RECIPIENT_BYTES:]: LockType.WRITE
             if key in self.originals

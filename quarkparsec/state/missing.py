@@ -27,11 +27,11 @@ MISSING_MAX: Final = 256
 """Entries of other shards that one run of a transaction finds missing. Then it stops."""
 
 STALE_CONTRACTS_MAX: Final = 4_096
-"""Of which a shard keeps stale copies. Each takes about 400 bytes."""
+"""Contracts of which a shard keeps stale copies. Each takes about 400 bytes."""
 STALE_CODES_MAX: Final = 64
 """A code is only needed here until a transaction that has borrowed it is in a block."""
 STALE_WORDS_MAX: Final = 50_000
-"""Each takes about 200 bytes."""
+"""Storage words of which a shard keeps stale copies. Each takes about 200 bytes."""
 
 UNSEEN_AMOUNT: Final = 2**96
 """Stands in for a value of a mapping. Most are balances and allowances, and this much is enough for most calls."""

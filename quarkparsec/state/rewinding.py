@@ -62,7 +62,7 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
 def earlier_nodes(
     reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
 ) -> WriteBatch:
-    """Only those of the rows that belong to the account trie, or to the storage trie of at most one account."""
+    """The rows of `rewind_state` that belong to the account trie, or to the storage trie of at most one account."""
     _, values = _forget_changes(reader, then.epoch)
     if recipient is None:
         return _rewind_accounts(reader, nodes, now, then, values)

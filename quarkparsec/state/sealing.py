@@ -48,7 +48,7 @@ class Sealing:
     def __init__(self, reader: Reader, nodes: NodeCache) -> None:
         self.batch: Final[WriteBatch] = {}
         self.before: Final[dict[bytes, bytes | None]] = {}
-        """The old value of every flat key in the batch."""
+        """The old value of every flat key in the write batch."""
         self._reader: Final = reader
         self._nodes: Final = nodes
 

@@ -2,12 +2,12 @@
 
     journal()           working copies on top of the head; transactions run on it
     seal(journal, e)    the new root and all rows to write; changes nothing yet
-    (the caller writes the batch)
+    (the caller applies the write batch)
     commit(sealed)      the head advances
 
 A shard can go back to an earlier epoch in the same way: `rewind`, write, `rewound`.
 
-A sealed epoch that is never committed has no effect. Its batch is written as a whole or not at all, so the database
+A sealed epoch that is never committed has no effect. Its write batch is applied wholly or not at all, so the database
 is always at the end of some epoch. Nothing may be sealed between the write and `commit`: the database would be one
 epoch ahead of the head, and the trie would notice.
 
@@ -126,10 +126,11 @@ class ShardState:
         self._nodes: Final = NodeCache()
         self._sharers = 1
         self._accounts = Cache[Recipient, Account](ACCOUNT_CACHE_MAX)
+        """Accounts, in their visible form."""
         self._absent = Cache[Recipient, bool](ABSENT_CACHE_MAX)
-        """In their visible form."""
         self._words = Cache[bytes, int](WORD_CACHE_MAX)
-        """By their keys in the database. Garbage never gets here: only entries with visible storage are asked for."""
+        """Storage words, by their keys in the database. Garbage never gets here: only entries with visible storage
+        are asked for."""
         self._codes: Final = Cache[Hash32, bytes](CODE_CACHE_MAX)
         check_marks(store, genesis_hash)
         self.place = read_place(store)
@@ -238,7 +239,7 @@ class ShardState:
         return SealedState(epoch, root, batch, created, accounts, words, piece.cursor)
 
     def commit(self, sealed: SealedState) -> None:
-        """Make a sealed epoch the head. Its batch must have been written."""
+        """Make a sealed epoch the head. Its write batch must have been applied."""
         invariant(sealed.epoch > self.head, "epochs only go up", epoch=sealed.epoch)
         self.head, self.root, self.sweep = sealed.epoch, sealed.root, sealed.sweep
         for recipient, account in sealed.accounts.items():
@@ -305,7 +306,7 @@ class ShardState:
     ) -> tuple[Address, ...]:
         """Own entries that became contracts, even without code. References to other shards' contracts are foreign.
 
-        An account that delegates counts only at its home. Elsewhere, its owner manages the shards.
+        An account that delegates counts only at its home. Elsewhere, its user manages the shards.
         """
         created = (
             (recipient, change.account)
@@ -339,7 +340,7 @@ def create_state(
 ) -> Hash32:
     """Write the state after the chain's first block to an empty store, and return its root.
 
-    Everything is one synced batch, so after a power cut the store has either all of it or nothing.
+    Everything is one synced write batch, so after a power cut the store has either all of it or nothing.
     """
     invariant(not is_created(store), "a state is created once")
     root, batch = seal_first_state(accounts, f"building shard {place.shard_id}", track)

@@ -38,7 +38,7 @@ SWITCH_ON: Final = b"\x01"
 PREFIX_BYTES: Final = RECIPIENT_BYTES - 1
 
 _ENDINGS: Final = [bytes((each,)) for each in range(256)]
-"""As many as a chain can have shards."""
+"""The last bytes of a contract's parts: as many as a chain can have shards."""
 
 Word = TypeVar("Word")
 

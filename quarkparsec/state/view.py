@@ -50,7 +50,7 @@ class ShardView(StateSource, Protocol):
 
 
 class AmendedReader(ABC):
-    """A database of a development chain, whose owner changes accounts between blocks (`development.amendments`)."""
+    """A database of a development chain, whose user changes accounts between blocks (`development.amendments`)."""
 
     @abstractmethod
     def amended_rows(self, epoch: Epoch | None) -> WriteBatch:

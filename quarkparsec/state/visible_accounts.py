@@ -84,7 +84,7 @@ class VisibleAccounts:
         self._stale: StaleCopies | None = None
         """What stands in for missing entries; without it, they are empty."""
         self.history: HistoryContract | None = None
-        """None in a block that doesn't have it."""
+        """The history contract (EIP-2935); None in a block that doesn't have it."""
         self.spread_slots: Final[dict[bytes, Recipient]] = {}
         """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
         self._read_codes: Final[dict[Hash32, bytes]] = {}
@@ -201,7 +201,7 @@ class VisibleAccounts:
             return row
         reference = self._borrowed.references.get(recipient, row)
         account = reference.to_account() if self._is_reference(reference) else None
-        if self._take(recipient, account and account.shard_key, slot):
+        if self._take(recipient, account.shard_key if account else None, slot):
             return self.entries.get(recipient) or self._find(recipient, slot)
         if self._stale is not None and (account or reference is row):
             stale = self._stale.contract(recipient)

@@ -1,4 +1,4 @@
-"""The hexary Merkle-Patricia trie, updated in batches and stored by path (Yellow Paper, appendix D).
+"""The hexary Merkle-Patricia trie, updated by many keys at once and stored by path (Yellow Paper, appendix D).
 
 nodes     leaf, extension and branch: their paths, their encoding, and how they are loaded
 building  a subtree or a whole trie from its leaves

@@ -45,7 +45,7 @@ _DIGIT_OF_NIBBLE: Final = bytes(_DIGITS[code & 15] for code in range(256))
 _ODD: Final = 1
 _LEAF: Final = 2
 _FLAG_DIGITS: Final = (b"00", b"1", b"20", b"3")
-"""Each flag, with the padding that an even path needs."""
+"""The first digits of a packed path: each flag, with the padding that an even path needs."""
 
 
 def nibbles(key: bytes) -> bytes:
@@ -176,13 +176,14 @@ def decode(encoded: bytes) -> Node:
 def children_of(encoded: bytes) -> Branch | None:
     """The members of a branch without inline children; None for any other node. It checks less than `decode`."""
     found = _CHILDREN.fullmatch(encoded)
-    return found and list(found.groups())
+    return list(found.groups()) if found else None
 
 
 def around_child(encoded: bytes, nibble: int) -> tuple[bytes, ...] | None:
-    """The same in three pieces: the members before one child, that child, and those after it."""
+    """A branch without inline children in three pieces: the members before one child, that child, and those after
+    it."""
     found = _AROUND_CHILD[nibble].fullmatch(encoded)
-    return found and found.groups()
+    return found.groups() if found else None
 
 
 def _branch(members: list[bytes]) -> Branch:

@@ -86,7 +86,7 @@ def test_a_wound_counts_as_one_retry_even_if_it_is_repeated() -> None:
     assert counts.retries == 1
 
 
-def test_it_wakes_for_the_deadline_and_for_missing_answers() -> None:
+def test_a_broker_wakes_for_the_deadline_and_for_missing_answers() -> None:
     made = broker()
     assert made.wake_ms(100) is None
     agent = begun(made)

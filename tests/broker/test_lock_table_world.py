@@ -12,9 +12,9 @@ from tests.broker.ticket_world import GivingWay, World
 SEEDS = range(1_000)
 
 
-def _is_circular(followers: Mapping[int, set[int]]) -> bool:
+def _is_circular(successors: Mapping[int, set[int]]) -> bool:
     try:
-        TopologicalSorter(followers).prepare()
+        TopologicalSorter(successors).prepare()
     except CycleError:
         return True
     return False
@@ -26,7 +26,7 @@ def test_every_ticket_is_decided_and_the_result_is_serializable() -> None:
         world = World(seed)
         world.run()
         assert world.unfinished == [], seed
-        assert not _is_circular(world.followers()), seed
+        assert not _is_circular(world.successors()), seed
         attempts += sum(agent.attempt - 1 for agent in world.agents)
     assert attempts > 3 * len(SEEDS), "the runs are full of conflicts"
 
@@ -37,5 +37,6 @@ def test_deciders_that_wait_instead_of_retrying_cause_a_deadlock(giving_way: Giv
     for seed in range(200):
         world = World(seed, giving_way)
         world.run()
-        stalled += bool(world.unfinished)
+        if world.unfinished:
+            stalled += 1
     assert stalled > 0

@@ -213,7 +213,7 @@ class World:
     def unfinished(self) -> list[int]:
         return [agent.ticket for agent in self.agents if not agent.is_decided]
 
-    def followers(self) -> Mapping[int, set[int]]:
+    def successors(self) -> Mapping[int, set[int]]:
         """The serial order that the commits imply: ticket → the tickets that conflict with it and committed later."""
         after: dict[int, set[int]] = defaultdict(set)
         for order in (order for shard in self.shards for order in shard.committed.values()):

@@ -13,7 +13,7 @@ from tests.chain.blocks import summary
 
 
 @pytest.mark.parametrize("shard_count", [1, 2, 4, 64])
-def test_it_is_the_root_of_a_secure_trie(shard_count: int) -> None:
+def test_the_state_root_of_a_root_block_is_that_of_a_secure_trie(shard_count: int) -> None:
     summaries = [summary(shard_id) for shard_id in range(shard_count)]
     reference = HexaryTrie({})
     for each in summaries:
@@ -25,7 +25,7 @@ def test_it_is_the_root_of_a_secure_trie(shard_count: int) -> None:
     assert root_state_root(summaries, Wei(5), Wei(10**27)) == reference.root_hash
 
 
-def test_it_commits_to_blocks_summaries_fees_and_supply() -> None:
+def test_the_state_root_of_a_root_block_commits_to_blocks_summaries_fees_and_supply() -> None:
     summaries = [summary(0), summary(1)]
     roots = {
         root_state_root(summaries, Wei(0), Wei(9)),

@@ -32,7 +32,7 @@ SLOTS = (Slot(bytes(32)), Slot(b"\x01" * 32))
         (SET_CODE, 46_000),
     ],
 )
-def test_intrinsic_gas(transaction: Transaction, gas: int) -> None:
+def test_a_transaction_has_the_intrinsic_gas_of_prague(transaction: Transaction, gas: int) -> None:
     assert intrinsic_gas(transaction, "prague") == gas
 
 

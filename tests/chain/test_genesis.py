@@ -103,7 +103,7 @@ def test_a_missing_field_is_named(name: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("changes", "words"),
+    ("changes", "reason"),
     [
         ({"chain_ids": 1}, "chain_ids"),
         ({"chain_id": "twenty"}, "chain_id"),
@@ -180,8 +180,8 @@ def test_a_missing_field_is_named(name: str) -> None:
     ],
     ids=lambda value: value[:60] if isinstance(value, str) else None,
 )
-def test_a_wrong_field_is_named(changes: dict[str, Any], words: str) -> None:
-    with pytest.raises(InvalidInput, match=words):
+def test_a_wrong_field_is_named(changes: dict[str, Any], reason: str) -> None:
+    with pytest.raises(InvalidInput, match=reason):
         parse(**changes)
 
 

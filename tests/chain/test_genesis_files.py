@@ -35,7 +35,7 @@ CODE_HASHES = {
     PERMIT: "a1ad0529565c25202190d4ae7f75d4ca08dc432cc760544ee7d0313b68e82ecd",
     ENTRY_POINT: "8db5ff695839d655407cc8490bb7a5d82337a86a6b39c3f0258aa6c3b582fc58",
 }
-"""Of the code as it runs on Ethereum; Permit2's and the EntryPoint's hold values of their constructors."""
+"""The hashes of the code as it runs on Ethereum; Permit2's and the EntryPoint's hold values of their constructors."""
 
 SLOAD, SSTORE, PUSH0, PUSH32 = 0x54, 0x55, 0x5F, 0x7F
 METADATA_SIZE = b"\0\x33"
@@ -124,7 +124,7 @@ def test_a_factory_deploys_where_create2_says(scene: Scene, factory: Recipient) 
     assert scene.journal.code(created) == b"\x01"
 
 
-def test_multicall_calls_several(scene: Scene) -> None:
+def test_multicall_makes_several_calls_in_one(scene: Scene) -> None:
     calls = [
         (MULTICALL, False, selector("getChainId()")),
         (MULTICALL, False, selector("getEthBalance(address)") + encode(["address"], [SENDER])),

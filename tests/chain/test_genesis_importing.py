@@ -143,18 +143,18 @@ def test_the_code_size_of_goquorum_is_in_kibibytes(config, limit):
 
 
 @pytest.mark.parametrize(
-    ("balances", "lowered", "words"),
+    ("balances", "lowered", "reason"),
     [
         ([2**256 - 9, *[1] * 18], [2**254, *[1] * 18], "01 is lowered to 2^254 wei"),
         ([2**256 - 1] * 4, [2**253] * 4, "01 and of 3 more is lowered to 2^253 wei"),
         ([2**256 - 9, 8], [2**256 - 9, 8], ""),
     ],
 )
-def test_balances_that_add_up_to_more_than_a_word_are_lowered(balances, lowered, words):
+def test_balances_that_add_up_to_more_than_a_word_are_lowered(balances, lowered, reason):
     alloc = {f"{n:040x}": {"balance": hex(wei)} for n, wei in enumerate(balances, 1)}
     genesis, said = imported(GETH | {"alloc": alloc})
     assert [each.balance for each in genesis.alloc.entries.values()] == lowered
-    assert (words in said, "lowered" in said) == (True, bool(words))
+    assert (reason in said, "lowered" in said) == (True, bool(reason))
 
 
 def test_the_report_names_system_contracts_that_get_no_calls():
@@ -241,13 +241,13 @@ def test_our_own_format_takes_numbers_as_people_write_them(balance):
     assert imported(loose)[0].hash == parse_genesis(loose).hash == parse_genesis(clean).hash
 
 
-def test_a_gas_limit_of_our_own_format_is_lowered_too():
+def test_too_high_a_gas_limit_in_our_own_format_is_lowered():
     genesis, said = imported(fields(gas_limit=10**9))
     assert (genesis.gas_limit, "is lowered" in said) == (10**8, True)
 
 
 @pytest.mark.parametrize(
-    ("file", "words"),
+    ("file", "reason"),
     [
         (
             GETH | {"alloc": {USER: {"balance": "1.5"}}},
@@ -268,8 +268,8 @@ def test_a_gas_limit_of_our_own_format_is_lowered_too():
     ],
     ids=lambda value: value[-30:] if isinstance(value, str) else "",
 )
-def test_an_error_names_its_cause(file, words):
-    with pytest.raises(InvalidInput, match=words):
+def test_an_error_names_its_cause(file, reason):
+    with pytest.raises(InvalidInput, match=reason):
         imported(file)
 
 
@@ -283,7 +283,7 @@ def test_a_user_has_at_most_one_account_in_a_shard():
 
 
 @pytest.mark.parametrize(
-    ("file", "label", "words"),
+    ("file", "label", "reason"),
     [
         (ANVIL, "taken", "the timestamp 100"),
         (GETH, "chosen", "the timestamp 0"),
@@ -293,6 +293,6 @@ def test_a_user_has_at_most_one_account_in_a_shard():
         (GETH | {"gasLimit": "0x1388"}, "changed", "raised from 5,000"),
     ],
 )
-def test_the_report_says_where_a_value_comes_from(file, label, words):
+def test_the_report_says_where_a_value_comes_from(file, label, reason):
     lines = imported(file)[1].splitlines()
-    assert [line.split()[0] for line in lines if words in line] == [label]
+    assert [line.split()[0] for line in lines if reason in line] == [label]

@@ -55,7 +55,7 @@ REFERENCE_NAMES = {
 
 
 def reference_header(ours: Header) -> Any:
-    """The same header in py-evm."""
+    """One of our headers as py-evm's class."""
     values = {field.name: getattr(ours, field.name) for field in fields(ours)}
     values["logs_bloom"] = int.from_bytes(ours.logs_bloom, "big")
     return PragueBlockHeader(

@@ -149,7 +149,7 @@ ITEMS: dict[str, rlp.Item] = {
 
 
 @pytest.mark.parametrize("item", ITEMS.values(), ids=ITEMS)
-def test_another_shape_is_invalid_input(item: rlp.Item) -> None:
+def test_legs_of_another_shape_are_invalid_input(item: rlp.Item) -> None:
     with pytest.raises(InvalidInput):
         Legs.from_item(item)
 

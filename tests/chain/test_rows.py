@@ -1,4 +1,4 @@
-"""Every contract, owner and slot has a row of its own, at the owner's home."""
+"""Every contract, holder and slot has a row of its own, at the holder's home."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ places = st.tuples(recipients, recipients, st.binary(min_size=32, max_size=32))
 
 
 @given(place=places)
-def test_a_row_has_its_home_where_its_owner_has_it(
+def test_a_row_has_its_home_where_its_holder_has_it(
     place: tuple[Recipient, Recipient, bytes],
 ) -> None:
-    _, owner, _ = place
-    assert home_key(row_of(*place).account) == home_key(owner)
+    _, holder, _ = place
+    assert home_key(row_of(*place).account) == home_key(holder)
 
 
 @given(one=places, other=places)

@@ -26,7 +26,7 @@ def test_rules_and_changes_are_read_as_they_were_written():
 
 
 @pytest.mark.parametrize(
-    ("index", "value", "words"),
+    ("index", "value", "reason"),
     [
         (1, b"paris", "unknown fork"),
         (1, b"", "lack a value"),
@@ -35,10 +35,10 @@ def test_rules_and_changes_are_read_as_they_were_written():
         (4, [], "20 bytes"),
     ],
 )
-def test_malformed_rules_are_refused(index, value, words):
+def test_malformed_rules_are_refused(index, value, reason):
     fields = rlp.decode_list(CANCUN.encode())
     fields[index] = value
-    with pytest.raises(InvalidInput, match=words):
+    with pytest.raises(InvalidInput, match=reason):
         ChainRules.from_item(fields)
 
 
@@ -104,7 +104,7 @@ def test_changes_for_one_block_are_joined_and_the_old_value_withdraws_one():
 
 
 @pytest.mark.parametrize(
-    ("upcoming", "change", "words"),
+    ("upcoming", "change", "reason"),
     [
         ([], RuleChange(5, gas_limit=M), "between 21000 and gas_limit, but block 5"),
         ([], RuleChange(5, transaction_gas_limit=20_999), "between 21000 and gas_limit"),
@@ -118,8 +118,8 @@ def test_changes_for_one_block_are_joined_and_the_old_value_withdraws_one():
         ),
     ],
 )
-def test_a_change_is_refused_if_any_block_would_have_invalid_rules(upcoming, change, words):
-    with pytest.raises(Rejected, match=words):
+def test_a_change_is_refused_if_any_block_would_have_invalid_rules(upcoming, change, reason):
+    with pytest.raises(Rejected, match=reason):
         with_change(CANCUN, upcoming, change)
 
 

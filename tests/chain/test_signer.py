@@ -113,7 +113,7 @@ def test_no_two_networks_are_signed_for_by_one_hash(one: Transaction, other: Tra
     ],
     ids=["cluster", "key", "legacy at key", "native"],
 )
-def test_another_clusters_pool_refuses_it_and_its_own_takes_it(tx: Transaction) -> None:
+def test_only_the_pool_of_its_own_cluster_takes_a_signed_transaction(tx: Transaction) -> None:
     rules = AdmissionRules(
         CHAIN_ID, "prague", Gas(30_000_000), Gas(30_000_000), Recipient(bytes(20))
     )

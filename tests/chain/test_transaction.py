@@ -197,7 +197,7 @@ def test_the_other_signature_of_the_same_transaction_is_refused(kind: int) -> No
             decode_transaction(encode(other), sender)
 
 
-def test_blobs_have_their_own_words() -> None:
+def test_a_blob_transaction_is_refused_with_its_own_reason() -> None:
     with pytest.raises(UnsupportedType, match="this chain has no blobs"):
         decode_transaction(b"\x03\xc0")
 
@@ -209,7 +209,7 @@ def test_an_unknown_type_is_refused(kind: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("changes", "words"),
+    ("changes", "reason"),
     [
         ({"nonce": 2**64 - 1}, "nonce has max value"),
         ({"tip": 3, "cap": 2}, "max priority fee per gas higher than max fee per gas"),
@@ -219,8 +219,8 @@ def test_an_unknown_type_is_refused(kind: int) -> None:
         ({"data": bytes(TRANSACTION_BYTES_MAX)}, "oversized data: transaction size"),
     ],
 )
-def test_what_no_state_can_make_valid_is_rejected(changes: dict[str, Any], words: str) -> None:
-    with pytest.raises(Rejected, match=words):
+def test_what_no_state_can_make_valid_is_rejected(changes: dict[str, Any], reason: str) -> None:
+    with pytest.raises(Rejected, match=reason):
         decode_transaction(sign_fields(DYNAMIC_FEE, fields_with(**changes)))
 
 

@@ -52,8 +52,8 @@ def test_each_limit_is_exact_wherever_the_pieces_end(value, levels, piece_bytes,
     exact = JsonLimits(len(text), *measured(value))
     with patch.object(json_text, "_PIECE_BYTES", piece_bytes):
         check_json(text, exact)
-        for name, words in zip(exact._fields, ("bytes", "values", "levels"), strict=True):
-            with pytest.raises(JsonPastLimit, match=words):
+        for name, reason in zip(exact._fields, ("bytes", "values", "levels"), strict=True):
+            with pytest.raises(JsonPastLimit, match=reason):
                 check_json(text, exact._replace(**{name: getattr(exact, name) - 1}))
 
 

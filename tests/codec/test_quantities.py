@@ -16,7 +16,7 @@ LENIENT = [
 
 
 @given(st.integers(0, 2**256 - 1))
-def test_a_quantity_survives(value: int) -> None:
+def test_a_quantity_survives_writing_and_parsing(value: int) -> None:
     assert parse_quantity(quantity(value)) == value
     assert parse_quantity(quantity(value).upper().replace("0X", "0x")) == value
 
@@ -34,7 +34,7 @@ def test_a_quantity_fits_its_width() -> None:
 
 
 @given(st.binary(max_size=200))
-def test_data_survive(value: bytes) -> None:
+def test_data_survive_writing_and_parsing(value: bytes) -> None:
     assert parse_data(data(value)) == value
     assert parse_data(data(value), size=len(value)) == value
 

@@ -112,7 +112,7 @@ def test_nesting_is_bounded(depth: int) -> None:
 
 
 @given(st.integers(0, 2**256 - 1))
-def test_a_number_survives(value: int) -> None:
+def test_a_number_survives_encoding_and_decoding(value: int) -> None:
     assert rlp.encode_scalar(value) == reference.encode(value)
     assert rlp.scalar(rlp.scalar_bytes(value)) == value
 

@@ -134,7 +134,7 @@ def plain_root(state: DictState) -> Hash32:
 
 
 def protected(raw: bytes, secret: bytes) -> bytes:
-    """The same transaction, signed for one chain (EIP-155). We refuse transactions that don't name a chain."""
+    """A transaction signed again, for one chain (EIP-155). We refuse transactions that don't name a chain."""
     if raw[0] < 0xC0:
         return raw
     *fields, v, _, _ = rlp.decode(raw)

@@ -60,7 +60,9 @@ def test_random_transactions_access_the_same_keys_as_in_py_evm(batch: int) -> No
             known = declared(sending)
             ours, theirs = mine.scene.journal.accessed - known, other.accessed - known
             assert theirs <= ours, f"seed {seed}"
-            alike, total = alike + (ours == theirs), total + 1
+            total += 1
+            if ours == theirs:
+                alike += 1
     assert (
         alike > 0.85 * total
     )  # ours includes the key even if the frame didn't have enough gas for it

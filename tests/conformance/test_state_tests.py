@@ -35,7 +35,7 @@ CASES = all_cases()
 SLOW = [case for case in CASES if "loopMul.json" in case.name]
 """Loops with millions of multiplications. Each takes minutes in the plain interpreter."""
 LONG_POWERS = [case for case in CASES if "randomStatetest650.json" in case.name]
-"""They call MODEXP with a number of more than 1,024 bytes. EIP-7823 forbids that; Cancun doesn't."""
+"""Cases that call MODEXP with a number of more than 1,024 bytes. EIP-7823 forbids that; Cancun doesn't."""
 USUAL = [case for case in CASES if case not in SLOW + LONG_POWERS]
 CHOSEN = [
     *spread(USUAL, one_in=7),

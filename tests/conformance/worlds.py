@@ -1,4 +1,4 @@
-"""The same small state in three EVMs: ours, revm and unmodified py-evm, all under Prague.
+"""One small state in three EVMs: ours, revm and unmodified py-evm, all under Prague.
 
 Gas is free and the coinbase isn't paid, so the comparison covers only what the EVM did.
 """

@@ -15,7 +15,7 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_OMMERS_HASH, EMPTY_TRIE_
         (b"transfer(address,uint256)", "a9059cbb2ab09eb219583f4a59a5d0623ade346d962bcd4e46b11da047c9049b"),
     ],
 )  # fmt: skip
-def test_it_is_keccak_and_not_sha3(data: bytes, digest: str) -> None:
+def test_the_hash_is_keccak_and_not_sha3(data: bytes, digest: str) -> None:
     assert keccak(data).hex() == digest
 
 

@@ -1,4 +1,4 @@
-"""The same keys as in every other wallet."""
+"""A mnemonic gives the same keys as in every other wallet."""
 
 from __future__ import annotations
 

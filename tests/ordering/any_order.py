@@ -13,7 +13,7 @@ from quarkparsec.ordering.messages import (
     ExecuteTransaction,
     ExecutionSummary,
     ProtocolViolation,
-    SealBatch,
+    SealOrder,
     SpawnExecutor,
     TransactionRequest,
 )
@@ -128,9 +128,9 @@ def verdict(seed: int, kinds: Kinds = RIGHT, pool: int | None = None) -> str:
     half = random.randint(0, len(candidates))
     for some in (candidates[:half], candidates[half:]):
         net.send(TransactionRequest(tuple(some)))
-        net.send(SealBatch(keccak(b"seed") if random.random() < 0.5 else None))
+        net.send(SealOrder(keccak(b"seed") if random.random() < 0.5 else None))
     net.run()
-    net.send(SealBatch())  # late messages
+    net.send(SealOrder())  # late messages
     net.run()
     return _compare(net, {candidate.hash: candidate for candidate in candidates})
 
@@ -142,10 +142,10 @@ def _compare(net: AnyOrder, candidates: dict[Any, Any]) -> str:
     settled = sum(not isinstance(ending, Miss) for ending in endings)
     if settled < len(candidates) or net.ended.keys() != net.places.keys():
         return "stall"
-    turns = [candidates[net.places[place]] for place in sorted(net.places)]
-    serial = serial_run(turns)
+    ordered = [candidates[net.places[place]] for place in sorted(net.places)]
+    serial = serial_run(ordered)
     if [
-        (each.hash, answer_of(end)) for each, end in zip(turns, endings, strict=True)
+        (each.hash, answer_of(end)) for each, end in zip(ordered, endings, strict=True)
     ] != serial.answers:
         return "wrong"
     newest = {key: net.timeline.newest(key) for key in KEYS}

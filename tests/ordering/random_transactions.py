@@ -103,12 +103,12 @@ class SerialRun(NamedTuple):
     state: dict[Key, Any]
 
 
-def serial_run(turns: Iterable[Issued]) -> SerialRun:
+def serial_run(ordered: Iterable[Issued]) -> SerialRun:
     """Execute one transaction at a time. One that misses is ordered again with the label that it needs."""
     state: dict[Key, Any] = {}
     answers = []
     labels: dict[bytes, Label] = {}
-    for candidate in turns:
+    for candidate in ordered:
         label = labels.get(candidate.hash, candidate.label)
         outcome = _run(candidate.executable, label, state)
         answers.append((candidate.hash, answer_of(outcome)))

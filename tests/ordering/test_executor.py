@@ -29,7 +29,7 @@ def executor(label: Label) -> Any:
     return Executor(Strand((candidate(1, label),), label))
 
 
-def test_it_waits_for_every_eager_read() -> None:
+def test_an_executor_waits_for_every_eager_read() -> None:
     made = executor(Label(eager={A, B}))
     assert not made.is_ready
     made.hear({A: 1})
@@ -40,12 +40,12 @@ def test_it_waits_for_every_eager_read() -> None:
     assert ended == Ended(at(0), (Success({}, {A: 1, B: 2}),), {A: 1, B: 2})
 
 
-def test_it_runs_at_once_without_eager_reads() -> None:
+def test_an_executor_runs_at_once_without_eager_reads() -> None:
     assert executor(Label(will={A})).is_ready
     assert executor(Label(lazy={A})).is_ready
 
 
-def test_with_the_whole_shards_label_it_waits_for_its_turn() -> None:
+def test_an_executor_with_the_whole_shards_label_waits_for_all_earlier_ones() -> None:
     made = executor(WHOLE_SHARD)
     assert not made.is_ready
     made.hear({})

@@ -13,7 +13,7 @@ from quarkparsec.ordering.machine import OrderingMachine
 from quarkparsec.ordering.messages import (
     ExecutionSummary,
     KVSWrite,
-    SealBatch,
+    SealOrder,
     TransactionRequest,
     UpdateSeenAll,
     Writing,
@@ -51,7 +51,7 @@ def test_the_order_of_transactions_does_not_depend_on_delivery() -> None:
     for seed in range(40):
         net = AnyOrder(Random(seed))
         net.deliver(TransactionRequest(candidates))
-        net.deliver(SealBatch(keccak(b"seed")))
+        net.deliver(SealOrder(keccak(b"seed")))
         net.run()
         orders.add(tuple(sorted(net.places.items())))
     assert len(orders) == 1
@@ -70,7 +70,7 @@ def test_a_bounded_pool_never_stalls_on_dependent_transactions(pool: int) -> Non
         net = AnyOrder(Random(seed), pool=pool)
         net.send(TransactionRequest(tuple(candidate(n, row, Counting()) for n in range(100))))
         net.run()
-        net.send(SealBatch())
+        net.send(SealOrder())
         net.run()
         assert net.timeline.newest(b"a") == 100
 
@@ -88,7 +88,7 @@ def test_in_one_thread_a_batch_finishes_in_one_step() -> None:
     row = Label(eager={b"a"}, will={b"a"})
     (ack,) = engines.step(TransactionRequest(tuple(candidate(n, row, n) for n in range(5))))
     assert isinstance(ack, TransactionAck)
-    said = engines.step(SealBatch())
+    said = engines.step(SealOrder())
     ended = [each for one in said if isinstance(one, ExecutionSummary) for each in one.ended]
     assert [each.fingerprint for each in ended] == [at(n) for n in range(5)]
     assert [each.values_read for each in ended] == [{b"a": tuple(range(n))} for n in range(5)]
@@ -98,7 +98,7 @@ def test_a_protocol_violation_between_engines_stops_the_replica() -> None:
     engines = machine(lambda *_: Success({}))
     engines.step(TransactionRequest((candidate(1, Label(will={b"a"})),)))
     with pytest.raises(InvariantBroken):
-        engines.step(SealBatch())
+        engines.step(SealOrder())
 
 
 def test_a_write_without_a_lock_is_held_and_has_no_effect() -> None:

@@ -1,4 +1,4 @@
-"""All replicas get the same results from a batch, with any timing, hash seed or number of executors."""
+"""All replicas get the same results from the same candidates, with any timing, hash seed or number of executors."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from random import Random
 from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.ordering.messages import SealBatch, TransactionRequest
+from quarkparsec.ordering.messages import SealOrder, TransactionRequest
 from quarkparsec.ordering.program import Ending, Miss
 from tests.ordering.any_order import AnyOrder
 from tests.ordering.random_transactions import KEYS, answer_of, digest, random_candidate
@@ -23,7 +23,7 @@ def ends(pool: int, timing: int) -> int:
     """A digest of a replica's results at each position, and of its state."""
     net = AnyOrder(Random(timing), pool=pool)
     net.deliver(TransactionRequest(tuple(random_candidate(n, Random(n)) for n in range(30))))
-    net.deliver(SealBatch(keccak(b"seed")))
+    net.deliver(SealOrder(keccak(b"seed")))
     net.run()
     assert net.violations == []
     places = [(place, net.places[place], _told(net.ended[place])) for place in sorted(net.ended)]

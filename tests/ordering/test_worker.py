@@ -15,7 +15,7 @@ from quarkparsec.ordering.messages import (
     ExecutorPIDAssigned,
     KVSAcquireLock,
     KVSLockAcquired,
-    SealBatch,
+    SealOrder,
     SpawnExecutor,
     TransactionRequest,
     UpdateSeenAll,
@@ -41,7 +41,7 @@ def sealed(*names: int, seed: bytes | None = None) -> Any:
     """A worker that has ordered these transactions."""
     made = worker()
     made.step(request(*names))
-    made.step(SealBatch(keccak(seed) if seed is not None else None))
+    made.step(SealOrder(keccak(seed) if seed is not None else None))
     return made
 
 
@@ -67,17 +67,17 @@ def test_r2_an_acknowledgement_has_an_epoch_but_no_number() -> None:
 def test_a_transaction_is_acknowledged_as_ordered_only_once_it_is() -> None:
     made = worker()
     made.step(request(5))
-    assert of(TransactionAck, made.step(SealBatch())).stage is Stage.ORDERED
-    assert made.step(SealBatch()) == []
+    assert of(TransactionAck, made.step(SealOrder())).stage is Stage.ORDERED
+    assert made.step(SealOrder()) == []
 
 
 @pytest.mark.parametrize("times_sealed", [0, 1], ids=["waiting", "ordered"])
 def test_r3_a_repeated_request_gets_the_same_answer_and_has_no_effect(times_sealed: int) -> None:
     made = worker()
     first = made.step(request(5))
-    before = [made.step(SealBatch()) for _ in range(times_sealed)]
+    before = [made.step(SealOrder()) for _ in range(times_sealed)]
     assert made.step(request(5)) == first
-    after = made.step(SealBatch())
+    after = made.step(SealOrder())
     orders = [each for each in [*before, after] if each]
     assert len(orders) == 1
     assert made.place(keccak(b"\5")) == at(0)
@@ -86,10 +86,10 @@ def test_r3_a_repeated_request_gets_the_same_answer_and_has_no_effect(times_seal
 def test_r3_a_resubmission_is_ordered_again_once() -> None:
     made = sealed(5)
     made.step(request(5, resubmission=at(0)))
-    made.step(SealBatch())
+    made.step(SealOrder())
     assert made.place(keccak(b"\5")) == at(1)
     made.step(request(5, resubmission=at(0)))
-    assert made.step(SealBatch()) == []
+    assert made.step(SealOrder()) == []
 
 
 def test_a_candidate_is_kept_until_its_transaction_has_ended() -> None:
@@ -110,7 +110,7 @@ def test_r4_numbers_are_dense_over_all_batches_of_an_epoch(seed: bytes | None) -
     places: list[Any] = []
     for names in ((1, 2, 3), (), (4,), (5, 6)):
         made.step(request(*names))
-        for message in made.step(SealBatch(keccak(seed) if seed else None)):
+        for message in made.step(SealOrder(keccak(seed) if seed else None)):
             if isinstance(message, SpawnExecutor):
                 assert message.after == (places[-1] if places else None)
                 places += message.fingerprints
@@ -132,7 +132,7 @@ def test_executors_get_their_own_transactions_in_any_order_of_answers() -> None:
 def test_r6_each_transaction_has_one_lock() -> None:
     made = worker()
     made.step(TransactionRequest((candidate(1, Label(eager={b"a"})), candidate(2, WHOLE_SHARD))))
-    message = of(KVSAcquireLock, made.step(SealBatch()))
+    message = of(KVSAcquireLock, made.step(SealOrder()))
     assert message.locks == ((at(0), Label(eager={b"a"})), (at(1), WHOLE_SHARD))
 
 
@@ -189,7 +189,7 @@ def test_a_strand_has_its_first_position_and_a_joint_lock() -> None:
     labels = [Label(eager={b"a"}), Label(may={b"b"}), Label(lazy={b"a"}), WHOLE_SHARD, Label()]
     candidates = tuple(candidate(n, label) for n, label in enumerate(labels))
     made.step(TransactionRequest(candidates))
-    replies = made.step(SealBatch())
+    replies = made.step(SealOrder())
     assert of(SpawnExecutor, replies) == SpawnExecutor((at(0), at(2), at(4)), None)
     assert of(KVSAcquireLock, replies).locks == (
         (at(0), Label(eager={b"a"}, may={b"b"})),
@@ -202,7 +202,7 @@ def test_a_strand_has_its_first_position_and_a_joint_lock() -> None:
 def test_only_the_missed_transactions_of_a_strand_are_ordered_again() -> None:
     made: Any = Worker(0, EPOCH, START, strand_length=3)
     made.step(request(1, 2, 3))
-    made.step(SealBatch())
+    made.step(SealOrder())
     made.step(KVSLockAcquired((at(0),)))
     endings = (Success({}), Miss(WHOLE_SHARD), NoEffect("no"))
     replies = made.step(ExecutorFinished((Ended(at(0), endings, {}),)))

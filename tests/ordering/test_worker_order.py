@@ -1,4 +1,4 @@
-"""The order of a batch depends only on its seed and contents, and keeps each sender's nonces in order."""
+"""The order of candidates depends only on the seed and their contents, and keeps each sender's nonces in order."""
 
 from __future__ import annotations
 
@@ -30,47 +30,47 @@ def names(order: Candidates) -> list[tuple[int, int]]:
 
 
 def test_without_a_seed_transactions_keep_their_order_of_arrival() -> None:
-    batch = candidates(5, 3)
-    assert order_of(batch, None) == tuple(batch)
+    waiting = candidates(5, 3)
+    assert order_of(waiting, None) == tuple(waiting)
 
 
 @pytest.mark.parametrize("seed", [None, *SEEDS[:5]])
 def test_every_candidate_gets_one_position(seed: bytes | None) -> None:
-    batch = candidates(7, 3)
-    assert sorted(names(order_of(batch, seed))) == sorted(names(batch))  # type: ignore[arg-type]
+    waiting = candidates(7, 3)
+    assert sorted(names(order_of(waiting, seed))) == sorted(names(waiting))  # type: ignore[arg-type]
 
 
 def test_the_order_of_arrival_does_not_change_a_seeded_order() -> None:
-    batch = candidates(6, 4)
-    expected = order_of(batch, SEEDS[0])
+    waiting = candidates(6, 4)
+    expected = order_of(waiting, SEEDS[0])
     for number in range(20):
-        arrived = batch.copy()
+        arrived = waiting.copy()
         Random(number).shuffle(arrived)
         assert order_of(arrived, SEEDS[0]) == expected
 
 
 def test_another_seed_or_one_more_transaction_changes_the_order() -> None:
-    batch = candidates(20, 1)
-    orders = {tuple(names(order_of(batch, seed))) for seed in SEEDS}
+    waiting = candidates(20, 1)
+    orders = {tuple(names(order_of(waiting, seed))) for seed in SEEDS}
     assert len(orders) == len(SEEDS)
-    more = order_of([*batch, *candidates(21, 1)[-1:]], SEEDS[0])
-    assert [each for each in more if each in batch] != [*order_of(batch, SEEDS[0])]
+    more = order_of([*waiting, *candidates(21, 1)[-1:]], SEEDS[0])
+    assert [each for each in more if each in waiting] != [*order_of(waiting, SEEDS[0])]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_fifty_transactions_of_one_sender_stay_in_nonce_order(seed: bytes) -> None:
-    batch = candidates(1, 50) + candidates(4, 2)[1:]
-    Random(0).shuffle(batch)
-    order = names(order_of(batch, seed))  # type: ignore[arg-type]
+    waiting = candidates(1, 50) + candidates(4, 2)[1:]
+    Random(0).shuffle(waiting)
+    order = names(order_of(waiting, seed))  # type: ignore[arg-type]
     assert [nonce for sender, nonce in order if sender == 0] == sorted(
         nonce for sender, nonce in order if sender == 0
     )
 
 
 def test_every_position_is_equally_likely() -> None:
-    batch = candidates(4, 1)
+    waiting = candidates(4, 1)
     firsts = [
-        names(order_of(batch, keccak(bytes([a, b]))))[0][0] for a in range(20) for b in range(20)
+        names(order_of(waiting, keccak(bytes([a, b]))))[0][0] for a in range(20) for b in range(20)
     ]
     assert all(60 < firsts.count(sender) < 140 for sender in range(4))
 

@@ -34,13 +34,13 @@ def at(kind: int, number: int, key: int) -> Recipient:
 
 RICH: Final = tuple(at(0x11, 0, key) for key in KEYS)
 POOR: Final = tuple(at(0x22, 0, key) for key in KEYS)
-"""They have no money and have sent nothing, so they have no entries."""
+"""Users that have no money and have sent nothing, so they have no entries."""
 OLD: Final = tuple(at(0x33, 0, key) for key in KEYS)
-"""They have a nonce and one wei."""
+"""Users that have a nonce and one wei."""
 ABROAD: Final = tuple(Address(at(0x44, key, key ^ 1), key) for key in KEYS)
 """Accounts with a key other than their home's. They can't exist in a cluster with one shard."""
 DELEGATED: Final = tuple(at(0x55, 0, key) for key in KEYS)
-"""They delegate to the first contract of their key."""
+"""Users that delegate to the first contract of their key."""
 CONTRACTS: Final = tuple(at(0xDD, number, key) for key in KEYS for number in range(2))
 
 SALTS: Final = (0, 1)

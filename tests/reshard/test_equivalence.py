@@ -49,7 +49,7 @@ def run_whole(shards: Shards, wanted: list[Wish]) -> Run:
 
 
 def check_split(shards: Shards, whole: Run, split: Split) -> None:
-    """The same transactions have the same results and leave the same state with a split between them."""
+    """Check that a split between transactions changes neither their results nor the state that they leave."""
     with patch.object(sweeping, "SWEEP_ENTRIES_MAX", split.entries):
         for index, (wish, transaction, ending) in enumerate(whole.executed):
             if index == split.before:

@@ -135,7 +135,7 @@ def test_the_cursor_only_advances_and_each_piece_is_bounded(most: int) -> None:
 
 
 def test_a_rollback_doesnt_affect_the_sweep() -> None:
-    """Entries touched by a refused transaction are swept in their turn, not earlier."""
+    """Entries touched by a refused transaction are swept when the sweep reaches them, not earlier."""
     shards = world()
     shards.split()
     state = shards.states[ShardId(0)]

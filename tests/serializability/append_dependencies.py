@@ -176,5 +176,5 @@ class Dependencies:
     def _name(self, index: int) -> str:
         return self._history[index].name
 
-    def _blame(self, kind: str, index: int, words: str) -> None:
-        self.anomalies.append(Anomaly(kind, f"{self._name(index)}: {words}"))
+    def _blame(self, kind: str, index: int, reason: str) -> None:
+        self.anomalies.append(Anomaly(kind, f"{self._name(index)}: {reason}"))

@@ -57,7 +57,7 @@ class Outcome(Enum):
     COMMITTED = "committed"
     UNKNOWN = "unknown"
     FAILED = "failed"
-    """It had no effect and never will."""
+    """The transaction had no effect and never will."""
 
 
 class Transaction(NamedTuple):

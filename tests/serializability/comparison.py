@@ -84,6 +84,6 @@ class Comparison:
         require(plain.code(recipient) == code, f"the code of {name} is another")
         words = replica.storage(recipient)
         require(not (words and account.spread), f"{name} is spread, but has words of its own")
-        owner = self._replicas.owner_of(recipient) if words and not code else recipient
+        owner = self._replicas.contract_of(recipient) if words and not code else recipient
         for slot, word in words.items():
             require(plain.word(owner, slot) == word, f"the storage of {name} is another")

@@ -24,7 +24,7 @@ class _History(NamedTuple):
 
     writer: Place | None
     readers: tuple[Place, ...]
-    """Those that read it since."""
+    """The steps that have read since the last write."""
 
 
 _UNTOUCHED: Final = _History(None, ())

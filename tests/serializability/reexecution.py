@@ -42,7 +42,7 @@ class Reexecution:
 
     @property
     def receipts(self):
-        """Those of the transactions that have been executed."""
+        """The receipts of the transactions that have been executed."""
         return self._draft.receipts
 
     def run(self, watch: Watch) -> BuiltBlock:
@@ -88,7 +88,7 @@ class Reexecution:
                 self._note(place, transaction, to_key, _done(outcome), leg)
             end_call(self._draft, leg)
             return
-        assert isinstance(leg, WriteSet)  # the simulated chains have no owner
+        assert isinstance(leg, WriteSet)  # the simulated chains are no development chains
         apply_write_set(self._draft, leg)
         self.steps.append(self._step(place)._replace(leg=leg))
 

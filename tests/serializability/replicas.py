@@ -159,7 +159,7 @@ class Replicas:
             if not (account.nonce or account.has_code)
         ) % (WORD_MAX + 1)
 
-    def owner_of(self, account: Recipient) -> Recipient:
+    def contract_of(self, account: Recipient) -> Recipient:
         """The contract whose words an account without code has: a spread one if it is a part, or else itself."""
         owners = (
             recipient

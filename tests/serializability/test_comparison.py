@@ -94,10 +94,10 @@ def forgetful(replica: Replica) -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "words"), [(richer, "the balance of"), (forgetful, "the storage of")]
+    ("change", "reason"), [(richer, "the balance of"), (forgetful, "the storage of")]
 )
-def test_a_different_state_is_found(change: Callable[[Replica], None], words: str) -> None:
+def test_a_different_state_is_found(change: Callable[[Replica], None], reason: str) -> None:
     comparison, epoch, replicas = busiest()
     alter_accounts(replicas, change)
-    with pytest.raises(Violation, match=words):
+    with pytest.raises(Violation, match=reason):
         follow(comparison, epoch)

@@ -13,7 +13,7 @@ from tests.serializability.small_history import history
 from tests.serializability.violation import Violation
 
 USER = Recipient(b"\x07" * 16 + (2).to_bytes(4, "big"))
-"""Its home is shard 2."""
+"""A user whose home is shard 2."""
 
 
 def put(

@@ -7,12 +7,12 @@ class Violation(AssertionError):
     """A promise is broken."""
 
 
-def blame(words: str) -> None:
+def blame(reason: str) -> None:
     """Raise Violation."""
-    raise Violation(words)
+    raise Violation(reason)
 
 
-def require(condition: object, words: str) -> None:
+def require(condition: object, reason: str) -> None:
     """Raise Violation unless `condition` holds."""
     if not condition:
-        blame(words)
+        blame(reason)

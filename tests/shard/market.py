@@ -35,7 +35,7 @@ class Market:
             candidate = settled.learned[0]
         raise AssertionError("it is never executed")
 
-    def balance(self, owner: Wallet) -> int:
-        row = balance_of(AT, owner.recipient)
-        state = self.shards.states[home_of(owner.recipient)]
+    def balance(self, holder: Wallet) -> int:
+        row = balance_of(AT, holder.recipient)
+        state = self.shards.states[home_of(holder.recipient)]
         return state.storage(*row) if state.account(row.account) else 0

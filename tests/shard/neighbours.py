@@ -60,7 +60,7 @@ SHARDS: Final = tuple(map(ShardId, range(SHARD_COUNT)))
 BASE_FEE: Final = Wei(7)
 ETHER: Final = 10**18
 COINBASE: Final = Recipient(b"\xc0" * 19 + b"\x01")
-"""Its home is shard 1."""
+"""The coinbase, whose home is shard 1."""
 RULES: Final = AdmissionRules(CHAIN_ID, "prague", Gas(30_000_000), Gas(30_000_000), COINBASE)
 PRICE: Final = 10
 """The gas price of every transaction: the base fee and a tip of 3."""

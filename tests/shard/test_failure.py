@@ -29,7 +29,7 @@ def is_over(
 
 def test_a_shard_with_a_damaged_database_waits_for_a_new_one() -> None:
     failure = judge(SHARD, Corrupt("a checksum"), 0, None)
-    assert "scripts/repair.py --shard 3" in failure.words
+    assert "scripts/repair.py --shard 3" in failure.reason
     assert not is_over(failure, 10**9, room=True)
     assert is_over(failure, 0, replaced=True)
 
@@ -51,10 +51,10 @@ def test_after_a_bug_the_delay_doubles_until_the_shard_gives_up() -> None:
         failure = judge(SHARD, FAULT, failure.since_ms + delay_ms, failure)
     assert len(delays_ms) == SHARD_RESTARTS_MAX
     assert not is_over(failure, 10**9, room=True)
-    assert "restart the slave" in failure.words
+    assert "restart the slave" in failure.reason
 
 
-def test_a_shard_that_lost_its_followers_never_gives_up() -> None:
+def test_a_shard_that_lost_its_replicas_never_gives_up() -> None:
     failure = judge(SHARD, Unavailable("alone"), 0, None)
     for _ in range(2 * SHARD_RESTARTS_MAX):
         assert is_over(failure, SHARD_RESTART_DELAY_MS)

@@ -22,11 +22,11 @@ from tests.simulation.wallet import GWEI, wallets
 GENESIS = genesis_of(2, 0, 0)
 ALICE = wallets(2, 3)[ShardId(0)][0]
 BOB = wallets(2, 3)[ShardId(1)][0].recipient
-"""Its home is shard 1."""
+"""A user whose home is shard 1."""
 ROUND = wire.Round(Epoch(1), TERM, 0)
 HERE, THERE = ShardId(0), ShardId(1)
 NEW = Recipient(b"\xcc" * 16 + bytes(4))
-"""Its home is this shard."""
+"""An unused address whose home is this shard."""
 LOCK = lanes.TryLock(7, 1, write(NEW))
 LOCKED = lanes.Locked(7, 1, (EntryCopy(NEW, b""),))
 TAKEN = lanes.CreditsResponse(1, ())

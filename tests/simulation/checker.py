@@ -161,8 +161,8 @@ class Checker:
     def receipts_are_there(self, shard_id: ShardId, reader: Reader) -> None:
         """Every receipt that this shard has acknowledged can still be read."""
         store = BlockStore(reader)
-        for transaction_hash, (owner, place) in self.acknowledged.items():
-            if owner != shard_id:
+        for transaction_hash, (source, place) in self.acknowledged.items():
+            if source != shard_id:
                 require(
                     store.place(transaction_hash) is None,
                     "two shards show a transaction",

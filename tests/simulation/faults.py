@@ -29,7 +29,7 @@ class Faults:
     disk_ms_max: int = 5
     """The longest time that a write or a job takes."""
     slow_disk_ms_max: int = 5
-    """The same for shard 0. The other shards have sealed their blocks and wait for it."""
+    """The longest time of a write or a job in shard 0. The other shards have sealed their blocks and wait for it."""
     links_tell: bool = True
     """The master is told when a shard's process dies."""
 

@@ -15,7 +15,7 @@ from tests.simulation.contracts import labelled
 STEPS: Final = 12
 ORACLE_SLOTS: Final = 256
 ORACLE: Final = assemble("0 CALLDATALOAD SLOAD 0 MSTORE 32 0 RETURN")
-"""It returns the value of a slot."""
+"""Code that returns the value of a slot."""
 
 ORACLE_STORAGE: Final = {
     Slot(index.to_bytes(32, "big")): index + 1 for index in range(ORACLE_SLOTS)
@@ -32,7 +32,7 @@ ORACLE_INIT_CODE: Final = (
     )
     + ORACLE
 )
-"""It deploys an oracle with the same storage."""
+"""Code that deploys an oracle, and fills its storage."""
 
 
 def restless(oracle: Recipient) -> bytes:

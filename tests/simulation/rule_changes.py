@@ -15,7 +15,7 @@ from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, TRUE_BLOCKS_MARK
 from tests.simulation.scenery import GAS_LIMIT
 
 CHANGES = 3
-"""So many must have been recorded before a run is over."""
+"""Changes of the rules that must have been recorded before a run is over."""
 
 
 class RuleChanger:

@@ -38,7 +38,7 @@ class Root(RootMachine):
 
 
 class Shard(ShardMachine):
-    """The same for shard machines."""
+    """A shard machine with moves that can be overridden, like `Root`."""
 
     def step(self, now_ms: int, event: Any) -> list[shard_events.Effect]:
         self._now_ms = now_ms

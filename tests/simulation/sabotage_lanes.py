@@ -38,15 +38,15 @@ from quarkparsec.wire.lanes import Outgoing
 class Patch(NamedTuple):
     """An attribute or a table entry, and its replacement."""
 
-    owner: Any
+    target: Any
     name: Any
     """The name of an attribute, or a key of a table."""
     replacement: Any
 
     def plant(self, monkeypatch: pytest.MonkeyPatch) -> None:
         """Replace it."""
-        plant = monkeypatch.setitem if isinstance(self.owner, dict) else monkeypatch.setattr
-        plant(self.owner, self.name, self.replacement)
+        plant = monkeypatch.setitem if isinstance(self.target, dict) else monkeypatch.setattr
+        plant(self.target, self.name, self.replacement)
 
 
 def _never(*_: object, **__: object) -> None:

@@ -48,7 +48,7 @@ class WritesTheTopologyFirst(Root):
 
 
 class WritesTheTopologyAfterwards(Root):
-    """The same in the opposite order."""
+    """Writes the block and then the topology, so a crash can come between them."""
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         token = self._effects.persist(rows.block_batch(block), sync=True)

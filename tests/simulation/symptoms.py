@@ -114,14 +114,14 @@ ROW_SYMPTOMS: Final = {
 """For the bugs in `sabotage_rows`."""
 
 WRONG_WORD: Final = Symptom(
-    rf"{OTHER_RESULT.words}|the storage of \w+ is another|tokens are lost or made"
+    rf"{OTHER_RESULT.pattern}|the storage of \w+ is another|tokens are lost or made"
 )
 """Which of these comes first depends on whether a call reads the word in the same epoch."""
 LOST_FLAG: Final = Symptom(r"doesn't know that \w+ is spread")
 
 SPREAD_SYMPTOMS: Final = {
     "omits slots of parts": Symptom(
-        "|".join(each.words for each in (STALE_COPY, INCOMPLETE_LEG, OTHER_REPLAY))
+        "|".join(each.pattern for each in (STALE_COPY, INCOMPLETE_LEG, OTHER_REPLAY))
     ),
     "keeps references without the flag": LOST_FLAG,
     "sweeps the flag": LOST_FLAG,
@@ -139,10 +139,10 @@ REPLICA_SYMPTOMS: Final = {
     "a master begins the log again": Symptom("etcd has an older log than this master", Corrupt),
     "a replica without the last block is appointed": LOST_BLOCK,
     "a leader counts itself only": Symptom("a committed block is on a minority of disks"),
-    "a follower attaches to a leader of an older topology": Symptom(
+    "a replica attaches to a leader of an older topology": Symptom(
         "a replica turns to a former leader again"
     ),
-    "a follower forgets its place": Symptom("a follower applies the same writes again"),
+    "a replica forgets its place": Symptom("a replica applies the same writes again"),
     "a leader that has lost its disk begins its old stream again": Symptom(
         "a committed block is on a minority of disks"
     ),

@@ -64,10 +64,10 @@ async def _nothing():
 
 @pytest.mark.parametrize("name", PLANTED)
 def test_a_planted_bug_about_tenures_is_found(name, monkeypatch):
-    patches, words = PLANTED[name]
+    patches, reason = PLANTED[name]
     for each in patches:
         monkeypatch.setattr(*each)
-    with pytest.raises(Violation, match=words):
+    with pytest.raises(Violation, match=reason):
         _play_until_violation()
 
 

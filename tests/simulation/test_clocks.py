@@ -18,7 +18,7 @@ def test_a_producer_and_a_follower_keep_time_and_history_whatever_befalls_their_
 
 @pytest.mark.parametrize("name", PLANTED)
 def test_a_planted_bug_in_the_keeping_of_time_is_found_by_name(name, monkeypatch):
-    *patch, words = PLANTED[name]
+    *patch, reason = PLANTED[name]
     monkeypatch.setattr(*patch)
-    with pytest.raises(Violation, match=words):
+    with pytest.raises(Violation, match=reason):
         ClockWorld(0).run()

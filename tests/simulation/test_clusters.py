@@ -46,7 +46,7 @@ def test_followers_show_the_producers_blocks_despite_crashes_splits_and_handover
 
 
 @pytest.mark.parametrize("seed", range(1, SEEDS // 2 + 1))
-def test_so_they_do_with_a_token_whose_rows_are_on_all_shards(seed):
+def test_followers_show_the_producers_blocks_with_a_token_whose_rows_are_on_all_shards(seed):
     assert (
         NetworkWorld(seed, traffic=token_traffic(Random(seed), draw_splits(seed)))
         .run()
@@ -127,10 +127,10 @@ def test_a_fault_of_the_node_makes_no_block_invalid(monkeypatch, error):
         world.genesis, world.node.chain, shards, lambda _: MemoryStore(), findings, 0
     )
     monkeypatch.setattr(BlockDraft, "include", Mock(side_effect=error))
-    words = f"failed to execute block {block.root.number}, which may well be valid"
-    with pytest.raises(ExecutionFault, match=words):
+    reason = f"failed to execute block {block.root.number}, which may well be valid"
+    with pytest.raises(ExecutionFault, match=reason):
         judged(evidence)
-    with pytest.raises(ExecutionFault, match=words):
+    with pytest.raises(ExecutionFault, match=reason):
         list(map(replay.follow, world.checker.roots[1:], world.checker.roots))
     assert findings.count == 0
 
@@ -234,12 +234,12 @@ RUBBISH = {
 
 @pytest.mark.parametrize("name", RUBBISH)
 def test_rubbish_only_costs_its_source_the_turn(name):
-    (tamper, words), stage, blocks = RUBBISH[name], Stage(honest().genesis), honest_blocks(5)
+    (tamper, reason), stage, blocks = RUBBISH[name], Stage(honest().genesis), honest_blocks(5)
     Script(stage, "vandal", blocks, tamper)
     Script(stage, "honest", blocks)
     node = Cluster(stage, "B", ["vandal", "honest"]).node
     stage.run(lambda: node.chain.head_number() == 4)
-    assert words in node.complaints[0]
+    assert reason in node.complaints[0]
     assert node.evidence is None
 
 

@@ -85,7 +85,7 @@ def forgets_upcoming_changes(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("plant", "words"),
+    ("plant", "reason"),
     [
         (lists_by_shard, "in another order than they ran"),
         (counts_gas_by_shard, "another receipts root"),
@@ -95,6 +95,6 @@ def forgets_upcoming_changes(monkeypatch):
     ],
     ids=lambda each: getattr(each, "__name__", ""),
 )
-def test_a_planted_bug_is_found(plant, words, monkeypatch):
+def test_a_planted_bug_is_found(plant, reason, monkeypatch):
     plant(monkeypatch)
-    expect(Symptom(words), run, SEEDS)
+    expect(Symptom(reason), run, SEEDS)

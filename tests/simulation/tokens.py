@@ -1,4 +1,4 @@
-"""Traffic around a token in Lua, whose balances are where their owners live (`quarkparsec.chain.rows`).
+"""Traffic around a token in Lua, whose balances are where their holders live (`quarkparsec.chain.rows`).
 
 One account creates the token, and everybody mints, pays and collects. Some calls come from contracts of the EVM, or
 call them. The token's numbers always add up to 0, in every root block.

@@ -116,7 +116,9 @@ class Shards:
     def account(self, recipient: Recipient) -> Account | None:
         """The committed account, where it lives. Its home knows where that is."""
         at_home = self.states[self.of(home_key(recipient))].account(recipient)
-        return at_home and self.states[self.of(at_home.shard_key)].account(recipient)
+        if at_home is None:
+            return None
+        return self.states[self.of(at_home.shard_key)].account(recipient)
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         """A committed word."""

@@ -137,7 +137,7 @@ def delete_the_contract(journal: Journal) -> None:
 
 
 @pytest.mark.parametrize("name", CHANGES)
-def test_a_rollback_undoes(journal: Journal, name: str) -> None:
+def test_a_rollback_undoes_every_kind_of_change(journal: Journal, name: str) -> None:
     before = picture(journal)
     checkpoint = journal.begin()
     CHANGES[name](journal)
@@ -289,7 +289,7 @@ def test_a_changed_entry_keeps_its_storage(journal: Journal) -> None:
 
 
 def test_a_credit_counts_as_older_than_the_transaction(journal: Journal) -> None:
-    """Otherwise, undoing a cheap credit would earn the refund for an expensive store (EIP-2200)."""
+    """If a credit were newer, undoing a cheap one would earn the refund for an expensive store (EIP-2200)."""
     for word in (5, 0):
         journal.set_storage(ALICE, slot(2), word)
         journal.credit_word(ALICE, slot(2), 7)
@@ -376,7 +376,7 @@ def test_an_access_list_entry_warms_the_recipient_and_its_slots() -> None:
     assert warm_keys(ALICE, [slot(1), slot(2)]) == [ALICE, ALICE + slot(1), ALICE + slot(2)]
 
 
-def test_this_files_recipients_have_the_intended_homes() -> None:
+def test_the_recipients_of_the_journals_tests_have_the_intended_homes() -> None:
     assert all(home_key(at_home(number)) % SHARD_COUNT == SHARD_ID for number in range(9))
     assert home_key(away(1)) % SHARD_COUNT != SHARD_ID
     assert ShardKey(FRAME_KEY % SHARD_COUNT) == OTHER_KEY % SHARD_COUNT == SHARD_ID

@@ -176,7 +176,7 @@ def test_an_account_that_does_not_exist_is_lent_as_such(shards: Shards) -> None:
 
 
 def test_a_delegation_is_lent_with_its_code(shards: Shards) -> None:
-    """It is short, and the borrower can't know that there is one."""
+    """A delegation's code is short, and the borrower can't know that there is one."""
     at_its_home = shards.journals[THERE]
     at_its_home.begin_transaction(home_key(VISITOR))
     at_its_home.set_code(VISITOR, DELEGATION)
@@ -345,7 +345,9 @@ def test_a_new_contract_takes_the_money_that_waits_at_its_home(shards: Shards) -
     assert reference == contract._replace(balance=Wei(0))
 
 
-def test_it_also_takes_the_money_that_waits_under_a_key_of_its_shard(shards: Shards) -> None:
+def test_a_new_contract_takes_the_money_that_waits_under_a_key_of_its_shard(
+    shards: Shards,
+) -> None:
     shards.journals[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
     shards.run(FRAME_KEY, lambda journal: create(journal, NOBODY))
     supply = shards.supply

@@ -24,7 +24,7 @@ WORDS = {slot(number): 2**200 + number for number in range(20)}
 
 
 def deleted_and(store: MemoryStore, revive: bool) -> Journal:
-    """A journal in which the storage's owner was deleted, and perhaps recreated with one word."""
+    """A journal in which the storage's account was deleted, and perhaps recreated with one word."""
     state = ShardState(store, SHARD_ID, GENESIS_HASH, history=1, archive=False)
     journal = state.journal()
     journal.take_back(EntryCopy(OWNER, b""))

@@ -151,13 +151,15 @@ def _writes(source: Source, node: ast.AST) -> Iterator[str]:
     path = str(source.path)
     if source.is_pure or path in DURABLE_WRITERS or not isinstance(node, ast.Call):
         return
-    owner, _, name = ast.unparse(node.func).rpartition(".")
+    receiver, _, name = ast.unparse(node.func).rpartition(".")
     arguments = map(ast.unparse, (*node.args, *(each.value for each in node.keywords)))
     writes = (
-        (name in WRITING_METHODS and owner)
-        or name in WRITING_FUNCTIONS.get(owner, ())
+        (name in WRITING_METHODS and receiver)
+        or name in WRITING_FUNCTIONS.get(receiver, ())
         or (name in ("open", "fdopen") and any(map(WRITING_MODE.fullmatch, arguments)))
-        or (name == "replace" and owner and len(node.args) == 1 and not node.keywords)  # of a path
+        or (
+            name == "replace" and receiver and len(node.args) == 1 and not node.keywords
+        )  # of a path
     )
     if writes and name not in SCRATCH_WRITERS.get(path, ()):
         yield f"{path}:{node.lineno}: {name}() may not survive a power cut; use cluster.disk.durable"

@@ -60,7 +60,7 @@ def test_the_modules_that_a_package_lists_exist() -> None:
 
 
 @pytest.mark.parametrize(
-    ("path", "text", "words"),
+    ("path", "text", "reason"),
     [
         ("cluster/utils.py", "", "says nothing"),
         ("cluster/node_manager.py", "", "says nothing"),
@@ -86,8 +86,8 @@ def test_the_modules_that_a_package_lists_exist() -> None:
         ("quarkparsec/x.py", "a = 1", "prose"),
     ],
 )
-def test_a_rule_finds_its_mistake(path: str, text: str, words: str) -> None:
-    assert any(words in complaint for complaint in complaints(Source(PurePath(path), text)))
+def test_a_rule_finds_its_mistake(path: str, text: str, reason: str) -> None:
+    assert any(reason in complaint for complaint in complaints(Source(PurePath(path), text)))
 
 
 def test_a_chain_of_elifs_is_one_level() -> None:

@@ -56,14 +56,14 @@ class StoredTrie:
 
 
 def built_at_once(values: Mapping[bytes, bytes]) -> StoredTrie:
-    """The same content, written in a single update."""
+    """A trie with these values, written in a single update."""
     stored = StoredTrie()
     stored.update(values)
     return stored
 
 
 def reference_trie(values: Mapping[bytes, bytes]) -> Any:
-    """The same content in `trie.HexaryTrie`."""
+    """A `trie.HexaryTrie` with these values."""
     trie = HexaryTrie({})
     for key, value in values.items():
         trie[key] = value
@@ -96,7 +96,7 @@ VALUES = st.binary(min_size=1, max_size=3) | st.binary(min_size=28, max_size=70)
 """Short ones make inline nodes."""
 
 
-def batches() -> st.SearchStrategy[list[Changes]]:
+def update_lists() -> st.SearchStrategy[list[Changes]]:
     """A sequence of updates that often change the same keys."""
 
     def of(keys: st.SearchStrategy[bytes]) -> st.SearchStrategy[list[Changes]]:

@@ -37,18 +37,18 @@ def test_an_empty_list_has_the_empty_root() -> None:
     assert ordered_root([]) == EMPTY_TRIE_ROOT
 
 
-def test_the_order_counts() -> None:
+def test_the_root_of_a_list_depends_on_its_order() -> None:
     assert ordered_root([b"one", b"two"]) != ordered_root([b"two", b"one"])
 
 
-def shared(count, owners, seed):
-    """A list, and each owner's items: stretches of any length, as lanes and tickets make them."""
+def shared(count, shards, seed):
+    """A list, and each shard's items: stretches of any length, as lanes and tickets make them."""
     random = Random(seed)
     items = [random.randbytes(random.choice((1, 3, 40))) for _ in range(count)]
-    owned, owner, stays = [{} for _ in range(owners)], 0, random.choice((0, 0.9, 0.99))
+    owned, shard, stays = [{} for _ in range(shards)], 0, random.choice((0, 0.9, 0.99))
     for index, item in enumerate(items):
-        owner = owner if random.random() < stays else random.randrange(owners)
-        owned[owner][index] = item
+        shard = shard if random.random() < stays else random.randrange(shards)
+        owned[shard][index] = item
     return items, owned
 
 
@@ -56,7 +56,7 @@ def joined(count, owned):
     return join_parts(count, [part for own in owned for part in hash_parts(count, own)])
 
 
-def test_the_parts_of_all_owners_give_the_root_at_every_length():
+def test_the_parts_of_all_shards_give_the_root_at_every_length():
     for count in (*range(300), 511, 512, 513, 4_095, 4_096, 4_097):
         items, owned = shared(count, 1 + count % 5, count)
         plain = rebuild(((rlp.encode(n), item) for n, item in enumerate(items)), lambda *_: None)

@@ -94,7 +94,7 @@ PACKED = rlp.encode_bytes(pack(b"\x01", is_leaf=False))
 
 
 @pytest.mark.parametrize(
-    ("encoded", "words"),
+    ("encoded", "reason"),
     [
         (b"", "expected a list"),
         (b"\x80", "expected a list"),
@@ -116,6 +116,6 @@ PACKED = rlp.encode_bytes(pack(b"\x01", is_leaf=False))
         (encode(_branch(HASH, HASH)) + b"\x00", "after the"),
     ],
 )
-def test_what_encode_never_writes_is_refused(encoded: bytes, words: str) -> None:
-    with pytest.raises(InvalidInput, match=words):
+def test_what_encode_never_writes_is_refused(encoded: bytes, reason: str) -> None:
+    with pytest.raises(InvalidInput, match=reason):
         decode(encoded)

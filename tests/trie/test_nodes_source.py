@@ -59,6 +59,6 @@ def test_a_node_that_is_taken_to_be_changed_makes_room() -> None:
     assert source.take(REFERENCE, b"") == encode(LEAF)
 
 
-def test_a_taken_node_must_be_the_right_one_too() -> None:
+def test_taking_a_node_with_another_hash_is_refused() -> None:
     with pytest.raises(Corrupt):
         NodeSource(lambda _: b"\xc0", NodeCache(10)).take(REFERENCE, b"")

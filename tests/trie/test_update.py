@@ -12,16 +12,16 @@ from tests.trie.stored_trie import (
     VALUES,
     Changes,
     StoredTrie,
-    batches,
     built_at_once,
     key_sets,
     reference_trie,
+    update_lists,
 )
 
 LONG = b"a value that is too long to stand in its parent"
 
 
-@given(batches(), st.sampled_from([2, 1_000]))
+@given(update_lists(), st.sampled_from([2, 1_000]))
 def test_the_root_is_the_reference_tries(updates: list[Changes], nodes_max: int) -> None:
     stored = StoredTrie(nodes_max)
     for changes in updates:
@@ -29,7 +29,7 @@ def test_the_root_is_the_reference_tries(updates: list[Changes], nodes_max: int)
         assert stored.root == reference_trie(stored.values).root_hash
 
 
-@given(batches(), st.sampled_from([2, 1_000]))
+@given(update_lists(), st.sampled_from([2, 1_000]))
 def test_the_store_holds_the_nodes_of_a_trie_built_at_once_and_no_others(
     updates: list[Changes], nodes_max: int
 ) -> None:
@@ -39,8 +39,8 @@ def test_the_store_holds_the_nodes_of_a_trie_built_at_once_and_no_others(
         assert stored.nodes == built_at_once(stored.values).nodes
 
 
-@given(batches())
-def test_a_batch_and_its_changes_one_by_one_come_to_the_same(updates: list[Changes]) -> None:
+@given(update_lists())
+def test_one_update_and_its_changes_one_by_one_give_the_same_trie(updates: list[Changes]) -> None:
     at_once, one_by_one = StoredTrie(), StoredTrie()
     for changes in updates:
         at_once.update(changes)
@@ -50,7 +50,7 @@ def test_a_batch_and_its_changes_one_by_one_come_to_the_same(updates: list[Chang
     assert at_once.nodes == one_by_one.nodes
 
 
-@given(batches(), batches(), st.data())
+@given(update_lists(), update_lists(), st.data())
 def test_an_update_that_is_never_written_never_happened(
     updates: list[Changes], aborted: list[Changes], data: st.DataObject
 ) -> None:
@@ -75,7 +75,7 @@ def test_deleting_every_key_leaves_no_node_behind(values: dict[bytes, bytes]) ->
     assert stored.nodes == {}
 
 
-@given(batches())
+@given(update_lists())
 def test_an_update_is_repeatable(updates: list[Changes]) -> None:
     stored = StoredTrie()
     for changes in updates:
@@ -117,7 +117,7 @@ def test_a_node_that_becomes_short_moves_into_its_parent() -> None:
     assert set(stored.nodes) == {b"", b"\x02"}
 
 
-def test_a_short_root_is_stored_too() -> None:
+def test_a_root_is_stored_even_if_it_is_short_enough_to_be_inline() -> None:
     stored = built_at_once({b"\x11": b"short"})
     assert len(stored.nodes[b""]) <= INLINE_BYTES_MAX
     assert stored.root == keccak(stored.nodes[b""])
@@ -140,7 +140,7 @@ def test_no_change_reads_and_writes_nothing() -> None:
     assert unreadable.trie.update({}) == (unreadable.root, {})
 
 
-@given(batches())
+@given(update_lists())
 def test_each_node_that_is_written_is_hashed_once_and_no_other_is(updates: list[Changes]) -> None:
     stored, hashed = StoredTrie(), list[bytes]()
 

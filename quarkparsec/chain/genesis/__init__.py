@@ -28,7 +28,7 @@ from quarkparsec.chain.genesis.file import (
 )
 
 CHAIN_IDS_OF_TOOLS: Final = frozenset({1337, 31337})
-"""Tools take chains with these ids for their own development chains."""
+"""Chain ids that tools take for those of their own development chains."""
 
 __all__ = [
     "CHAIN_IDS_OF_TOOLS",

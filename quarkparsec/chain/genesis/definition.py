@@ -59,7 +59,7 @@ class Migration(NamedTuple):
     first_block: Epoch
     """The block that brought the state into today's form."""
     first_hash: Hash32
-    """Its hash, which vouches for all earlier blocks."""
+    """The hash of `first_block`, which vouches for all earlier blocks."""
     digest: Hash32
     """`Genesis.digest` at the time, because the hash of such a chain doesn't cover the new fields."""
 
@@ -83,7 +83,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     heartbeat_ms: int
     """An idle chain makes a block this often; 0 means never."""
     history_ms: int
-    """For at least this time, the state of a past epoch can be read."""
+    """The least time for which the state of a past epoch can be read."""
     archive: bool
     """Whether the state of all epochs is kept."""
     contract_calls: ContractCalls
@@ -95,9 +95,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     well_known: Mapping[Recipient, GenesisEntry]
     """Contracts that tools expect. They live at home, and every shard has their code."""
     everywhere: frozenset[Recipient]
-    """Those without storage, which can run under any key and in every shard."""
+    """The well-known contracts without storage, which can run under any key and in every shard."""
     development: bool = False
-    """Whether its owner may change accounts and the time, and go back to earlier blocks."""
+    """Whether the chain's user may change accounts and the time, and go back to earlier blocks."""
     migration: Migration | None = None
     permissions: Permissions = USUAL_PERMISSIONS
     producer: Recipient | None = None
@@ -234,9 +234,9 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
         "the sum of alloc": (block_0.supply, genesis.supply),
     }
     changes = [f"{name} was {was}" for name, (was, now) in fields.items() if was != now]
-    words = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
+    reason = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
     return InvalidInput(
-        f"the genesis file isn't the one with which this chain began: {words}. "
+        f"the genesis file isn't the one with which this chain began: {reason}. "
         "Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change there. "
         "`quarkparsec change-rules` changes the fork, the limits, the coinbase, the permissions "
         "and the producer of a running chain"

@@ -26,7 +26,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 
 ANVIL_CHAIN_ID: Final = 31_337
-"""anvil's default. A dump names none."""
+"""The chain id that anvil has by default. A dump names none."""
 
 _FIRST_BASE_FEE: Final = 10**9
 """EIP-1559's, if a file names none."""

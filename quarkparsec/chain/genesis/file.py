@@ -273,8 +273,8 @@ def _check(genesis: Genesis) -> None:
             "migrated.first_block must be positive",
         ),
     )
-    for holds, words in rules:
+    for holds, reason in rules:
         if not holds:
-            raise InvalidInput(f"genesis: {words}")
+            raise InvalidInput(f"genesis: {reason}")
     if genesis.migration is not None and genesis.migration.digest != genesis.digest:
         raise edited_since(genesis.migration.block_0, genesis)

@@ -20,17 +20,17 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import Recipient, ShardKey
 
 _NAMES_MAX: Final = 20
-"""Of fields that don't apply, so many are listed."""
+"""The most names that are listed of fields that don't apply."""
 
 _LOWERED_SUPPLY_MAX: Final = 1 << 255
 """The sum of balances that had to be lowered. The other half is room for a faucet, and for hardhat_setBalance."""
 
 _USUAL_GAS_LIMIT: Final = 30_000_000
-"""For a file that has no usable one."""
+"""The gas limit for a file that has no usable one."""
 
 
 class Translation:
-    """It begins with the fields of a template, and takes from the other file whatever that says."""
+    """A genesis file in the making. It begins with the fields of a template, and takes what the other file says."""
 
     def __init__(self, template: Mapping[str, Any], *, as_before_0_4: bool = False) -> None:
         self.as_before_0_4: Final = as_before_0_4
@@ -119,7 +119,7 @@ class Translation:
         }
 
     def _lower_balances(self, entries: dict[Recipient, GenesisEntry]) -> None:
-        """geth lets balances add up to more than a word. Then the highest ones are cut to one power of two."""
+        """Cut the highest balances to one power of two if all add up to more than a word, which geth allows."""
         balances = [entry.balance for entry in entries.values()]
         if sum(balances) <= SUPPLY_MAX:
             return
@@ -192,12 +192,12 @@ class Translation:
         }
         return [
             f"Read {source}:",
-            *(f"  {label:15}{'; '.join(words)}" for label, words in lines.items() if words),
+            *(f"  {label:15}{'; '.join(notes)}" for label, notes in lines.items() if notes),
         ]
 
 
 def in_lower_case(fields: Fields) -> Fields:
-    """geth and Besu read the names of fields in any case. Raises InvalidInput."""
+    """The fields with their names in lower case, because geth and Besu read them in any case. Raises InvalidInput."""
     members = {}
     for name, value in fields.members.items():
         if name.lower() in members:
@@ -212,5 +212,5 @@ def gas_limit_max(fork: Fork) -> int:
 
 
 def lowered_gas(wanted: int, limit: int) -> str:
-    """Words for a gas limit that is lowered."""
+    """The note that a gas limit is lowered."""
     return f"the gas limit is lowered from {wanted:,} to {limit:,}, the most that a shard can have"

@@ -25,7 +25,7 @@ COMMENT: Final = "comment"
 """Any object with fields may have this one, too."""
 
 _DIGITS_MAX: Final = 160
-"""Of a number, with its leading zeros. 2^256 has 78."""
+"""The most digits of a number, with its leading zeros. 2^256 has 78."""
 
 _SHOWN_MAX: Final = 80
 """Characters of a bad value that an error repeats."""
@@ -215,7 +215,7 @@ def shown(value: object) -> str:
 
 
 def named(name: str) -> str:
-    """The same for the name of a member."""
+    """The name of a member for an error: short, and without control characters."""
     return name if len(name) <= _SHOWN_MAX and name.isprintable() else shown(name)
 
 

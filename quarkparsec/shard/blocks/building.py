@@ -45,10 +45,10 @@ class BuiltBlock(NamedTuple):
     """Transactions that need a shard that is away."""
     positions: Positions
     tickets: TicketCounts | None
-    """None if the block was replayed: only the process that built it knows."""
+    """What lane 2 has done. None if the block was replayed: only the process that built it knows."""
 
     list_parts: bytes = b""
-    """Its parts of the cluster's roots, if it was sealed here."""
+    """The block's parts of the cluster's roots, if it was sealed here."""
 
     faults: tuple[Fault, ...] = ()
     """What has gone wrong in this node while it made the block."""

@@ -45,7 +45,7 @@ class LogPage(NamedTuple):
 
     logs: list[MatchingLog]
     size_bytes: int
-    """Their approximate size in JSON."""
+    """The approximate size of the logs in JSON."""
     next: LogPlace | None
     """Where the next page begins; None after the last one."""
 

@@ -182,8 +182,8 @@ def _next(entries: Iterator[BodyTransaction]) -> BodyTransaction:
 
 def _done(outcome: Outcome) -> Done:
     if not isinstance(outcome, Done):
-        words = outcome.reason if isinstance(outcome, Failed) else _NOT_BORROWED
-        raise InvalidBlock(f"a block contains an invalid transaction: {words}")
+        reason = outcome.reason if isinstance(outcome, Failed) else _NOT_BORROWED
+        raise InvalidBlock(f"a block contains an invalid transaction: {reason}")
     return outcome
 
 

@@ -10,7 +10,7 @@
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
     BORN                    → the epoch after which this shard's own blocks begin
-    FOLLOWED                → in a follower's database: its place in the leader's stream (replication/follower.py)
+    FOLLOWED                → in a replica's database: its place in the leader's stream (replication/follower.py)
 
 Each transaction has its own row, so a receipt can be read without decoding the rest of its block. Epochs and
 positions are big-endian, so scans return them in order. A log search reads only BLOOM rows until one matches.
@@ -155,7 +155,7 @@ def _read_rules(item: rlp.Item, reader: Reader | None) -> ChainRules:
 
 
 def decode_header_row(row: bytes, reader: Reader | None = None) -> StoredHeader:
-    """`reader` has the allow-lists. Raises Corrupt."""
+    """Decode the row of a block's header. `reader` has the allow-lists. Raises Corrupt."""
     try:
         fields = rlp.decode_list(row)
         rules = _read_rules(fields.pop(), reader) if len(fields) == 6 else None
@@ -213,7 +213,7 @@ def _entry_rows(
 
 
 def decode_entry_row(row: bytes) -> StoredTransaction:
-    """Raises Corrupt."""
+    """Decode the row of a transaction and its receipt. Raises Corrupt."""
     try:
         logs_before, entry, receipt = rlp.decode_list(row)
         if not isinstance(receipt, bytes):
@@ -233,7 +233,7 @@ def decode_place_row(row: bytes) -> TransactionPlace:
     return TransactionPlace(epoch_of(row, b""), int.from_bytes(row[EPOCH_BYTES:], "big"))
 
 
-# --- batches
+# --- write batches
 
 
 def header_batch(header: Header) -> WriteBatch:
@@ -287,7 +287,7 @@ def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> WriteBa
 
 
 def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
-    """The same without reading, for hashes that follow directly upon those of the last batch."""
+    """Like `root_batch`, but without reading: for hashes that follow directly upon those that were stored last."""
     batch: WriteBatch = {}
     for number, root_hash in enumerate(hashes, head - len(hashes) + 1):
         batch[epoch_key(ROOT, number)] = root_hash

@@ -44,7 +44,7 @@ class BlockStore:
         return self.last_header(StateHead(state.head, state.root))
 
     def last_header(self, head: StateHead) -> Header:
-        """The same for the head of a state that isn't open.
+        """The header of the last block, for the head of a state that isn't open.
 
         A new half that has made no block yet goes on from the last block of the shard that was split.
         """
@@ -99,7 +99,9 @@ class BlockStore:
         """The encoded body of a block. That is much faster than the whole one."""
         row = self._header_row(epoch)
         start, stop = rows.epoch_key(rows.ENTRY, epoch), rows.epoch_key(rows.ENTRY, epoch + 1)
-        return row and rows.body_in(row, (each for _, each in self._reader.scan(start, stop)))
+        if row is None:
+            return None
+        return rows.body_in(row, (each for _, each in self._reader.scan(start, stop)))
 
     def crossings(self, epoch: Epoch) -> Crossings | None:
         """What connects a block with other shards."""
@@ -191,7 +193,7 @@ class BlockStore:
         return self._reader.get(rows.epoch_key(rows.HEADER, epoch)) if self._shows(epoch) else None
 
     def _shows(self, epoch: Epoch) -> bool:
-        """Raises PrunedHistory."""
+        """Whether a block is this shard's own, and not one that it has inherited in a split. Raises PrunedHistory."""
         if 0 < epoch < self.first_kept:
             raise PrunedHistory(f"block {epoch} is no longer kept")
         return epoch > self.born or self.born == 0

@@ -55,7 +55,7 @@ from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import GivenBlock, LaneEnded
 
 FAULT_CHARACTERS_MAX: Final = 500
-"""Of the reason why a block is invalid. It may quote the block."""
+"""The length of the reason why a block is invalid. The reason may quote the block."""
 _NOT_AT_HOME: Final = "borrowed an account of %s that isn't the one at home"
 
 
@@ -78,8 +78,8 @@ def report_of(open_round: OpenRound, outcome: BuiltBlock | str) -> LaneEnded:
     if isinstance(outcome, BuiltBlock):
         ended = lane_ended(open_round, Lane.TRANSFERS)  # all lanes have run, so it wants no other
         return replace(ended, lane=Lane.IN_SHARD, credited=to_amount(outcome.block.fees))
-    shard_id, words = open_round.lane_router.shard_id, outcome[:FAULT_CHARACTERS_MAX]
-    return LaneEnded(shard_id, open_round.round, Lane.IN_SHARD, to_amount(0), (), (), fault=words)
+    shard_id, reason = open_round.lane_router.shard_id, outcome[:FAULT_CHARACTERS_MAX]
+    return LaneEnded(shard_id, open_round.round, Lane.IN_SHARD, to_amount(0), (), (), fault=reason)
 
 
 class _Import:
@@ -91,7 +91,7 @@ class _Import:
         self._state, self._draft, self._opening = state, draft, opening
         self._admission = rules_of(genesis, opening.rules)
         self._is_development = genesis.development
-        """Its owner may set accounts, and send in anybody's name."""
+        """Whether this is a development chain, whose user may set accounts, and send in anybody's name."""
         self._sent: list[Credit] = []
         """The money of lane 3."""
         self._contracts: set[Recipient] = set()
@@ -120,8 +120,8 @@ class _Import:
         built = build_block(state, draft, fees, self._opening)
         if built.block.legs != block.legs:
             _refuse("its transactions give other legs")
-        for words in differences(block.header, built.block.header):
-            _refuse(words)
+        for reason in differences(block.header, built.block.header):
+            _refuse(reason)
         return built._replace(tickets=None)
 
     def _watch(self, loans: ShardLoans, journal: Journal, leg: TicketLeg | None) -> None:
@@ -141,8 +141,8 @@ class _Import:
             _blame(due, "ran under a key of another shard")
         if due.lane == Lane.TICKETS:
             self._check_places(due)
-        if words := abandonment_fault(trial.abandoned_gas, self._opening.rules):
-            _blame(due, words)
+        if reason := abandonment_fault(trial.abandoned_gas, self._opening.rules):
+            _blame(due, reason)
         if is_given_up(transaction, trial.abandoned_gas) and self._is_payment(due):
             _blame(due, "was given up, but runs no code")
 
@@ -212,9 +212,9 @@ def _check_words(leg: TicketLeg) -> None:
             _refuse(f"account {copy.recipient.hex()} has a slot or a word of a wrong size")
 
 
-def _blame(due: Due, words: str) -> NoReturn:
-    _refuse(f"transaction 0x{due.signed.transaction.hash.hex()} {words}")
+def _blame(due: Due, reason: str) -> NoReturn:
+    _refuse(f"transaction 0x{due.signed.transaction.hash.hex()} {reason}")
 
 
-def _refuse(words: str) -> NoReturn:
-    raise InvalidBlock(words)
+def _refuse(reason: str) -> NoReturn:
+    raise InvalidBlock(reason)

@@ -48,10 +48,10 @@ class Loans:
     """What the calls of one epoch have borrowed and returned."""
 
     def __init__(self, legs: Mapping[ShardId, Legs], shard_count: int) -> None:
-        """`legs`: those of all participants."""
+        """`legs` has the legs of all participants of an epoch."""
         self._legs: Final = {shard_id: each.tickets for shard_id, each in legs.items()}
         self._loans: Final[dict[ShardId, list[_Loan]]] = defaultdict(list)
-        """By lender."""
+        """The borrowed accounts, by lender."""
         self._taken_back: Final[dict[int, list[EntryCopy]]] = defaultdict(list)
         """By ticket, what all write sets together say."""
         for leg in (leg for some in self._legs.values() for leg in some):

@@ -21,8 +21,8 @@ from quarkparsec.shard.candidate import Kind
 from quarkparsec.types import Demand
 
 LATER_LANE_TIME_MS: Final = 100
-"""For payments, and for light transactions, in lane 2. A wallet waits for the running epoch and for its own, so under
-a flood of calls between shards, this keeps its wait below half a second."""
+"""The time for payments, and for light transactions, in lane 2. A wallet waits for the running epoch and for its own,
+so under a flood of calls between shards, this keeps its wait below half a second."""
 
 UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
 """The share of lane 2 for runs of transactions that miss again and again."""

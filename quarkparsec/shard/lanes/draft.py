@@ -55,7 +55,7 @@ class BlockDraft:
         self.gas_used = 0
         self.tips = 0
         self.minted = 0
-        """What the owner of a development chain has given to accounts."""
+        """What the user of a development chain has given to accounts."""
         self.invalid: list[Invalid] = []
         self.learned: dict[Hash32, Candidate] = {}
         """What the lanes have learned about transactions that keep waiting."""

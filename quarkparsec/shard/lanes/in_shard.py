@@ -1,24 +1,24 @@
-"""Lane 1: the ordering machine orders this shard's transactions, and each is executed at its turn.
+"""Lane 1: the ordering machine orders this shard's transactions, and each is executed at its place.
 
 The candidates of the pool become requests to the worker. It numbers them, and shuffles them if the genesis file says
-so. A transaction gets its turn once no earlier one is pending that touches a key of its label. All turns work on one
+so. A transaction is taken once no earlier one is pending that touches a key of its label. All of them work on one
 journal, in the order of their numbers. The journal has the latest value of every key, so the timeline only tracks
-which keys are resolved. At its turn, a transaction is
+which keys are resolved. When it is taken, a transaction is
 
 - *included*: it has a receipt;
 - *passed over*: its gas limit doesn't fit any more, the time for its kind is up (`block_time`), it needs a shard
-  that is away, or it needs a turn of lane 2 (`turn`) that this shard hasn't got. It waits for another block, and so
-  do the later ones of its sender, because nonces stay in order;
+  that is away, or it needs a turn of lane 2 (`tickets.turn`) that this shard hasn't got. It waits for another block,
+  and so do the later ones of its sender, because nonces stay in order;
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
 - *rerouted*, because its contract has another key than was known when it was sent, or has portable code;
-- *given another turn*, because it touched a key outside its label. It is rolled back, and runs again with a larger
+- *given another place*, because it touched a key outside its label. It is rolled back, and runs again with a larger
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
 A run that is rolled back counts as abandoned, and the pool remembers what it has found out. If this node fails to
 run a transaction, that is passed over, and tries again in a turn of lane 2.
 
-The lane ends when all candidates have had their turns. The block's body has the included transactions in order, so
+The lane ends when all candidates have been taken. The block's body has the included transactions in order, so
 a replay needs neither numbers nor labels.
 """
 
@@ -34,7 +34,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.machine import OrderingMachine
-from quarkparsec.ordering.messages import SealBatch, TransactionRequest
+from quarkparsec.ordering.messages import SealOrder, TransactionRequest
 from quarkparsec.ordering.program import (
     WHOLE_SHARD,
     Ending,
@@ -89,18 +89,18 @@ def run_in_shard(
     # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
     if len(lane_router.present) == lane_router.shard_count:
         draft.journal.use_stale_copies(hints.stale)
-    turns = Turns(draft, lane_router, time, hints)
+    taker = Taker(draft, lane_router, time, hints)
     engines = OrderingMachine(
         Worker(lane_router.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
-        Supervisor(turns.take, is_blind=True),
+        Supervisor(taker.take, is_blind=True),
         Timeline(IN_JOURNAL, (lane_router.shard_id,), BLOCK_CANDIDATES_MAX),
     )
     engines.step(TransactionRequest(tuple(candidates)))
-    engines.step(SealBatch(seed))
+    engines.step(SealOrder(seed))
 
 
-class Turns:
-    """Executes each transaction at its turn. This is the program of the ordering machine's executors."""
+class Taker:
+    """Executes each transaction at its place. This is the program of the ordering machine's executors."""
 
     def __init__(
         self,
@@ -117,19 +117,19 @@ class Turns:
         self._hints: Final = hints
         self._passed_over: set[Recipient] = set()
         self._again: dict[Recipient, set[int]] = {}
-        """By sender, the nonces of transactions that get another turn."""
+        """By sender, the nonces of transactions that get another place."""
         self._missed: set[Hash32] = set()
         """Transactions that have touched keys outside their label once."""
 
     def take(self, pooled: Pooled, _: Values) -> Ending:
-        """Execute a transaction at its turn. All keys of its label are resolved."""
+        """Execute a transaction at its place. All keys of its label are resolved."""
         draft = self._draft
         candidate = draft.newest(pooled.candidate)
         transaction = candidate.transaction
         if transaction.sender in self._passed_over:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
-            return self._give_another_turn(transaction, pooled.label)
+            return self._give_another_place(transaction, pooled.label)
         if candidate.wants_turn and (ending := self._seek_turn(candidate, pooled)) is not None:
             return ending
         if transaction.gas_limit > draft.gas_left:
@@ -138,7 +138,7 @@ class Turns:
         may_be_call = candidate.runs_code or self._is_here(candidate)
         if to is not None and may_be_call and draft.journal.runs_code(to):
             if is_payment(pooled.label):
-                return self._give_another_turn(transaction, WHOLE_SHARD)
+                return self._give_another_place(transaction, WHOLE_SHARD)
             candidate = draft.rerouted(candidate)
             if self._will_borrow(candidate):
                 return self._defer(candidate)
@@ -242,16 +242,16 @@ class Turns:
         if transaction.hash in self._missed:
             label = WHOLE_SHARD
         self._missed.add(transaction.hash)
-        return self._give_another_turn(transaction, label)
+        return self._give_another_place(transaction, label)
 
-    def _give_another_turn(self, transaction: Transaction, label: Label) -> Miss:
+    def _give_another_place(self, transaction: Transaction, label: Label) -> Miss:
         self._again.setdefault(transaction.sender, set()).add(transaction.nonce)
         return Miss(label)
 
     def _is_behind(self, transaction: Transaction) -> bool:
-        """Whether an earlier transaction of the same sender gets another turn, so that this one must follow it."""
+        """Whether an earlier transaction of the same sender gets another place, so that this one must follow it."""
         nonces = self._again.get(transaction.sender)
         if nonces is None:
             return False
-        nonces.discard(transaction.nonce)  # this is its next turn
+        nonces.discard(transaction.nonce)  # this is its next place
         return any(nonce < transaction.nonce for nonce in nonces)

@@ -21,7 +21,7 @@ from quarkparsec.wire.borrowing import Need
 
 
 class LaneRouter(NamedTuple):
-    """One shard among the shards of a round."""
+    """One shard's view of the shards of a round, from which it chooses each transaction's lane."""
 
     shard_id: ShardId
     shard_count: int

@@ -3,7 +3,7 @@
     lane 0  sweep                        rewrite some entries that a split has left behind
     lane 2  run_in_call … end_call       execute a ticket's transactions here, on accounts that are borrowed once
             apply_write_set              adopt what a call in another shard has changed here
-            intervene                    adopt what the owner of a development chain has changed here
+            intervene                    adopt what the user of a development chain has changed here
     lane 4  apply_credits, credit_fees   receive money and row credits from other shards, and the epoch's tips
 
 The lanes call these functions when they make a block, and a replay calls them again with the legs from its body
@@ -91,7 +91,7 @@ def apply_write_set(draft: BlockDraft, leg: WriteSet) -> None:
 
 
 def intervene(draft: BlockDraft, leg: Intervention) -> None:
-    """Give accounts the values that the owner of a development chain has chosen. The supply changes with them."""
+    """Give accounts the values that the user of a development chain has chosen. The supply changes with them."""
     journal = draft.journal
     for copy in leg.returned:
         before = journal.lend(

@@ -26,7 +26,7 @@ from quarkparsec.wire.epoch import Open, Round, Tickets
 from quarkparsec.wire.lanes import LaneMessages
 
 SHORT_JOB_PAYMENTS_MAX: Final = 16
-"""So many payments are executed in half a millisecond, and their block is built in two."""
+"""The most payments of a short job. They are executed in half a millisecond, and their block is built in two."""
 
 EARLY_MESSAGES_MAX: Final = 4_096
 """Messages about a lane that isn't open here yet. Each shard sends a few before it needs an answer."""

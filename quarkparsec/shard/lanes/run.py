@@ -33,14 +33,14 @@ from quarkparsec.wire.epoch import LaneEnded, OpenLane
 from quarkparsec.wire.lanes import LaneItem, LaneMessages, Outgoing
 
 TICKET_LANE_BUDGET_MS: Final = 200
-"""After this time, no new batch starts and no undecided one continues, because the whole cluster waits for the
-lane."""
+"""The usual time of lane 2. After it, no new batch starts and no undecided one continues, because the whole cluster
+waits for the lane."""
 
 LANE_ROUND_TRIPS: Final = 8
-"""On slow hosts or networks, the lane has the time of this many round trips instead: enough for three batches."""
+"""The time of lane 2 on slow hosts or networks, in round trips: enough for three batches."""
 
 TICKET_LANE_MS_MAX: Final = 10_000
-"""If even this is too short, only turns make progress."""
+"""The longest time of lane 2. If even this is too short, only turns make progress."""
 
 
 def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> None:
@@ -103,7 +103,7 @@ class LaneRun:
 
     @property
     def number(self) -> int:
-        """2 or 3."""
+        """The number of the lane: 2 or 3."""
         return self._lane.number
 
     def is_working(self) -> bool:

@@ -83,7 +83,7 @@ class TransferLane:
         self._said_ms = 0
         self._has_ended = False
         self._row_credits: Final[dict[ShardId, list[RowCredit]]] = {}
-        """By destination. They are complete when the lane begins."""
+        """The row credits of this block, by destination. They are complete when the lane begins."""
         for credit in draft.sent_row_credits:
             destination = lane_router.shard_of_key(credit.need.shard_key)
             self._row_credits.setdefault(destination, []).append(credit)

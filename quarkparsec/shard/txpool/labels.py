@@ -9,9 +9,10 @@ in every transaction, so the journal doesn't record access to them. One key repr
 transaction that runs code under a label of keys has that key.
 
 A label is made when the transaction enters the pool, from nothing but the transaction and the chain's rules.
-So it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another turn (R16), and
-so does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only costs
-more gas. A block may have time for only one run, so a transaction that has missed keeps the whole shard as its label.
+So it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another place (R16),
+and so does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only
+costs more gas. A block may have time for only one run, so a transaction that has missed keeps the whole shard as its
+label.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ ALWAYS_WARM: Final[Key] = b""
 
 
 def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
-    """The label for a candidate's first turn."""
+    """The label for a candidate's first run."""
     transaction, runs_code = candidate.transaction, candidate.runs_code
     to = transaction.to
     if to is None or transaction.authorizations or candidate.misses:

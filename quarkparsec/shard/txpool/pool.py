@@ -119,7 +119,7 @@ class Pool:
 
     @property
     def fullness(self) -> float:
-        """From 0 to 1, by the limit that is closer."""
+        """How full the pool is, from 0 to 1, by the limit that is closer."""
         capacity = self._capacity
         return max(len(self) / capacity.transactions_max, self._bytes / capacity.bytes_max)
 
@@ -159,7 +159,7 @@ class Pool:
         return waiting
 
     def work_of(self, sender: Recipient, base_fee: Wei) -> Work:
-        """The same for the transactions of one sender."""
+        """The most urgent work that one sender's transactions are for a block with this base fee."""
         queue = self._accounts.get(sender)
         return self._work(queue, base_fee) if queue else Work.NONE
 
@@ -189,7 +189,7 @@ class Pool:
         share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
         payment = Kind.PAYMENT
         while heads and left[payment]:
-            tip, turn, queue, index, waits_for_turn = heads[0]
+            tip, rank, queue, index, waits_for_turn = heads[0]
             item = queue.pending[index]
             transaction = item.transaction
             kind = Kind.IN_TURN if waits_for_turn else kind_by_gas(transaction.gas_limit)
@@ -198,8 +198,8 @@ class Pool:
                 continue
             if kind is not payment:
                 gas = gas_by_target.get(transaction.to, 0)
-                if gas >= share and turn < _LAST:
-                    heapreplace(heads, (tip, _LAST + turn, queue, index, waits_for_turn))
+                if gas >= share and rank < _LAST:
+                    heapreplace(heads, (tip, _LAST + rank, queue, index, waits_for_turn))
                     continue
                 gas_by_target[transaction.to] = gas + transaction.gas_limit
             left[kind] -= 1

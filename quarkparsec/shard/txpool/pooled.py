@@ -36,7 +36,7 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
         sequence: int,
         epoch: Epoch,
     ) -> Pooled:
-        """Add to a candidate the label for its first turn."""
+        """Add to a candidate the label for its first run."""
         transaction = candidate.transaction
         return cls(
             transaction.hash,

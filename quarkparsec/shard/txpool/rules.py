@@ -44,7 +44,8 @@ class AdmissionRules(NamedTuple):
     """The recipient of the fees."""
     permissions: Permissions = USUAL_PERMISSIONS
     takes_unprotected: bool = False
-    """Only true blocks do, because older releases can't read such transactions."""
+    """Whether transactions without a chain id may enter. Only true blocks take them, because older releases can't
+    read them."""
     spread_contracts: bool = False
     has_free_gas: bool = False
 

@@ -93,7 +93,7 @@ class Load:
         )
         self._senders = self._deployers + self._users
         self._asking = self._deployers[seed % 2 :: 2] if spreads else []
-        """Those who name the address of spread contracts in their creations."""
+        """The deployers who name the address of spread contracts in their creations."""
         self._relays, self._programs, self._thirds = (
             [create_address(one.address, nonce) for one in self._deployers] for nonce in range(3)
         )
@@ -213,7 +213,8 @@ class Load:
         return self._sign(sender, b"", self._program(), 200_000, self._dice.choice((0, 5)))
 
     def _delegation(self, sender):
-        """Of several authorizations with one nonce, only the first in the chain's order counts."""
+        """A delegation of an account. Of several authorizations with one nonce, only the first in the chain's order
+        counts."""
         authority = self._dice.choice(self._delegators[:4])
         delegate = self._dice.choice((*self._relays, *self._programs, bytes(20)))
         named = [self._chain_id, delegate, self._nonce(authority)]

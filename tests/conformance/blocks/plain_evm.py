@@ -23,7 +23,7 @@ class Step(NamedTuple):
     shard_count: int
     before: dict[bytes, Holding]
     hashes: list[str]
-    """Of all earlier blocks."""
+    """The hashes of all earlier blocks."""
 
 
 class PlainEvm:

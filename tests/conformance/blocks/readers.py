@@ -12,7 +12,7 @@ from tests.processes.payers import ask, ask_all
 NO_UNCLES = keccak(rlp.encode([]))
 NO_TRANSACTIONS = keccak(rlp.encode(b""))
 SEARCHED_BLOCKS = 32
-"""So many have fewer logs than one answer may."""
+"""Blocks in one search for logs. They have fewer logs than one answer may."""
 
 
 def check_as_ethclient(shown):

@@ -1,4 +1,4 @@
-"""The same load with spread contracts among the others.
+"""The load of `load.py`, with spread contracts among the others.
 
 Every other deployer asks for spread contracts in its access lists, and every other user for all its creations. So
 half of the relays, programs and exchanges are spread. OpenZeppelin's contracts and Uniswap join them, from npm.
@@ -108,7 +108,11 @@ class SpreadLoad(Load):
         founder = self._spreaders[0]  # so that the pair is spread, too
         raws = [
             self._call(
-                founder, coin, "mint(address,uint256)", one.address, 10**7 * (1 + (one is founder))
+                founder,
+                coin,
+                "mint(address,uint256)",
+                one.address,
+                10**7 * (2 if one is founder else 1),
             )
             for coin in self._coins
             for one in self._senders

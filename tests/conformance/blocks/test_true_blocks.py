@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.processes, needed, node_needed]
 
 ROUNDS = amount("BLOCK_ROUNDS", 1)
 TRANSACTIONS = 32
-"""Those that are sent at once."""
+"""Transactions that are sent at once."""
 
 FIRST_RULES = {"fork": "cancun", "gasLimit": hex(30_000_000), "coinbase": "0x" + "c0" * 20}
 EVENTS = (
@@ -94,7 +94,7 @@ def write_genesis(path, seed):
 
 
 def check_that_the_load_was_hard(story, blocks):
-    """Otherwise, the test would prove little."""
+    """Check that the load has met the hard cases. Without them, the test would prove little."""
     listed = [each for shown in blocks for each in shown.transactions]
     assert sorted(each["hash"] for each in listed) == sorted(story.load.sent)
     assert {each["type"] for each in listed} == {"0x0", "0x1", "0x2", "0x4"}

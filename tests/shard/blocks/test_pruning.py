@@ -78,7 +78,7 @@ def test_the_new_half_deletes_old_blocks(most: int) -> None:
     assert keys(shards.stores[PARENT], rows.ENTRY) == kept
 
 
-def test_only_blocks_delete_garbage_so_all_replicas_delete_the_same() -> None:
+def test_only_blocks_delete_garbage_so_all_replicas_delete_the_same_rows() -> None:
     shards = world()
     shards.split()
     sweep(shards)

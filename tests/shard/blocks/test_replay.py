@@ -104,7 +104,7 @@ def test_a_replay_with_more_time_than_the_proposer_had_gives_the_same_block(
     assert driven.announced[0].invalid == ()
 
 
-def test_another_order_of_transactions_is_noticed() -> None:
+def test_a_replay_notices_another_order_of_transactions() -> None:
     block = committed_block()
     first, *others = block.entries
     with pytest.raises(Corrupt):
@@ -117,13 +117,13 @@ def test_a_missing_transaction_is_noticed() -> None:
         replay(fresh(), replace(block, entries=block.entries[:-1]), opening(block))
 
 
-def test_other_fees_are_noticed() -> None:
+def test_a_replay_notices_other_fees() -> None:
     block = committed_block()
     with pytest.raises(Corrupt):
         replay(fresh(), replace(block, fees=Wei(6)), opening(block))
 
 
-def test_another_seed_is_noticed() -> None:
+def test_a_replay_notices_another_seed() -> None:
     block = committed_block()
     header = replace(block.header, prevrandao=Hash32(b"\1" * 32))
     again = open_block_again(

@@ -50,12 +50,12 @@ def test_each_half_has_its_new_place_and_must_be_swept() -> None:
 
 def test_a_new_half_forgets_its_place_in_the_stream_of_the_old_leader() -> None:
     shards, _ = split()
-    follower = shards.stores[PARENT].snapshot()
+    replica = shards.stores[PARENT].snapshot()
     place = Reached(StreamId(1, 1), 7)
-    follower.write({rows.FOLLOWED: encode_reached(place)}, sync=True)
-    assert read_reached(follower) == place
-    follower.write(child_batch(Place(PARENT, 2), Epoch(3)), sync=True)
-    assert read_reached(follower) == Reached(None, 0)
+    replica.write({rows.FOLLOWED: encode_reached(place)}, sync=True)
+    assert read_reached(replica) == place
+    replica.write(child_batch(Place(PARENT, 2), Epoch(3)), sync=True)
+    assert read_reached(replica) == Reached(None, 0)
 
 
 def test_a_new_half_has_applied_no_root_block() -> None:
@@ -101,7 +101,7 @@ def test_only_the_half_with_the_old_id_shows_earlier_blocks() -> None:
     assert (logs(shards, PARENT), logs(shards, CHILD)) == (1, 0)
 
 
-def test_both_halves_continue_from_the_same_block() -> None:
+def test_both_halves_of_a_split_continue_from_the_same_block() -> None:
     shards, _ = split()
     parent, child = (BlockStore(shards.stores[each]) for each in (PARENT, CHILD))
     head = parent.head_header(shards.states[PARENT])

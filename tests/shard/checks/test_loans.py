@@ -57,11 +57,11 @@ def loans_of(blocks):
 
 def noted(loans: Loans, shard_id: ShardId, seed: int = 0) -> list[str]:
     """The findings of a replay of one shard's block, which is as it was made."""
-    shards, words = fresh(), list[str]()
+    shards, reasons = fresh(), list[str]()
     shards.epoch = 1
-    watch = loans.of_shard(shard_id, words.append).watch
+    watch = loans.of_shard(shard_id, reasons.append).watch
     replay(shards.states[shard_id], blocks(seed)[shard_id], shards.opening(), watch)
-    return words
+    return reasons
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -134,5 +134,5 @@ def test_a_copy_that_says_nothing_is_no_lie() -> None:
 @pytest.mark.parametrize("change", [a_wei_more, another_word, nothing])
 def test_a_wrong_write_set_is_found(change: Callable[[EntryCopy], EntryCopy | None]) -> None:
     wrong, ticket = _with_copy(WriteSet, change)
-    found = [words for shard_id in blocks() for words in noted(loans_of(wrong), shard_id)]
+    found = [reasons for shard_id in blocks() for reasons in noted(loans_of(wrong), shard_id)]
     assert found == [f"the call under ticket {ticket} returned something else than was taken back"]

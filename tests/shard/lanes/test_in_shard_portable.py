@@ -34,11 +34,11 @@ def test_rows_of_other_shards_are_borrowed() -> None:
 
 
 def test_a_hint_knows_the_rows_of_the_last_call_and_is_forgotten_if_it_is_needless(runs) -> None:
-    """So a repeated call runs only once, and calls among neighbours soon need no ticket."""
+    """With a hint, a repeated call runs only once, and calls among neighbours soon need no ticket."""
     market = Market()
-    for owner in (ALICE, EVE):
-        market.send(owner, MINT, owner, 100)
-    settled = [market.send(DORA, TAKE, owner, 10) for owner in (ALICE, ALICE, EVE, EVE)]
+    for holder in (ALICE, EVE):
+        market.send(holder, MINT, holder, 100)
+    settled = [market.send(DORA, TAKE, holder, 10) for holder in (ALICE, ALICE, EVE, EVE)]
     entries = [each.block(home_of(DORA.recipient)).entries[0] for each in settled]
     assert [runs[keccak(entry.raw)] for entry in entries] == [2, 1, 1, 1]
     assert [len(each.calls) for each in settled] == [1, 1, 1, 0]

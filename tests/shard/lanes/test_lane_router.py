@@ -79,7 +79,7 @@ def test_a_transaction_that_runs_on_another_shard_needs_its_sender() -> None:
     assert LANE_ROUTER.needs_of(to(0x10, runs_code=True)) == ()
 
 
-def test_what_earlier_runs_have_found_is_needed_too() -> None:
+def test_a_candidate_needs_what_its_earlier_runs_have_found() -> None:
     need = Need(recipient(2, home=1), ShardKey(1))
     known = to(0x10, runs_code=True).abandoned(100, (need,))
     assert LANE_ROUTER.needs_of(known) == (need,)

@@ -38,8 +38,8 @@ ALICE, BOB, _ = PEOPLE[0]
 DORA, DAN, _ = PEOPLE[1]
 EVE, FAYE = PEOPLE[2][0], PEOPLE[3][0]
 FAR = contract_at(2)
-OWNER = Recipient(NATIVE_SENDER)
-"""It signs transactions that name shard keys."""
+SIGNER = Recipient(NATIVE_SENDER)
+"""The account that signs transactions which name shard keys."""
 FEE = 21_000 * PRICE
 ELSEWHERE = create_address(ALICE.recipient, nonce_for_home(ALICE.recipient, 2))
 """A contract that Alice can create in shard 0. Its home is shard 2."""
@@ -170,23 +170,23 @@ def test_a_payment_under_an_explicit_key_stays_there() -> None:
 
 
 def native(nonce: int, to: Recipient, to_key: int, value: int, data: bytes = b"") -> Transaction:
-    """A transaction that names both keys, from the home account of OWNER."""
+    """A transaction that names both keys, from the home account of SIGNER."""
     fields = {"nonce": nonce, "to": to, "value": value, "data": data, "maxFeePerGas": 100}
-    keys = {"fromKey": home_key(OWNER), "toKey": to_key, "maxPriorityFeePerGas": PRICE - BASE_FEE}
+    keys = {"fromKey": home_key(SIGNER), "toKey": to_key, "maxPriorityFeePerGas": PRICE - BASE_FEE}
     return decode_transaction(sign_native(**fields, **keys))
 
 
 @pytest.mark.parametrize("data", [b"", b"a memo"])
 def test_money_moves_between_two_accounts_of_one_recipient(data: bytes) -> None:
-    home = home_key(OWNER)
-    shards = Neighbours(balances={(OWNER, home): ETHER})
+    home = home_key(SIGNER)
+    shards = Neighbours(balances={(SIGNER, home): ETHER})
     away = 1 + home % 4
-    moved = native(0, OWNER, away, 50, data)
+    moved = native(0, SIGNER, away, 50, data)
     after = native(1, EVE.recipient, home_key(EVE.recipient), 7)
     settled = shards.run(shards.candidate(moved, key=away), after)
     used = sum(settled.done(each).receipt.gas_used for each in (moved, after))
-    assert shards.balance(OWNER, away % 4) == 50
-    assert shards.balance(OWNER) == ETHER - 57 - used * PRICE
+    assert shards.balance(SIGNER, away % 4) == 50
+    assert shards.balance(SIGNER) == ETHER - 57 - used * PRICE
     assert shards.balance(EVE.recipient) == ETHER + 7
 
 

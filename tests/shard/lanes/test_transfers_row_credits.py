@@ -20,8 +20,8 @@ DORA = PEOPLE[2][0]
 EVE = PEOPLE[3][0]
 
 
-def credit_of(owner: Recipient, amount: int) -> RowCredit:
-    place = balance_of(AT, owner)
+def credit_of(holder: Recipient, amount: int) -> RowCredit:
+    place = balance_of(AT, holder)
     return RowCredit.of(place.account + place.slot, amount)
 
 

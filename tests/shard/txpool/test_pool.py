@@ -172,7 +172,7 @@ def test_the_missing_transaction_closes_a_gap() -> None:
 
 
 @pytest.mark.parametrize(
-    ("transaction", "words"),
+    ("transaction", "reason"),
     [
         (signed(chain_id=8), "invalid chain id for signer"),
         (signed(gas_limit=1_000_001), "exceeds block gas limit"),
@@ -183,10 +183,10 @@ def test_the_missing_transaction_closes_a_gap() -> None:
         (signed(nonce=5, value=RICH), "insufficient funds for gas * price + value"),
     ],
 )
-def test_refusals_use_geths_messages(transaction: Transaction, words: str) -> None:
+def test_refusals_use_geths_messages(transaction: Transaction, reason: str) -> None:
     with pytest.raises(Rejected) as refusal:
         add(Pool(RULES), transaction, nonce=5)
-    assert str(refusal.value).startswith(words)
+    assert str(refusal.value).startswith(reason)
 
 
 def test_the_same_transaction_is_already_known() -> None:
@@ -275,10 +275,10 @@ def test_a_transaction_that_a_commit_drops_keeps_its_reason() -> None:
         add(pool, transaction)
     pool.update(ALICE, Nonce(2), Wei(0), lambda transaction: transaction is ran)
     assert pool.refusals.find(ran.hash) is None
-    for transaction, words in ((late, "nonce too low"), (dear, "insufficient funds")):
+    for transaction, reason in ((late, "nonce too low"), (dear, "insufficient funds")):
         refusal = pool.refusals.find(transaction.hash)
         assert refusal is not None
-        assert refusal.reason.startswith(words)
+        assert refusal.reason.startswith(reason)
 
 
 def test_an_invalid_transaction_is_dropped_and_its_successors_wait() -> None:

@@ -1,4 +1,4 @@
-"""Bugs in the keeping of time, each with the words by which the checker must name it."""
+"""Bugs in the keeping of time, each with the reason by which the checker must name it."""
 
 from quarkparsec.root.clock import chain_clock
 from quarkparsec.root.clock.chain_clock import ChainClock
@@ -58,4 +58,4 @@ PLANTED = {
     "forgets leaps in a restart": (Leaps, "_search", _nothing, "a young block is pruned"),
     "never prunes": (Leaps, "span_s", lambda _: FOR_EVER, "old blocks stay"),
 }
-"""By name: what is replaced, its attribute, the new value, and the checker's words."""
+"""By name: what is replaced, its attribute, the new value, and the checker's reason."""

@@ -31,7 +31,7 @@ from tests.simulation.traffic import draw_traffic
 
 
 class _OldWorld(NetworkWorld):
-    """Its producer has run an older release, and is never told that all processes are new."""
+    """A network whose producer has run an older release, and is never told that all processes are new."""
 
     def boot(self, disk):
         if not RootStore(disk).term():
@@ -180,7 +180,8 @@ class Script:
         ):
             return Answer(head, 0, BlockRange.of(self.blocks[known.number - 1 :], 0).pack(), True)
         some = self.blocks[request.first - 1 :][: min(2, request.blocks)]
-        self.fetches += bool(some)
+        if some:
+            self.fetches += 1
         return Answer(
             head, 0, self._tamper(BlockRange.of(some, len(some))).pack() if some else b""
         )

@@ -1,4 +1,4 @@
-"""The lies of a producer, each with the words by which a follower must name it.
+"""The lies of a producer, each with the reason by which a follower must name it.
 
 A forgery gets an honest `Epoch`, and returns the root block; None if the epoch has nothing for it.
 """
@@ -28,9 +28,9 @@ ETHER = 10**18
 OTHER_HASH = b"\x77" * 32
 
 
-def forgery(words):
+def forgery(reason):
     def register(forge):
-        FORGERIES[forge.__name__.replace("_", " ")] = forge, words
+        FORGERIES[forge.__name__.replace("_", " ")] = forge, reason
         return forge
 
     return register
@@ -124,7 +124,7 @@ def a_dropped_credit(epoch):
     shard_id, block = first(epoch, lambda block: block.legs.credits)
     if block:
         epoch.change(shard_id, credits=block.legs.credits[1:])
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 @forgery("shipped other credits")
@@ -134,7 +134,7 @@ def a_credit_for_somebody_else(epoch):
         (source, (credit, *rest)), *others = block.legs.credits
         stolen = Credit(thief(shard_id), shard_id, credit.amount)
         epoch.change(shard_id, credits=(CreditsFrom(source, (stolen, *rest)), *others))
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 def _intervene(epoch, balance):
@@ -174,7 +174,7 @@ def tips_that_nobody_paid(epoch):
     shard_id, block = first(epoch, lambda block: block.fees)
     if block:
         epoch.change(shard_id, fees=block.fees + ETHER)
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 @forgery("in fees is pending")
@@ -213,7 +213,7 @@ def a_transaction_that_runs_twice(epoch):
     shard_id, block = first(epoch, lambda block: block.in_shard_count)
     if block:
         epoch.change(shard_id, entries=(block.entries[0], *block.entries))
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 @forgery("insufficient funds")
@@ -251,7 +251,7 @@ def a_transaction_under_a_foreign_key(epoch):
     shard_id, block = first(epoch, lambda block: block.in_shard_count)
     if block:
         with_entry(epoch, shard_id, 0, frame_key=shard_id ^ 1)
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 def _give_up(epoch, to):
@@ -276,7 +276,7 @@ def abandoned_gas_that_changes_no_result(epoch):
     shard_id, block = first(epoch, lambda block: block.legs.calls)
     if block:
         with_entry(epoch, shard_id, block.in_shard_count, abandoned_gas=1)
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 @forgery("was given up or has abandoned gas")
@@ -322,9 +322,10 @@ def code_that_nobody_has(epoch):
 
     def change(copy):
         is_first = home_key(copy.recipient) % 4 == min(epoch.blocks)
-        account = copy.account and is_first and Account.decode(copy.account)
-        recoded = account and account._replace(code_hash=OTHER_HASH).encode()
-        return with_values(copy, account=recoded) if account else None
+        if not (copy.account and is_first):
+            return None
+        recoded = Account.decode(copy.account)._replace(code_hash=OTHER_HASH).encode()
+        return with_values(copy, account=recoded)
 
     return epoch.root() if with_leg(epoch, WriteSet, change) else None
 
@@ -369,7 +370,7 @@ def an_account_under_another_key_stands_in(epoch):
             for each in block.legs.tickets
         ]
         epoch.change(shard_id, tickets=tuple(legs))
-    return block and epoch.root()
+    return epoch.root() if block else None
 
 
 @forgery("isn't the one at home")

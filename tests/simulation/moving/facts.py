@@ -15,9 +15,9 @@ class Wrong(AssertionError):
     """The run has broken a rule."""
 
 
-def require(holds: bool, words: str) -> None:
+def require(holds: bool, reason: str) -> None:
     if not holds:
-        raise Wrong(words)
+        raise Wrong(reason)
 
 
 def block_hash(blocks: int) -> Hash32:

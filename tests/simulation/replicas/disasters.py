@@ -40,7 +40,7 @@ class Disasters:
         return shard_id in self._lost
 
     def note_filled(self, shard_id: ShardId, replicas: Iterable[Replica]) -> None:
-        """These replicas have a block that was just committed."""
+        """Note the replicas that have a block which was just committed."""
         if any(replica.slave is self._lost.get(shard_id) for replica in replicas):
             del self._lost[shard_id]
 

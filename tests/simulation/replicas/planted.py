@@ -1,4 +1,4 @@
-"""Planted bugs of masters, leaders and followers. The simulator must find each of them."""
+"""Planted bugs of masters, leaders and backup replicas. The simulator must find each of them."""
 
 from __future__ import annotations
 
@@ -114,10 +114,10 @@ PLANTED: Final = {
         REMOTE,
     ),
     "a leader counts itself only": Planted(2, (Patch(Leader, "_is_safe", _always),)),
-    "a follower attaches to a leader of an older topology": Planted(
+    "a replica attaches to a leader of an older topology": Planted(
         3, (Patch(Topology, "is_older", lambda *_: False),), LATE
     ),
-    "a follower forgets its place": Planted(
+    "a replica forgets its place": Planted(
         0, (Patch(follower, "read_reached", lambda _: Reached(None, 0)),)
     ),
     "a leader that has lost its disk begins its old stream again": Planted(

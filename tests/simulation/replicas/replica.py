@@ -117,7 +117,7 @@ class Replica(BusyProcess):
         if row is not None and before is not None:
             now, last = decode_reached(row), decode_reached(before)
             is_later = now.stream != last.stream or now.number > last.number
-            require(is_later, "a follower applies the same writes again")
+            require(is_later, "a replica applies the same writes again")
         return super()._write(effect)
 
     def _close_for_a_while(self, error: Exception) -> None:
@@ -127,14 +127,14 @@ class Replica(BusyProcess):
         self.end()
         self.group = group
         self._failure = judge(self.shard_id, error, now_ms, self._failure)
-        self._say_down(self._failure.words)
+        self._say_down(self._failure.reason)
         if self._failure.restart_policy is RestartPolicy.TIME:
             self.live(self._open(group, SHARD_RESTART_DELAY_MS << (self._failure.tries - 1)))
 
-    def _say_down(self, words: str) -> None:
-        self._world.network.send(self, Down(self.shard_id, words))
+    def _say_down(self, reason: str) -> None:
+        self._world.network.send(self, Down(self.shard_id, reason))
 
-    # --- a follower that lacks more than its leader keeps
+    # --- a replica that lacks more than its leader keeps
 
     def fall_behind(self) -> None:
         """Close the database, and execute the blocks that are missing."""

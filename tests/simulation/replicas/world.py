@@ -236,7 +236,7 @@ class ReplicatedWorld(World):
     def _is_complete(self, shard_id: ShardId) -> bool:
         """Whether the group of a shard works, and all its disks are at the same place.
 
-        What the leader knows isn't enough: a follower may just have lost its disk, or its last writes.
+        What the leader knows isn't enough: a replica may just have lost its disk, or its last writes.
         """
         leader = self.shards[shard_id].runner
         open_ones = [each for each in self.replicas_of(shard_id) if each.runner is not None]
@@ -285,7 +285,7 @@ def _short(seed: int, splits: Splits) -> Traffic:
 
 
 class GroupChecker(Checker):
-    """Also checks that what is committed is on a majority of the disks."""
+    """A checker that also requires what is committed to be on a majority of the disks."""
 
     def __init__(self, world: ReplicatedWorld, audit: Audit) -> None:
         super().__init__(audit, world.agreed, {})
@@ -314,4 +314,6 @@ class GroupChecker(Checker):
 
     def _is_majority(self, shard_id: ShardId, count: int) -> bool:
         """A disk that was emptied counts until it has been filled again."""
-        return count + self._world.disasters.is_lost(shard_id) > REPLICAS // 2
+        if self._world.disasters.is_lost(shard_id):
+            count += 1
+        return count > REPLICAS // 2

@@ -79,7 +79,8 @@ class Drawing:
         return self._sign(wallet, nonce, table, words(8, 0, 1), gas_of(8))
 
     def _computation(self, wallet: Wallet, nonce: int) -> Transaction:
-        """It uses nearly all its gas. As a creation, it takes lane 1 or 2, by the home of the new address."""
+        """A transaction that uses nearly all its gas. As a creation, it takes lane 1 or 2, by the home of the new
+        address."""
         gas = self._random.choice((HEAVY_GAS_MIN - 1, *HEAVY_GAS))
         tip = self._tips[wallet.recipient]
         return wallet.sign(nonce, None, 0, computing(5_000), gas, tip=tip)
@@ -94,7 +95,7 @@ class Drawing:
 
 
 def walking_traffic(random: Random, splits: Splits, length: int) -> tuple[Traffic, Drawing]:
-    """So many transactions of each wallet, and what draws more."""
+    """`length` transactions of each wallet, and what draws more."""
     shard_count = splits.shard_count or random.choice((2, 4, 4))
     drawing = Drawing(random, shard_count << splits.times)
     rows = drawing.rows(length)

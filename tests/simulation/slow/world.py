@@ -53,7 +53,7 @@ class SlowWorld(World):
         self.progress: Final = Progress()
         self._processor: Final = Processor()
         self._factor = 1
-        """That of the process which is working."""
+        """The slowness factor of the process that is working."""
         self._last_block_ms = 0
         self._counted: Final[dict[Process, int]] = {}
         """The last root block whose waits were counted in each shard."""
@@ -129,5 +129,5 @@ class SlowWorld(World):
         self.clients.send_all()
 
     def _left(self, transactions: list[Transaction]) -> list[Transaction]:
-        """Those that no block has."""
+        """The transactions that no block has."""
         return [each for each in transactions if each.hash not in self.checker.committed]

@@ -103,7 +103,7 @@ class FetchingLoan(Loan):
     # --- after a run
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
-        """Nothing: a turn may write everywhere."""
+        """No lock is ever lacking, because a turn may write everywhere."""
         return ()
 
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:

@@ -48,7 +48,7 @@ class Lent:
     """Under which it was asked for. A contract's is its own."""
     is_contract: bool
     copy: EntryCopy
-    """Without slots, and without code unless that is a delegation."""
+    """The account without slots, and without code unless that is a delegation."""
     words: dict[Slot, int]
     code: bytes
 

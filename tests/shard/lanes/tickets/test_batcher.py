@@ -82,7 +82,9 @@ def test_calls_that_write_the_same_slot_share_loans(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_they_are_right_even_if_messages_are_lost_and_repeated(seed: int) -> None:
+def test_calls_that_share_loans_are_right_even_if_messages_are_lost_and_repeated(
+    seed: int,
+) -> None:
     shards = exchange()
     wanted = trades(shards)
     settled = shards.run(*wanted, random=Random(seed), lost=0.1, repeated=0.3)
@@ -91,7 +93,7 @@ def test_they_are_right_even_if_messages_are_lost_and_repeated(seed: int) -> Non
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_each_has_its_own_result(seed: int) -> None:
+def test_each_transaction_of_a_batch_has_its_own_result(seed: int) -> None:
     """Some revert, one can't pay, one has a wrong nonce. The others don't notice."""
     shards = exchange()
     wanted = trades(shards)
@@ -136,7 +138,7 @@ def crowded(contracts: dict[Recipient, bytes]) -> Neighbours:
 
 
 def calls_of(senders: Sequence[Wallet], count: int, to: Recipient, gas: int) -> list[Transaction]:
-    """So many calls, for which the senders take turns."""
+    """`count` calls, whose senders alternate."""
     turns = [divmod(index, len(senders)) for index in range(count)]
     return [sign(senders[who], nonce, to, gas_limit=gas) for nonce, who in turns]
 
@@ -198,7 +200,7 @@ def test_a_swap_over_three_shards_runs_twice_for_a_new_sender_and_then_once(
 
 
 def appending(executing: Sequence[int], each: int) -> tuple[Neighbours, list[Transaction]]:
-    """So many senders of each executing shard append to a list in shard 2, with little spare gas."""
+    """Calls of `each` senders of every executing shard that append to a list in shard 2, with little spare gas."""
     routers = {shard: contract_at(shard) for shard in executing}
     shards = crowded({**dict.fromkeys(routers.values(), calling(TOKEN)), TOKEN: MINTING})
     return shards, [
@@ -222,7 +224,9 @@ def test_senders_who_append_to_one_list_are_all_executed_in_a_few_runs_each(
     assert runs.total() <= 9 * len(sent)
 
 
-def test_they_are_all_executed_although_the_tickets_of_one_shard_stay_older() -> None:
+def test_appends_to_one_list_are_all_executed_although_the_tickets_of_one_shard_stay_older() -> (
+    None
+):
     assert statuses(*appending((0, 1), 20), ticket_lead=20) == [1] * 40
 
 

@@ -41,7 +41,7 @@ from tests.shard.neighbours import ETHER, PEOPLE, PRICE, SHARD_COUNT, contract_a
 from tests.shard.programs import COUNTER, creating, paying, storing, watching
 
 GUEST = PEOPLE[1][0]
-"""Its home is shard 1."""
+"""A user whose home is shard 1."""
 FROM, OTHER_SHARD = ShardId(1), ShardId(2)
 HERE = ShardId(0)
 COUNTING, PAYING, WATCHING, CREATING = (contract_at(0, number) for number in range(1, 5))
@@ -53,7 +53,7 @@ POISONOUS = contract_at(0, 6)
 IDENTITY = Recipient((4).to_bytes(20, "big"))
 ALL_SHARDS = frozenset(map(ShardId, range(SHARD_COUNT)))
 TICKET, OLDER, YOUNGER = 10, 9, 11
-"""Of this shard's first batch, and of other shards."""
+"""The tickets of this shard's first batch, and of other shards."""
 DEADLINE_MS = 200
 
 
@@ -172,7 +172,7 @@ def test_a_transaction_without_a_conflict_is_committed_at_once() -> None:
     assert (shard.scene.slot(COUNTING, 0), shard.positions) == (1, [1])
 
 
-def test_its_position_is_after_all_commits_of_its_participants() -> None:
+def test_a_transaction_comes_after_all_commits_of_its_participants() -> None:
     shard = Shard()
     for shard.position in (7, 2):
         shard.execute(COUNTING)
@@ -206,7 +206,7 @@ def test_younger_holders_of_accessed_keys_are_wounded(to: Recipient) -> None:
 
 @pytest.mark.parametrize("prepared", [True, False])
 @pytest.mark.parametrize("to", [PAYING, WATCHING], ids=["written", "read"])
-def test_it_gives_way_to_an_older_holder_and_keeps_its_ticket(
+def test_a_transaction_gives_way_to_an_older_holder_and_keeps_its_ticket(
     to: Recipient, prepared: bool
 ) -> None:
     shard = Shard()
@@ -221,7 +221,9 @@ def test_it_gives_way_to_an_older_holder_and_keeps_its_ticket(
 
 
 @pytest.mark.parametrize("ending", ["commit", "rollback"])
-def test_it_waits_for_a_younger_prepared_holder_and_then_runs_again(ending: str) -> None:
+def test_a_transaction_waits_for_a_younger_prepared_holder_and_then_runs_again(
+    ending: str,
+) -> None:
     shard = Shard()
     shard.hold(YOUNGER, LOCAL, prepared=True)
     assert shard.execute(PAYING) == shard.step() == shard.sent(lanes.Rollback) == []
@@ -267,7 +269,7 @@ def test_locks_on_keys_that_it_does_not_access_are_ignored() -> None:
 
 
 def test_the_balance_of_a_precompiled_contract_is_read_under_the_locks() -> None:
-    """It is warm from the start, so reading it makes nothing warm."""
+    """A precompiled contract is warm from the start, so reading it makes nothing warm."""
     shard, watcher = Shard(), contract_at(0, 9)
     shard.scene.contract(watcher, watching(IDENTITY))
     shard.hold(OLDER, IDENTITY, prepared=True)

@@ -15,7 +15,7 @@ from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
 from tests.shard.lanes.tickets.test_batcher import CROWD, crowded
 from tests.shard.lanes.tickets.test_lane_progress import statuses
-from tests.shard.lanes.tickets.test_lane_spread import OWNER, call, spread
+from tests.shard.lanes.tickets.test_lane_spread import DEPLOYER, call, spread
 from tests.shard.neighbours import SHARDS, Neighbours, home_of, sign
 from tests.simulation.contracts import words
 
@@ -23,7 +23,7 @@ LEARNERS = 4
 """Senders whose calls come first, each in an epoch of its own."""
 SENDERS = 24
 BALANCES = 1
-"""Their position in the token's storage."""
+"""The position of the balances in the token's storage."""
 
 
 def payee_of(payer: Recipient) -> Recipient:
@@ -36,9 +36,9 @@ def funded(home: ShardId) -> tuple[Neighbours, Recipient]:
     token = spread(shards, erc20.CREATION_CODE)
     holders = [each.recipient for each in CROWD[home][-SENDERS:]]
     for nonce, some in enumerate((holders, [*map(payee_of, holders)]), 1):
-        assert statuses(shards, [sign(OWNER, nonce, token, data=erc20.mint_call(some, 100))]) == [
-            1
-        ]
+        assert statuses(
+            shards, [sign(DEPLOYER, nonce, token, data=erc20.mint_call(some, 100))]
+        ) == [1]
     return shards, token
 
 
@@ -64,7 +64,7 @@ def test_a_call_with_formulas_runs_once(runs: Counter[bytes], home: ShardId) -> 
 
 @pytest.mark.parametrize("home", SHARDS)
 def test_a_restarted_shard_finds_the_formulas_again(runs: Counter[bytes], home: ShardId) -> None:
-    """It has the token's code already."""
+    """The restarted shard has the token's code already."""
     shards, token = funded(home)
     assert all(statuses(shards, payments(shards, token, home)))
     shards.hints[home] = Hints()

@@ -25,16 +25,16 @@ from tests.simulation.spread_tokens import MINT, NEW_TOKEN, PAUSE, PAUSED, TRANS
 from tests.simulation.tokens import order
 from tests.simulation.wallet import Wallet
 
-OWNER = PEOPLE[0][0]
+DEPLOYER = PEOPLE[0][0]
 GAS = 100_000
 
 
 def spread(shards: Neighbours, init_code: bytes) -> Recipient:
     """Create a spread contract."""
-    nonce = shards.nonce(OWNER.recipient)
-    creation = sign(OWNER, nonce, None, data=init_code, listed=(SPREAD_ADDRESS,))
+    nonce = shards.nonce(DEPLOYER.recipient)
+    creation = sign(DEPLOYER, nonce, None, data=init_code, listed=(SPREAD_ADDRESS,))
     assert statuses(shards, [creation]) == [1]
-    return create_address(OWNER.recipient, nonce)
+    return create_address(DEPLOYER.recipient, nonce)
 
 
 def call(shards: Neighbours, wallet: Wallet, to: Recipient, data: bytes = b"") -> Transaction:
@@ -103,7 +103,7 @@ def known_token() -> tuple[Neighbours, Recipient]:
 
 
 def transfers(shards: Neighbours, token: Recipient, each: int) -> list[Transaction]:
-    """So many senders of each shard pay nothing to themselves, so they share only the slot of the pause."""
+    """Transfers of nothing from `each` senders of every shard to themselves. They share only the pause's slot."""
     senders = [wallet for group in CROWD.values() for wallet in group[-each:]]
     return [call(shards, one, token, order(TRANSFER, one.recipient, 0, 0)) for one in senders]
 
@@ -135,7 +135,8 @@ def test_exactly_the_calls_after_a_pause_in_the_serial_order_fail() -> None:
         ended = [settled.done(each).receipt.status for each in sent]
         assert ended == [int(not is_paused)] * before + [1] + [int(is_paused)] * after
         is_paused = not is_paused
-        amid += bool(before and after)
+        if before and after:
+            amid += 1
     assert amid
 
 

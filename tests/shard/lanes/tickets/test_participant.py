@@ -17,7 +17,7 @@ from tests.runners.scene import Scene, recipient
 ONE, TWO = ShardId(1), ShardId(2)
 """The shards of the agents whose tickets lock keys here."""
 RICH, NOBODY, CONTRACT = recipient(1), recipient(2), recipient(3)
-"""Their home is here."""
+"""Accounts whose home is the participant's shard."""
 MOVED, STRANGER = recipient(4), recipient(5, home=1)
 """The first is a contract that lives in shard 1."""
 KEY = ShardKey(0x11)
