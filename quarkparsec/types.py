@@ -74,7 +74,7 @@ class Lane(IntEnum):
     TRANSFERS = 3
     """Shards send money to other shards."""
     CREDITS = 4
-    """Shards receive that money, and the coinbase receives the fees."""
+    """Shards receive the money of lane 3, and the coinbase receives the fees."""
 
 
 class Fingerprint(NamedTuple):
@@ -131,8 +131,8 @@ class Demand(IntEnum):
     """Whether a block had time for all transactions that could be in it."""
 
     MET = 0
-    """All of them had time."""
+    """All transactions had time."""
     PUT_OFF = 1
-    """Some heavy ones wait for an epoch that takes them. The base fee doesn't fall meanwhile."""
+    """Some heavy transactions wait for an epoch that takes them. The base fee doesn't fall meanwhile."""
     UNMET = 2
     """The block's time was up, so it counts as full."""

@@ -43,7 +43,7 @@ class TicketMachine:
         self._term = term
         self._next = bound
         self._bound = bound
-        """All numbers below it are durably reserved."""
+        """The bound below which all numbers are durably reserved."""
         self._asked = bound
         """What the bound will be once the current write is durable."""
 

@@ -123,7 +123,7 @@ class ShardBlock:
     """The transactions of lane 1, then of lane 2, then of lane 3. The legs have the number of each."""
     legs: Legs
     fees: Wei
-    """Credited to the coinbase in lane 4; always 0 outside its shard."""
+    """The fees that are credited to the coinbase in lane 4; always 0 outside its shard."""
     sweep: bytes = SWEPT
     """The progress of lane 0: the first recipient that may still need sweeping, or SWEPT."""
 

@@ -47,14 +47,14 @@ class TransactionRequest(Struct, frozen=True):
 
     candidates: tuple[TransactionCandidate, ...]
     resubmission: Fingerprint | None = None
-    """Order them again unless they already have a place after this one (R3)."""
+    """If not None, the candidates are ordered again unless they already have a place after this one (R3)."""
 
 
 class SealOrder(Struct, frozen=True):
     """Give numbers to all waiting candidates."""
 
     seed: Hash32 | None = None
-    """Shuffles the candidates; None keeps the order of arrival."""
+    """The seed that shuffles the candidates; None keeps the order of arrival."""
 
 
 class SpawnExecutor(Struct, frozen=True):
@@ -62,7 +62,7 @@ class SpawnExecutor(Struct, frozen=True):
 
     fingerprints: tuple[Fingerprint, ...]
     after: Fingerprint | None
-    """The last one before them."""
+    """The last strand before these."""
 
 
 class ExecutorPIDAssigned(Struct, frozen=True):
@@ -142,7 +142,7 @@ class Writing(Struct, frozen=True, gc=False):
     fingerprint: Fingerprint
     values: Values
     aborted: bool
-    """A transaction had no effect, so even keys that had to be written may have no value."""
+    """Whether a transaction had no effect, so that even keys that had to be written may have no value."""
 
 
 class KVSWrite(Struct, frozen=True):

@@ -48,7 +48,7 @@ class Supervisor:
         self._successors: dict[Fingerprint | None, tuple[Fingerprint, ...]] = {}
         """Spawned strands, by the one before them, until that one is known."""
         self._last: Fingerprint | None = None
-        """Up to here, the spawned strands have no gap."""
+        """The last strand up to which the spawned ones have no gap."""
         self._queue: deque[Fingerprint] = deque()
         """The strands up to the first gap that haven't begun to work."""
         self._working: dict[Fingerprint, Executor] = {}

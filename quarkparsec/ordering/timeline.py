@@ -62,7 +62,7 @@ class Markers(Struct):
     unserved: set[Key] = field(default_factory=set)
     """Reads without a value: the lazy ones that were asked for, and the eager ones once it is open."""
     has_begun: bool = False
-    """For the label of the whole shard: whether it was told that nothing before it is pending."""
+    """Whether a strand with the label of the whole shard was told that nothing before it is pending."""
     waiters: dict[Fingerprint, tuple[Markers, list[Key]]] | None = None
     """Opened readers, with the keys for which they wait until these markers are resolved."""
 
@@ -104,11 +104,11 @@ class Timeline:
         self._heard_writes: Final = dict.fromkeys(workers, BEFORE_ALL)
         self._heard_reads: Final = dict.fromkeys(self._heard_writes, BEFORE_ALL)
         self._seen = BEFORE_ALL
-        """Covered by every worker's write watermark."""
+        """The fingerprint up to which every worker's write watermark has come."""
         self._markers: dict[Fingerprint, Markers] = {}
         """The markers of every transaction that isn't done, or is above the lowest read watermark."""
         self._closed: list[Markers] = []
-        """Recorded, but not covered by the write watermark yet."""
+        """Strands that are recorded, but not covered by the write watermark yet."""
         self._drawn: dict[Key, tuple[Markers, ...]] = {}
         """The rows, without the writers that are still in `_arrived`."""
         self._arrived: list[Markers] = []

@@ -70,7 +70,7 @@ class Subtotal(Struct, frozen=True, array_like=True):
 
     balances: bytes
     accounts: int
-    """How many of them have money."""
+    """How many of the summed accounts have money."""
     last: bytes
     """The sum goes on after this recipient; b"" if it is complete."""
 

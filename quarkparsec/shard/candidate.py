@@ -106,7 +106,7 @@ class Kind(IntEnum):
     LIGHT = 1
     HEAVY = 2
     IN_TURN = 3
-    """Any gas limit, in a turn."""
+    """A transaction in a turn, with any gas limit."""
 
 
 def kind_of(transaction: Transaction) -> Kind:

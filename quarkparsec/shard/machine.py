@@ -108,7 +108,8 @@ class ShardMachine:
         self._now_ms = 0
         self._effects: Final = Effects[Told]()
         self.incarnation: Final = max(self.blocks.incarnation() + 1, clock_ms)
-        """Greater than at any earlier start, even if the database was lost since: the clock went on."""
+        """The number of this start. It is greater than any earlier one, even if the database was lost since: the
+        clock went on."""
         self._join_attempts: Final = JoinAttempts(
             shard_id, genesis.hash, self._chain, self._effects, self.incarnation
         )

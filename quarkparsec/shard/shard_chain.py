@@ -57,7 +57,7 @@ class RootHead(NamedTuple):
     """The rules of the next epoch; None before the first true block."""
 
     first_kept: int = 0
-    """Earlier blocks may be pruned. 0 says nothing."""
+    """The block before which blocks may be pruned. 0 says nothing."""
 
     @property
     def next_epoch(self) -> Epoch:

@@ -38,9 +38,9 @@ class Spread(IntEnum):
 
     NOTHING = 0
     STORAGE = 1
-    """A contract, from its creation on."""
+    """A contract whose storage is spread, from its creation on."""
     CREATIONS = 2
-    """A user: the contracts that its transactions create."""
+    """A user whose transactions create spread contracts."""
 
 
 class Account(NamedTuple):

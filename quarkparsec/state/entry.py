@@ -43,7 +43,7 @@ class Entry:
         self.nonce: int = account.nonce if account else 0
         self.balance: int = account.balance if account else 0
         self.storage_root: Hash32 = account.storage_root if account else EMPTY_TRIE_ROOT
-        """Covers the slots that this epoch hasn't loaded: the last epoch's root, or the empty one once deleted."""
+        """The root for the slots that this epoch hasn't loaded: the last epoch's, or the empty one once deleted."""
         self.code_hash: Hash32 = account.code_hash if account else EMPTY_HASH
         self.shard_key: ShardKey = account.shard_key if account else shard_key
         self.spread = account.spread if account else _NOTHING

@@ -54,7 +54,8 @@ def first_changes(reader: Reader, key: bytes, epochs: range, count: int) -> list
 
 
 def last_changes(reader: Reader, key: bytes, epochs: range, count: int) -> list[Epoch]:
-    """The last `count` of them, in ascending order. A store only scans forwards, so bisection finds the start."""
+    """The last `count` of these epochs that changed a flat key, in ascending order. A store only scans forwards, so
+    bisection finds the start."""
 
     def rest_fits(start: int) -> bool:
         return len(first_changes(reader, key, range(start, epochs.stop), count + 1)) <= count

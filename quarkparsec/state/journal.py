@@ -62,7 +62,7 @@ class Journal(VisibleAccounts):
     def __init__(self, source: StateSource, place: Place) -> None:
         super().__init__(source, place)
         self.undo: list[tuple[Any, Any, Any]] = []
-        """(container, key or field, old value); `rollback` knows the three kinds of containers."""
+        """The undo log: (container, key or field, old value); `rollback` knows the three kinds of containers."""
         self.dirty: set[Recipient] = set()
         """Accounts that this epoch may have changed."""
         self.borrowed_codes: set[Hash32] = set()
@@ -72,10 +72,11 @@ class Journal(VisibleAccounts):
         self.faults: list[Fault] = []
         """The runs of this epoch that were undone because of an error, for the log."""
         self.version = object()
-        """Is replaced whenever a word or a code may have changed. Until then, an interpreter may cache those."""
+        """A token that is replaced whenever a word or a code may have changed. Until then, an interpreter may cache
+        those."""
         self.frame_key: ShardKey = ShardKey(0)
         self.warm: set[bytes] = set()
-        """Recipients, and recipients ‖ slots."""
+        """What is warm (EIP-2929): recipients, and recipients ‖ slots."""
         self.transient: dict[bytes, int] = {}
         """Transient storage (EIP-1153): recipient ‖ slot → word."""
         self.originals: dict[bytes, int] = {}

@@ -123,7 +123,7 @@ def test_a_change_is_refused_if_any_block_would_have_invalid_rules(upcoming, cha
         with_change(CANCUN, upcoming, change)
 
 
-def test_only_so_many_changes_can_wait():
+def test_the_number_of_upcoming_changes_is_limited():
     upcoming = ()
     for number in range(UPCOMING_CHANGES_MAX):
         upcoming = with_change(CANCUN, upcoming, RuleChange(10 + number, None, 31 * M + number))

@@ -127,7 +127,7 @@ NATIVE_FIELDS = ["chain id", "nonce", "tip", "cap", "gas", "from key", "to key"]
 
 
 @pytest.mark.parametrize("field", ["chain id", "from key", "to key"])
-def test_changing_where_it_is_valid_changes_who_signed(field: str) -> None:
+def test_changing_where_a_transaction_is_valid_changes_who_signed(field: str) -> None:
     raw = sign_native(EXAMPLE, ShardKey(9), ShardKey(10), SECRET)
     fields: list[Any] = rlp.decode(raw[1:])
     fields[NATIVE_FIELDS.index(field)] = b"\x0b"

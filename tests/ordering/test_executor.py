@@ -52,7 +52,7 @@ def test_an_executor_with_the_whole_shards_label_waits_for_all_earlier_ones() ->
     assert made.is_ready
 
 
-def test_r9_it_requests_the_lazy_reads_that_it_needs_and_releases_the_others() -> None:
+def test_r9_an_executor_requests_the_lazy_reads_that_it_needs_and_releases_the_others() -> None:
     made = executor(Label(lazy={A, B}))
 
     def program(_: Any, known: Mapping[bytes, Any]) -> Outcome:

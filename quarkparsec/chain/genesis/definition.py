@@ -101,9 +101,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     migration: Migration | None = None
     permissions: Permissions = USUAL_PERMISSIONS
     producer: Recipient | None = None
-    """Whose key signs the first blocks."""
+    """The address whose key signs the first blocks."""
     owner: Recipient | None = None
-    """Whose key can appoint another producer."""
+    """The address whose key can appoint another producer."""
     spread_contracts: bool = False
     """Whether transactions can create spread contracts."""
     start_block: int = 0

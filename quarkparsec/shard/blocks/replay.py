@@ -91,7 +91,8 @@ def replay(
 
 @contextmanager
 def own_faults(number: int) -> Iterator[None]:
-    """Raises ExecutionFault for whatever goes wrong in a block's execution without a check that names it."""
+    """A context that raises ExecutionFault for whatever goes wrong in a block's execution without a check that names
+    it."""
     try:
         yield
     except KeysNeeded as error:

@@ -61,7 +61,7 @@ class TransferLane:
 
     number: Final = Lane.TRANSFERS
     progress: Final = 0
-    """Lane 3 takes only a few round trips, so the master needn't hear of them."""
+    """Always 0: lane 3 takes only a few round trips, so the master needn't hear of them."""
 
     def __init__(self, draft: BlockDraft, lane_router: LaneRouter) -> None:
         self._draft: Final = draft

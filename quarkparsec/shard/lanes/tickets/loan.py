@@ -45,7 +45,7 @@ class Lent:
 
     lender: ShardId
     shard_key: ShardKey
-    """Under which it was asked for. A contract's is its own."""
+    """The key under which the account was asked for. A contract's is its own."""
     is_contract: bool
     copy: EntryCopy
     """The account without slots, and without code unless that is a delegation."""
@@ -74,7 +74,8 @@ class Loan:
         self._taken: Final[dict[bytes, Lent]] = {}
         """By their keys, the accounts, words and codes that the call has taken, in this order."""
         self._kept = 0
-        """How many of those its included transactions have taken. The running one has taken the rest."""
+        """How many keys of `_taken` the call's included transactions have taken. The running one has taken the
+        rest."""
 
     def begin(self, places: Mapping[Recipient, ShardKey]) -> None:
         """Serve another transaction. `places`: where its earlier runs have found accounts."""
