@@ -31,7 +31,7 @@ AUTHORIZATION_GAS: Final = 25_000
 FLOOR_TOKEN_GAS: Final = 10
 
 BASE_FEE_MIN: Final = Wei(1_000_000)
-"""0.001 gwei. From here, the price rises a thousandfold in 60 full blocks. From 7 wei, that takes 250."""
+"""The lowest base fee: 0.001 gwei. It rises a thousandfold in 60 full blocks. From 7 wei, that takes 250."""
 
 _NONZERO_BYTE_TOKENS: Final = NONZERO_BYTE_GAS // ZERO_BYTE_GAS
 """A zero byte is one token."""
@@ -113,7 +113,7 @@ def base_fee_after(block: RootBlock | Header) -> Wei:
 
 
 def base_fee_after_empty(base_fee: Wei, gas_limit: Gas) -> Wei:
-    """The same after a root block in which no shard took part."""
+    """The base fee of the epoch that follows a root block in which no shard took part."""
     return _with_floor(base_fee, Gas(0), gas_limit)
 
 

@@ -68,7 +68,7 @@ class Permissions(NamedTuple):
 
     @property
     def initcode_size_limit(self) -> int:
-        """As in EIP-3860."""
+        """The most bytes of init code, as in EIP-3860."""
         return 2 * self.code_size_limit
 
     def may_create(self, origin: Recipient, creator: Recipient) -> bool:
@@ -85,11 +85,11 @@ class ChainRules(NamedTuple):
     """The rules of some consecutive blocks."""
 
     since: Epoch
-    """The first of these blocks."""
+    """The first block with these rules."""
 
     fork: Fork
     gas_limit: Gas
-    """Of one shard's block."""
+    """The gas limit of one shard's block."""
 
     transaction_gas_limit: Gas
     coinbase: Recipient
@@ -100,16 +100,16 @@ class ChainRules(NamedTuple):
     senders: AllowList = frozenset()
     deployers: AllowList = frozenset()
     producer: Recipient | None = None
-    """Whose key signs the blocks (`signed`); None if nobody's does."""
+    """The address whose key signs the blocks (`signed`); None if nobody's does."""
 
     owner: Recipient | None = None
-    """Whose key can appoint another producer."""
+    """The address whose key can appoint another producer."""
 
     appointment: bytes = b""
     """The owner's signature, if these rules began with an appointment."""
 
     shares_gas: bool = False
-    """Whether `gas_limit` is also that of all shards together. Only the owner of a development chain chooses that."""
+    """Whether `gas_limit` is also that of all shards together. Only the user of a development chain chooses that."""
 
     spread_contracts: bool = False
     """Whether transactions can create spread contracts. Those that exist stay spread without it."""
