@@ -29,11 +29,11 @@ from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.following.urls import check_url, may_have_secret
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
-from quarkparsec.network.urls import check_url, may_have_secret
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Recipient

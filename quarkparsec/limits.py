@@ -360,10 +360,10 @@ SUPPLY_MAX: Final = (1 << 256) - 1
 
 # --- a network of clusters
 
-BATCH_BLOCKS_MAX: Final = 256
+RANGE_BLOCKS_MAX: Final = 256
 """Root blocks that a producer signs at once for a follower. Reading them takes 30 ms."""
 
-BATCH_UNSIGNED_MAX: Final = 2_048
+RANGE_UNSIGNED_MAX: Final = 2_048
 """Root blocks of one batch. A follower's signatures can be further apart, if it has crashed within a batch."""
 
 SUCCESSIONS_AT_ONCE: Final = 16

@@ -23,7 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Final, NamedTuple
 
 from cluster.driver import now_ms
-from cluster.gateway.network.forwarding import Forwarder
+from cluster.following.forwarding import Forwarder
 from cluster.gateway.router import Router
 from cluster.limits import (
     ADMISSION_BATCH_MAX,

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.driver import now_ms
-from cluster.gateway.network.forwarding import Forwarder
+from cluster.following.forwarding import Forwarder
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
 from quarkparsec.errors import Unavailable

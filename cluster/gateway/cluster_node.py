@@ -15,11 +15,11 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, cast
 
 from cluster.driver import now_ms
+from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
-from cluster.gateway.network.forwarding import Forwarder
-from cluster.gateway.network.serving import BatchServer
 from cluster.gateway.pending import next_plan, pending_block
+from cluster.gateway.range_server import RangeServer
 from cluster.gateway.read_cache import ReadCache
 from cluster.gateway.remote_calls import RemoteCalls, error_of
 from cluster.gateway.remote_storage import RemoteStorage
@@ -108,7 +108,7 @@ class ClusterNode:
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search, admission.forwarder)
         self._workbench: Final = Workbench()
-        self.network: Final = BatchServer(router, self.request_all, self._workbench)
+        self.network: Final = RangeServer(router, self.request_all, self._workbench)
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
         self.read_cache: Final = None if self.is_development else ReadCache(router)

@@ -17,7 +17,7 @@ from functools import partial
 from typing import Final
 
 from cluster.driver import now_ms
-from cluster.gateway.network.serving import BatchServer
+from cluster.gateway.range_server import RangeServer
 from cluster.gateway.router import Router
 from cluster.limits import SCRAPE_WAIT_MS
 from cluster.metrics.catalogue import Metric
@@ -37,7 +37,7 @@ class Scrapes:
     """Answers the scrapes of one gateway."""
 
     def __init__(
-        self, router: Router, meter: GatewayMeter, batches: BatchServer, gateway: str = ""
+        self, router: Router, meter: GatewayMeter, batches: RangeServer, gateway: str = ""
     ) -> None:
         """`gateway`: the name for figures of the whole port, if it isn't the name of this process."""
         self._gateway: Final = gateway or meter.name

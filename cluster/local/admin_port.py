@@ -12,7 +12,7 @@ import aiohttp
 from cluster.config import CONFIG_FILE, load_config
 from cluster.gateway.port.admin import load_token_secret
 from cluster.local.layout import DataDirectory
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 
 
 @asynccontextmanager

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from cluster.config import ClusterConfig
+from cluster.following.keys import DEVNET_KEY
 from cluster.gateway.page.faucet import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
-from cluster.network.keys import DEVNET_KEY
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.types import home_key, shard_of
 

@@ -35,6 +35,7 @@ from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.engine import wanted_engine
+from cluster.following.keys import KEY_FILE, read_keys
 from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
@@ -51,7 +52,6 @@ from cluster.local.layout import DataDirectory, Options, check_options
 from cluster.local.log_files import open_console
 from cluster.local.ports import PortReservations, reserve_ports
 from cluster.local.readiness import Readiness
-from cluster.local.rpc_client import RpcClient
 from cluster.local.shape import ADMIN_PORT
 from cluster.local.sizing.choice import SLAVES_MAX, describe
 from cluster.local.sizing.cores import usable_cores
@@ -60,7 +60,6 @@ from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
 from cluster.migration.directory import migrate
-from cluster.network.keys import KEY_FILE, read_keys
 from cluster.options import (
     GenesisPath,
     console_level_option,
@@ -70,6 +69,7 @@ from cluster.options import (
     start_timeout_option,
 )
 from cluster.progress import progress_bars
+from cluster.rpc_client import RpcClient
 from cluster.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable

@@ -46,6 +46,7 @@ from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
+from cluster.following.keys import KEY_FILE, add_key, give_key
 from cluster.gateway.page.faucet import FAUCET_FILE, faucet_key_beside
 from cluster.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.local.chosen_chain import continue_chain, new_chain
@@ -67,12 +68,11 @@ from cluster.local.shape import (
 from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
 from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
-from cluster.network.keys import KEY_FILE, add_key, give_key
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
-from quarkparsec.network.urls import check_url
+from quarkparsec.following.urls import check_url
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.retention.window import parse_retention
 from quarkparsec.root.store import RootStore

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from cluster.limits import REQUEST_TIMEOUT_MS
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import RECIPIENT_BYTES, Recipient

@@ -22,29 +22,29 @@ from typing import Any, Final
 from cluster.bus.connection import Connection, Credentials
 from cluster.disk.free_space import shortage
 from cluster.driver import Driver, now_ms
+from cluster.following.keys import KEY_FILE, read_keys
+from cluster.following.polling import SourcePoller
+from cluster.following.signing import Signing
 from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.etcd_log import Deposed
-from cluster.master.following import Following
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
 from cluster.master.rule_orders import RuleOrders
 from cluster.master.shard_failover import ShardFailover
-from cluster.master.signing import Signing
 from cluster.master.timekeeping import Timekeeping
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
-from cluster.network.keys import KEY_FILE, read_keys
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
-from quarkparsec.network.urls import may_have_secret
+from quarkparsec.following.urls import may_have_secret
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.root.network.role import NetworkSettings
 from quarkparsec.root.states import (
     EpochCommitted,
     Excluded,
@@ -165,7 +165,7 @@ class Master:
         self._rule_orders: Final = RuleOrders(config, credentials, machine, driver)
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
         self._time: Final = Timekeeping(machine, driver, self._tell_trouble)
-        self._following: Final = Following(
+        self._poller: Final = SourcePoller(
             identity, machine, driver, store, self._signing, self._tell_gateways
         )
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
@@ -208,7 +208,7 @@ class Master:
         self._addresses.close()
         self._failover.close()
         self._health.close()
-        self._following.close()
+        self._poller.close()
         self._signing.close()
         self.driver.stop()
         self._thread.shutdown(wait=True, cancel_futures=True)
@@ -256,7 +256,7 @@ class Master:
             return await self._signing.answer(message)
         match message:
             case ShowSuccession():
-                await self._following.hear(message.packed)
+                await self._poller.hear(message.packed)
                 return Nothing()
             case ReadLease():
                 return Lease(self._left_ms())
@@ -277,8 +277,8 @@ class Master:
         if isinstance(message, HandOverTo):
             self._hide_secrets([message.url])
         if isinstance(message, NetworkOrder):
-            done = await self._signing.obey(message, lambda: self._following.status)
-            self._following.look()
+            done = await self._signing.obey(message, lambda: self._poller.status)
+            self._poller.look()
             return done
         if isinstance(message, ChangeRules):
             self._signing.look()
@@ -325,7 +325,7 @@ class Master:
         self._take_shortage(words)
         self._rule_orders.look()
         self._signing.look()
-        self._following.look()
+        self._poller.look()
         if self._health.look(self._topology):
             self._tell_gateways(self._health.latest)
         loop = asyncio.get_running_loop()
@@ -437,9 +437,9 @@ class Master:
             self._tell_gateways(RootCommitted(effect.block.encode(), first_kept, backlog_ms))
             self._tell_split(effect.block)
             self._rule_orders.committed(effect.block)
-            self._following.committed()
+            self._poller.committed()
         elif isinstance(effect, Refuted):
-            self._following.refuted(effect)
+            self._poller.refuted(effect)
         elif isinstance(effect, Rearranged | Held):
             if isinstance(effect, Rearranged):
                 self._tell_topology(effect.topology)
@@ -481,7 +481,7 @@ class Master:
 
     def _follow(self, connection: Connection) -> None:
         connection.notify(_topology_message(self._topology))
-        connection.notify(self._following.status)
+        connection.notify(self._poller.status)
         connection.notify(RootCommitted(self.machine.head.encode(), self._chain.first_kept()))
         connection.notify(self._trouble_message())
         connection.notify(self._health.latest)

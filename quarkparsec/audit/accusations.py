@@ -29,12 +29,12 @@ from quarkparsec.errors import (
     Unavailable,
     UnknownRules,
 )
-from quarkparsec.network.batch import BlockRange, authenticate, batch_bytes_max, vouch
-from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
-from quarkparsec.network.producers import Producers
+from quarkparsec.following.block_range import BlockRange, authenticate, range_bytes_max, vouch
+from quarkparsec.following.evidence import Evidence, common_signer, invalid_block, two_histories
+from quarkparsec.following.producers import Producers
 from quarkparsec.progress import Track
 from quarkparsec.root.blocks import is_swept
-from quarkparsec.root.network.importer import root_fault
+from quarkparsec.root.following.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Reader, Store
@@ -63,7 +63,7 @@ class Accusations:
         if evidence.chain != data(self._genesis.hash):
             raise Unavailable("the evidence is about another chain than this node's")
         try:
-            batch = BlockRange.unpack(evidence.batch, batch_bytes_max(len(self._shards)))
+            batch = BlockRange.unpack(evidence.batch, range_bytes_max(len(self._shards)))
             producers = self._producers(trusted)
             if evidence.kind == "invalid block":
                 return self._check_block(batch, producers.of(0))

@@ -49,7 +49,7 @@ from quarkparsec.errors import Corrupt, PrunedHistory, ReportFinding
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.block_rows import EMPTY
 from quarkparsec.root.blocks import undivided
-from quarkparsec.root.network.successor import fees_credited, is_successor
+from quarkparsec.root.following.successor import fees_credited, is_successor
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place

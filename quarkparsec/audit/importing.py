@@ -1,6 +1,6 @@
 """A follower's epoch without its messages. So audits, accusations and followers have one definition of a valid block.
 
-    root.network.importer.root_fault     the root block follows from its parent
+    root.following.importer.root_fault     the root block follows from its parent
     shard.checks.importing               each shard's block is valid, and executes to its header
     lane_fault and result_fault there    the tips are paid as due, and the shards' results give the root block
 
@@ -16,7 +16,7 @@ from typing import Final
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.root.network.importer import given_plan, lane_fault, result_fault
+from quarkparsec.root.following.importer import given_plan, lane_fault, result_fault
 from quarkparsec.root.orders import open_order
 from quarkparsec.root.states import AwaitingLane, awaiting_seals
 from quarkparsec.root.store import RootStore

@@ -24,7 +24,7 @@ from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, ExecutionFault, InvalidBlock, InvalidInput, ReportFinding
 from quarkparsec.root.blocks import undivided
-from quarkparsec.root.network.importer import root_fault
+from quarkparsec.root.following.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.genesis import open_shard

@@ -23,8 +23,8 @@ from quarkparsec.errors import Corrupt, PrunedHistory, Rejected
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
-from quarkparsec.root.network.role import NetworkSettings, StoredRole
-from quarkparsec.root.network.tenures import Tenures
+from quarkparsec.root.following.role import NetworkSettings, StoredRole
+from quarkparsec.root.following.tenures import Tenures
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.genesis import open_shard

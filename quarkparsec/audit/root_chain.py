@@ -1,6 +1,6 @@
 """Is the stored root chain whole, and does every block follow from the one before?
 
-`root.network.successor` checks each block against its parent. `bodies` checks what the shards reported, and the roots
+`root.following.successor` checks each block against its parent. `bodies` checks what the shards reported, and the roots
 of transactions and receipts in a true block.
 
 Of a pruned chain, the oldest kept block and the landmarks before it can only be checked against their own headers.
@@ -22,8 +22,8 @@ from quarkparsec.errors import InvalidInput, ReportFinding
 from quarkparsec.root.block_rows import EMPTY, is_landmark, unpack
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import seed_after
+from quarkparsec.root.following.successor import check_successor, fees_credited
 from quarkparsec.root.genesis import genesis_root_block
-from quarkparsec.root.network.successor import check_successor, fees_credited
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
 

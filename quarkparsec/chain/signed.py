@@ -7,7 +7,7 @@ Both kinds are messages of EIP-191, which every wallet can sign and check:
     QuarkParsec chain 0x…: after block 7, 0x…, 0x… produces   by the owner, to appoint another producer
 
 From the second appointment on, its number follows: `… produces, appointment 2`. It orders the tenures
-(`root.network.tenures`), and the rules have it after the signature.
+(`root.following.tenures`), and the rules have it after the signature.
 
 The chain is named by the hash of its genesis file. The demand is the only field of a root block that its hash doesn't
 cover.

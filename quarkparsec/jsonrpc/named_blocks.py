@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.errors import Unavailable
+from quarkparsec.following.sources import NEAR_BLOCKS_MAX
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     parse_block,
@@ -23,7 +24,6 @@ from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
 from quarkparsec.jsonrpc.limits import RPC_BATCH_PARALLEL_MAX
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.network.sources import NEAR_BLOCKS_MAX
 from quarkparsec.types import Hash32
 
 _Blocks = Callable[[Any], Sequence[object]]

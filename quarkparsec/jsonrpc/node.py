@@ -32,9 +32,9 @@ from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.transaction import AccessList
 from quarkparsec.errors import QuarkparsecError, Rejected
+from quarkparsec.following.range_assembly import RangeReader
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
-from quarkparsec.network.serving import Serving
 from quarkparsec.queries.accounts import AccountInfo
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
@@ -282,7 +282,7 @@ class CachedReader(Protocol):
         """What the calls of a client return."""
 
 
-class NetworkApi(Serving, Protocol):
+class NetworkApi(RangeReader, Protocol):
     """A cluster, as those that follow it see it."""
 
     @property
@@ -299,7 +299,7 @@ class NetworkApi(Serving, Protocol):
     async def hash_of(self, number: Epoch) -> Hash32:
         """The hash of a kept block."""
 
-    async def packed_batch(self, first: int, count: int, client: str, wait_ms: int) -> bytes:
+    async def packed_range(self, first: int, count: int, client: str, wait_ms: int) -> bytes:
         """About `count` signed blocks from `first` on; b"" if there is none in time. `client` is an IP address."""
 
 

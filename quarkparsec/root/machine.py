@@ -40,9 +40,9 @@ from quarkparsec.root.blocks import build_root_block, read_summary
 from quarkparsec.root.clock.chain_clock import ChainClock
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
+from quarkparsec.root.following.importer import Importer, lane_fault, result_fault
+from quarkparsec.root.following.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.membership import Member, Membership
-from quarkparsec.root.network.importer import Importer, lane_fault, result_fault
-from quarkparsec.root.network.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.orders import (
     commit_order,
     lane_order,
@@ -211,6 +211,12 @@ class RootMachine:
         self._now_ms = now_ms
         act(*arguments)
         return self._end_step()
+
+    def queue_blocks(
+        self, now_ms: int, blocks: Sequence[SignedBlock], highest: int
+    ) -> list[Effect]:
+        """Queue authentic blocks for import. `highest` is the last block that their source claims to have."""
+        return self.request(now_ms, self.importer.add, self.head, blocks, highest)
 
     def learn(self, now_ms: int, succession: SignedBlock) -> list[Effect]:
         """Admit a succession if it leads to a higher tenure, and drop all work for a lower one."""

@@ -24,7 +24,7 @@ from quarkparsec.chain.rules import (
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
 from quarkparsec.root.blocks import still_upcoming
-from quarkparsec.root.network.role import Role
+from quarkparsec.root.following.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch

@@ -7,7 +7,7 @@
 
 - *Starting*: the new term isn't durable yet, so the master sends nothing.
 - *Between*: no epoch is open. Shards join, catch up and report work; the next epoch opens when it is due.
-  A follower's is due when it has the producer's next block (`network.importer`).
+  A follower's is due when it has the producer's next block (`following.importer`).
 - *AwaitingLane*: the participants run a lane: lane 1, then 2 and 3 if they are needed.
 - *AwaitingSeals*: the participants make their blocks durable.
 - *WritingRootBlock*: all headers have arrived, and the root block is being written. It may be durable already, so

@@ -5,9 +5,9 @@
     HASH    epoch  → the hash of a pruned block
     SIGNED  epoch  → the producer's signature, if a follower got one with this block
     LAST_SIGNED    → the last of them
-    ROLE           → whether the cluster produces or follows (network/role.py)
+    ROLE           → whether the cluster produces or follows (following/role.py)
     CLOCK          → a jump of the wall clock that is in doubt, and the chain's lead (clock/chain_clock.py)
-    TENURE         → the proof of a higher tenure than the chain's (network/tenures.py)
+    TENURE         → the proof of a higher tenure than the chain's (following/tenures.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here

@@ -1,4 +1,4 @@
-"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/network)."""
+"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/following)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class SourceStatus(msgspec.Struct, frozen=True, array_like=True):
 
 
 class TenureStatus(msgspec.Struct, frozen=True, array_like=True):
-    """The highest tenure that a cluster has seen (root/network/tenures.py)."""
+    """The highest tenure that a cluster has seen (root/following/tenures.py)."""
 
     appointments: int
     handovers: int
@@ -86,7 +86,7 @@ class Successions(BusMessage, frozen=True):
 
 
 class ReadLandmarks(BusMessage, frozen=True):
-    """Read a signed page of what a chain that begins after `pivot` needs (network/snapshot.py): Encoded."""
+    """Read a signed page of what a chain that begins after `pivot` needs (following/snap_sync.py): Encoded."""
 
     pivot: int
     first: int

@@ -41,7 +41,7 @@ from cluster.commands.loadtest.options import (
 from cluster.commands.loadtest.payments import TokenTransfers, Transfers
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.workload import Workload
-from cluster.local.rpc_client import CALLS_PER_BATCH
+from cluster.rpc_client import CALLS_PER_BATCH
 from quarkparsec.errors import Unavailable
 
 VERSION: Final = "1.7.1"

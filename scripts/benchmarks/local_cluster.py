@@ -30,8 +30,8 @@ from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.commands.loadtest.workload import Workload
 from cluster.genesis_file import DEVNET
 from cluster.local.ports import PortReservations
-from cluster.local.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.local.watchdog import STOP_TIMEOUT_MS
+from cluster.rpc_client import CALLS_PER_BATCH, RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.development.chain import CHAINED_BLOCKS_MAX
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable

@@ -20,15 +20,15 @@ from benchmarks.local_cluster import READY_POLL_S, LocalCluster, running_cluster
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
 from cluster.commands.loadtest.payments import Transfers
+from cluster.following.fetching import fetch
+from cluster.following.source_client import SourceClient
 from cluster.genesis_file import load_genesis
-from cluster.network.client import SourceClient
-from cluster.network.fetching import fetch
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.errors import Unavailable
-from quarkparsec.limits import BATCH_BLOCKS_MAX
-from quarkparsec.network.batch import BlockRange, batch_bytes_max
-from quarkparsec.network.sources import FETCH_WAIT_MS, NAME_BYTES, Request, introduction
+from quarkparsec.following.block_range import BlockRange, range_bytes_max
+from quarkparsec.following.sources import FETCH_WAIT_MS, NAME_BYTES, Request, introduction
+from quarkparsec.limits import RANGE_BLOCKS_MAX
 
 SHARDS: Final = 4
 CATCH_UP_S: Final = 600
@@ -151,11 +151,11 @@ def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready:
         name = introduction(secrets.token_bytes(NAME_BYTES), LATEST_REVISION)
         client, request = (
             SourceClient(url),
-            Request(head + 1, BATCH_BLOCKS_MAX, None, FETCH_WAIT_MS),
+            Request(head + 1, RANGE_BLOCKS_MAX, None, FETCH_WAIT_MS),
         )
         while True:
             if packed := (
-                await fetch(client, genesis, request, name, batch_bytes_max(SHARDS))
+                await fetch(client, genesis, request, name, range_bytes_max(SHARDS))
             ).packed:
                 known = BlockSignature.decode(BlockRange.unpack(packed).signature)
                 request = request._replace(first=known.number + 1, known=known)

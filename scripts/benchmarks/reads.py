@@ -25,7 +25,7 @@ from cluster.commands.loadtest.report import Latency, measure_latency
 from cluster.commands.loadtest.signing import wallets
 from cluster.commands.loadtest.workload import TRANSFER_GAS, CommonFields
 from cluster.commands.sending.asking import ask_base_fee
-from cluster.local.rpc_client import Call, RpcClient
+from cluster.rpc_client import Call, RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient

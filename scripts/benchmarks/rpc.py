@@ -25,8 +25,8 @@ from benchmarks.reads import IN_FLIGHT, Holders, Inquiry, Served, ask_many, crea
 from benchmarks.results import Results, benchmark, console, percentiles
 from cluster.commands.loadtest import token
 from cluster.commands.loadtest.report import Latency, measure_latency
-from cluster.local.rpc_client import Call, RpcClient
 from cluster.open_files import allow_open_files
+from cluster.rpc_client import Call, RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 

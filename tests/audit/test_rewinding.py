@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.root.network.role import NetworkSettings
+from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore

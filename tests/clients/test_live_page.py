@@ -12,7 +12,7 @@ from pathlib import Path
 import orjson
 import pytest
 
-from cluster.network.evidence_files import EVIDENCE_FOLDER
+from cluster.following.evidence_files import EVIDENCE_FOLDER
 from tests.clients import test_browser
 from tests.clients.test_browser import CHROMIUM
 from tests.clients.toolbox import KEYS, Toolbox

@@ -4,7 +4,7 @@ import pytest
 import requests
 from eth_account import Account
 
-from cluster.network.keys import add_key
+from cluster.following.keys import add_key
 from tests.followers.clusters import (
     BOB,
     catch_up,

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 import requests
 
+from cluster.following.keys import DEVNET_KEY
 from cluster.genesis_file import load_genesis
-from cluster.network.keys import DEVNET_KEY
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.network.batch import BlockRange
+from quarkparsec.following.block_range import BlockRange
 from tests.followers.clusters import (
     catch_up,
     cluster_in,

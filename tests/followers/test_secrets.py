@@ -16,9 +16,9 @@ import requests
 from aiohttp import web
 
 from cluster.commands.backups.backup import back_up
-from cluster.network.keys import add_key
+from cluster.following.keys import add_key
 from quarkparsec.progress import untracked
-from quarkparsec.root.network.role import StoredRole
+from quarkparsec.root.following.role import StoredRole
 from tests.cluster.free_port import free_port
 from tests.followers.clusters import (
     BOB,

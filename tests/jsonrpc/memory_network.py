@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from quarkparsec.network.serving import read_roots, without_bodies
+from quarkparsec.following.range_assembly import read_roots, without_bodies
 from quarkparsec.wire import network as wire
 from quarkparsec.wire.queries import Encoded, Nothing
 
@@ -25,7 +25,7 @@ class MemoryNetwork:
     async def hash_of(self, number):
         return self._roots[number].hash
 
-    async def packed_batch(self, first, count, client, wait_ms):
+    async def packed_range(self, first, count, client, wait_ms):
         return without_bodies(await read_roots(self, first, count))
 
     async def ask_master(self, query):

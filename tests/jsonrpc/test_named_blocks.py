@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.following.sources import NEAR_BLOCKS_MAX
 from quarkparsec.jsonrpc.limits import RPC_BATCH_PARALLEL_MAX
 from quarkparsec.jsonrpc.methods.table import METHODS
-from quarkparsec.network.sources import NEAR_BLOCKS_MAX
 from tests.jsonrpc.cluster import Door, MemoryCluster
 from tests.jsonrpc.every_method import NOBODY, arguments_of, values_about
 

@@ -19,7 +19,7 @@ from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import ExecutionFault, InvariantBroken, Rejected, Unavailable
-from quarkparsec.network.evidence import Evidence, invalid_block
+from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.progress import untracked
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.root.store import term_batch

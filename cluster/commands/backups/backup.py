@@ -35,7 +35,7 @@ from cluster.progress import progress_bars
 from cluster.system_errors import explain
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.progress import Track
-from quarkparsec.root.network.role import without_urls
+from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
 
 BACKUP_RETRY_MS: Final = 2_000

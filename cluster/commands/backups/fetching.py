@@ -41,7 +41,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.progress import Track
-from quarkparsec.root.network.role import without_urls
+from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place

@@ -28,21 +28,21 @@ from cluster.data_lock import LOCK_FILE
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import ROOT_FOLDER, interruptible, put
+from cluster.following.keys import KEY_FILE, give_key
 from cluster.gateway.page.faucet import FAUCET_FILE
 from cluster.genesis_file import save_summary, summary_of
 from cluster.identity import load_identity
+from cluster.local.distribution import distribute
 from cluster.local.hosts import names_here
-from cluster.local.joining.distribution import distribute
 from cluster.local.layout import DataDirectory
 from cluster.local.ports import PortReservations
 from cluster.local.shape import Replicas, RpcPorts, new_config
-from cluster.network.keys import KEY_FILE, give_key
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.progress import Track
-from quarkparsec.root.network.role import restored_batch
+from quarkparsec.root.following.role import restored_batch
 
 RPC_PORT: Final = 8545
 

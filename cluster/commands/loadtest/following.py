@@ -14,7 +14,7 @@ from typing import Any
 
 from cluster.commands.loadtest.progress import Tally
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 
 BLOCKS_PER_BATCH = 50

@@ -20,7 +20,7 @@ from cluster.commands.loadtest.workload import (
     unsigned,
 )
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.chain.creation import create_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

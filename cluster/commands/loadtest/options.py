@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.local.rpc_client import CALLS_PER_BATCH
+from cluster.rpc_client import CALLS_PER_BATCH
 
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 

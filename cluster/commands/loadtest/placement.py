@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from cluster.commands.loadtest.signing import Wallet
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import (
     RECIPIENT_BYTES,

@@ -31,7 +31,7 @@ from cluster.commands.loadtest.workload import (
     sign_streams,
 )
 from cluster.commands.sending.asking import ask_base_fee
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId

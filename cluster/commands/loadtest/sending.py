@@ -15,7 +15,7 @@ from cluster.commands.loadtest.progress import Tally
 from cluster.commands.loadtest.signing import Signed
 from cluster.commands.loadtest.workload import Stream
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

@@ -18,10 +18,10 @@ from cluster.commands.loadtest.report import LoadReport, measure_latency
 from cluster.commands.loadtest.sending import probe, send_streams
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Stream
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.network.urls import shown_url
+from quarkparsec.following.urls import shown_url
 
 REQUEST_TIMEOUT_S: Final = 30.0
 DISPLAY_S: Final = 0.1

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, TypeVar
 from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.placement import spread
 from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed, Wallet, sign_all
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
 

@@ -14,9 +14,11 @@ import click
 from cluster.command import Command
 from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes, edited, how_many
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
+from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.admin_port import admin_client
-from cluster.network.keys import KEY_FILE, add_key, read_keys
-from cluster.options import Account, ValueType, data_dir_option
+from cluster.options import Account
+from cluster.options import ValueType
+from cluster.options import data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data

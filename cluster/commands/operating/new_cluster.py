@@ -15,12 +15,12 @@ from msgspec.structs import replace
 from cluster.command import Command
 from cluster.config import EtcdConfig, check_config, save_config, with_retention
 from cluster.disk.durable import make_folder, sync_tree, write_file
+from cluster.following.keys import KEY_FILE, add_key
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import RpcPorts
-from cluster.network.keys import KEY_FILE, add_key
 from cluster.options import GenesisPath, data_dir_option, follow_options
 from cluster.progress import progress_bars
 from quarkparsec.codec.quantities import data

@@ -15,8 +15,8 @@ from cluster.command import Command
 from cluster.commands.operating.burden import look
 from cluster.commands.operating.moving import do_moves
 from cluster.local.admin_port import admin_client
-from cluster.local.rpc_client import RpcClient
 from cluster.options import data_dir_option
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.moving.plan import level

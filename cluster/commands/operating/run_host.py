@@ -19,10 +19,10 @@ from cluster.local.launcher import processes, watch
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
 from cluster.local.readiness import Readiness
-from cluster.local.rpc_client import RpcClient
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
 from cluster.options import console_level_option, data_dir_option, log_options
+from cluster.rpc_client import RpcClient
 from cluster.stop_signal import stop_signal
 from quarkparsec.errors import InvalidInput
 

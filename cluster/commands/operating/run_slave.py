@@ -18,7 +18,6 @@ from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
 from cluster.local.ports import PortReservations
-from cluster.local.rpc_client import RpcClient
 from cluster.local.shape import LOOPBACK
 from cluster.local.start_progress import StartProgress
 from cluster.local.watchdog import Child, Watchdog
@@ -29,6 +28,7 @@ from cluster.options import (
     log_options,
     start_timeout_option,
 )
+from cluster.rpc_client import RpcClient
 from cluster.stop_signal import stop_signal
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name

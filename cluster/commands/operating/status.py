@@ -24,10 +24,10 @@ from cluster.commands.operating.overview import overview
 from cluster.config import load_config
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.layout import DataDirectory
-from cluster.local.rpc_client import RpcClient
 from cluster.options import Url, data_dir_option
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import QuarkparsecError, Unavailable
-from quarkparsec.network.urls import shown_url
+from quarkparsec.following.urls import shown_url
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 """A gateway first waits for a master that was lost, and then says that there is none."""

@@ -19,8 +19,8 @@ from cluster.command import Command, NotTried
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from cluster.commands.sending.asking import wait_for_receipt
 from cluster.commands.sending.order import Order, SignedOrder, sign_order
-from cluster.local.rpc_client import RpcClient
 from cluster.options import url_options
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.keccak import keccak

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from cluster.commands.sending.arguments import Destination
 from cluster.commands.sending.asking import ask_base_fee
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee, sign_native
 from quarkparsec.codec.quantities import data, quantity

@@ -1,7 +1,7 @@
 """`--sync snap`: downloads the databases of a new follower before its processes start.
 
-quarkparsec/network/snapshot.py decides. The databases grow in a folder inside the data directory. While that exists,
-the next start goes on with them, and nothing else uses the directory.
+quarkparsec/following/snap_sync.py decides. The databases grow in a folder inside the data directory. While that
+exists, the next start goes on with them, and nothing else uses the directory.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
+from cluster.following.fetching import highest_tenure, learn_producers
+from cluster.following.source_client import SourceClient
 from cluster.identity import Identity
-from cluster.local.joining.distribution import distribute
+from cluster.local.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
-from cluster.network.client import SourceClient
-from cluster.network.fetching import highest_tenure, learn_producers
 from cluster.open_files import allow_open_files
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import DiskFull, PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.following.producers import Producers
+from quarkparsec.following.snap_sync import RootDownload, ShardDownload
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
-from quarkparsec.network.producers import Producers
-from quarkparsec.network.snapshot import RootDownload, ShardDownload
 from quarkparsec.root.store import RootStore, copied_signatures
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.types import ShardId

@@ -11,6 +11,9 @@ from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable, answer_of
+from quarkparsec.following.range_assembly import read_roots, without_bodies
+from quarkparsec.following.snap_sync import pack_rows
+from quarkparsec.following.sources import nearest, read_introduction
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED, Argument
 from quarkparsec.jsonrpc.arguments.network import (
     parse_base64,
@@ -22,10 +25,7 @@ from quarkparsec.jsonrpc.limits import BATCH_PART_BYTES, SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import RpcError, as_rpc_error, invalid_params
-from quarkparsec.limits import BATCH_BLOCKS_MAX
-from quarkparsec.network.serving import read_roots, without_bodies
-from quarkparsec.network.snapshot import pack_rows
-from quarkparsec.network.sources import nearest, read_introduction
+from quarkparsec.limits import RANGE_BLOCKS_MAX
 from quarkparsec.queries.network import ReadStatePage
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.network import (
@@ -61,7 +61,7 @@ async def get_signed_blocks(
     name, revision = read_introduction(follower)
     if name:
         node.network.meet(name)
-    head, count = int(node.last_seen_head().number), min(count, BATCH_BLOCKS_MAX)
+    head, count = int(node.last_seen_head().number), min(count, RANGE_BLOCKS_MAX)
     status = node.network.status
     if status.lost_from:  # it can't tell which of its earlier blocks still count
         head, count, known, revision = 0, 0, b"", None
@@ -71,7 +71,7 @@ async def get_signed_blocks(
     is_other = bool(packed)
     if count and not is_other:
         wait_ms = min(wait_ms, SYNC_WAIT_MS_MAX) if client.may_wait else 0
-        packed = await node.network.packed_batch(
+        packed = await node.network.packed_range(
             max(1, first), count, client.network_address, wait_ms
         )
         head = node.last_seen_head().number if packed else min(head, first - 1)

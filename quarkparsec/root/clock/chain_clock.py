@@ -30,7 +30,7 @@ from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.root.clock import warnings
-from quarkparsec.root.network.importer import Importer
+from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.states import ClockRead
 from quarkparsec.root.store import CLOCK_ROW
 from quarkparsec.store import Reader

@@ -26,7 +26,7 @@ from cluster.commands.loadtest.payments import Transfers
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.signing import Wallet
-from cluster.local.rpc_client import CALLS_PER_BATCH
+from cluster.rpc_client import CALLS_PER_BATCH
 from quarkparsec.errors import Rejected
 
 SHARDS_PER_GENERATOR: Final = 8

@@ -22,7 +22,7 @@ from benchmarks.results import console
 from cluster.commands.loadtest.report import Latency, measure_latency
 from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed
 from cluster.config import load_config
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

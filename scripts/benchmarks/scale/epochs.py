@@ -34,7 +34,7 @@ from cluster.commands.loadtest.workload import TRANSFER_GAS, VALUE, Action, Comm
 from cluster.commands.sending.asking import wait_for_receipt
 from cluster.config import Endpoint, GatewayConfig, save_config
 from cluster.local.layout import DataDirectory, Options
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.types import ShardId
 

@@ -10,8 +10,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from cluster.gateway import scrapes
-from cluster.gateway.network import serving
+from cluster.gateway import range_server, scrapes
 from cluster.gateway.router import Router
 from cluster.gateway.workbench import Workbench
 from cluster.metrics.gateway_meter import GatewayMeter
@@ -28,13 +27,13 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
 ) -> None:
     monkeypatch.setattr(scrapes, "SCRAPE_WAIT_MS", 10)
     monkeypatch.setattr(scrapes, "now_ms", lambda: 0)
-    monkeypatch.setattr(serving, "now_ms", lambda: 0)
+    monkeypatch.setattr(range_server, "now_ms", lambda: 0)
     identity = make_identity(tmp_path)
     client = Client("127.0.0.1", lambda _: True, lambda _: True, asyncio.Lock())
 
     async def scene() -> bytes:
         router = Router(identity, identity.credentials(Role.GATEWAY, "alone"))
-        batches = serving.BatchServer(router, AsyncMock(), Workbench())
+        batches = range_server.RangeServer(router, AsyncMock(), Workbench())
         for follower in (b"one", b"other", b"one"):
             batches.meet(follower)
         answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False), batches).handle

@@ -5,8 +5,8 @@ from base64 import b64decode, b64encode
 import pytest
 
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.network.batch import BlockRange
-from quarkparsec.network.snapshot import pack_rows
+from quarkparsec.following.block_range import BlockRange
+from quarkparsec.following.snap_sync import pack_rows
 from quarkparsec.wire.network import (
     NetworkStatus,
     ReadLandmarks,

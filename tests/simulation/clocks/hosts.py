@@ -3,9 +3,9 @@
 from collections import deque
 
 from quarkparsec.effects import Persist, Persisted, Send
+from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.root.network.role import NetworkSettings
 from quarkparsec.root.states import ClockRead
 from quarkparsec.root.store import RootStore
 from quarkparsec.store import MemoryStore

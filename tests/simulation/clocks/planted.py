@@ -2,7 +2,7 @@
 
 from quarkparsec.root.clock import chain_clock
 from quarkparsec.root.clock.chain_clock import ChainClock
-from quarkparsec.root.network.importer import Importer
+from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.retention.window import Leaps
 
 FOR_EVER = 10**15

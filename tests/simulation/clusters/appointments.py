@@ -20,7 +20,7 @@ from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.signed import is_appointed
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import Rejected
-from quarkparsec.root.network.tenures import Appointment, Tenures
+from quarkparsec.root.following.tenures import Appointment, Tenures
 from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE

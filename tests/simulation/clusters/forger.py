@@ -13,10 +13,10 @@ from quarkparsec.chain.block import extra_data_of
 from quarkparsec.chain.commitments import list_roots, root_state_root
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.network.batch import BlockRange
-from quarkparsec.network.sources import Answer
+from quarkparsec.following.block_range import BlockRange
+from quarkparsec.following.sources import Answer
 from quarkparsec.root.blocks import root_header
-from quarkparsec.root.network.successor import plan_of
+from quarkparsec.root.following.successor import plan_of
 from quarkparsec.root.store import RootStore, term_batch
 from quarkparsec.shard.blocks.building import build_block, with_list_parts
 from quarkparsec.shard.blocks.replay import own_faults, run_lanes

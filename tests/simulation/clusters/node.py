@@ -9,16 +9,16 @@ from functools import cache, partial
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.network.evidence import Evidence
-from quarkparsec.network.follower import Follower
-from quarkparsec.network.serving import read_batch, read_roots, without_bodies
-from quarkparsec.network.sources import Answer, read_answer
-from quarkparsec.network.tenure_exchange import exchange, pack_succession, read_succession
+from quarkparsec.following.evidence import Evidence
+from quarkparsec.following.follower import Follower
+from quarkparsec.following.range_assembly import read_range, read_roots, without_bodies
+from quarkparsec.following.signed_chain import SignedChain
+from quarkparsec.following.sources import Answer, read_answer
+from quarkparsec.following.tenure_exchange import exchange, pack_succession, read_succession
 from quarkparsec.queries.shard import Shard
 from quarkparsec.root.directory import Directory
+from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.root.network.role import NetworkSettings
-from quarkparsec.root.network.serving import SignedChain
 from quarkparsec.root.states import ClockRead, EpochCommitted, Refuted
 from quarkparsec.root.store import RootStore
 from tests.serializability.violation import require
@@ -90,7 +90,10 @@ class Node:
         for block in directory.missing(RootStore(disk)):
             disk.write(directory.take(block), sync=False)
         machine = RootMachine(self._genesis, disk, None, self.settings)
-        self.follower, self._asked = Follower(stage.now_ms, self._genesis, machine, disk), {}
+        self.follower = Follower(
+            stage.now_ms, self._genesis, machine, machine.role, machine.importer, disk
+        )
+        self._asked = {}
         self.follower.accusation = str(self.evidence or "")
         stage.at(stage.now_ms, partial(self._read_clock, self.follower))
         stage.watch(stage.now_ms + 1, partial(self._look, self.follower))
@@ -136,7 +139,7 @@ class Node:
                 head, hops, without_bodies(finish(read_roots(self, known.number, 1))), True
             )
         count = min(request.blocks, self._stage.random.choice((1, 3, 256)))
-        batch = finish(read_batch(self, request.first, count)) if count else None
+        batch = finish(read_range(self, request.first, count)) if count else None
         if batch is None:
             return Answer(min(head, request.first - 1) if count else head, hops)
         return Answer(head, hops, batch.pack())

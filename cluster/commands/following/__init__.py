@@ -1,0 +1,1 @@
+"""The commands for producers, followers and light clients: `handover`, `rewind` and `verify`."""

@@ -1,0 +1,175 @@
+"""The command line of `handover.py`."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sys
+import time
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from cluster.command import Command
+from cluster.following.keys import read_keys
+from cluster.identity import load_identity
+from cluster.local.admin_port import admin_client
+from cluster.local.joining.chain import ask_network
+from cluster.local.layout import DataDirectory
+from cluster.options import Account, Url, UserPath, data_dir_option
+from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, sign_hash
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.following.urls import check_url, shown_url
+from quarkparsec.types import Recipient
+
+TAKEOVER_WAIT_S: Final = 30.0
+"""How long the command waits for the follower to produce."""
+
+_POLL_S: Final = 0.1
+
+
+@click.command(cls=Command)
+@click.argument("url", type=Url(), required=False)
+@click.option(
+    "--address",
+    type=Account(),
+    help="The address that the follower must have; its banner shows it.",
+)
+@click.option(
+    "--at-block",
+    type=click.IntRange(1, 2**61),
+    help="First block of the follower.",
+    show_default="the earliest",
+)
+@click.option(
+    "--appoint",
+    is_flag=True,
+    help="On a follower whose producer is lost: take over, as the owner allows.",
+)
+@click.option("--owner-key", type=UserPath(), help="File with the owner's key, for --appoint.")
+@click.option("--signature", help="The owner's signature of the message that --appoint prints.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="With --appoint: even if other clusters have later blocks, whose receipts are lost.",
+)
+@click.option(
+    "--resume",
+    is_flag=True,
+    help="On a cluster with the producer's key: produce and sign from its last block on.",
+)
+@click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
+@data_dir_option
+def main(
+    url: str | None, appoint: bool, resume: bool, yes: bool, data_dir: Path, **options: Any
+) -> None:
+    """Change which cluster produces the chain's blocks.
+
+    On the producer, name the URL of a follower. That one takes over at a block, and this one follows it. No receipt
+    is lost.
+    """
+    appoint |= bool(options["owner_key"] or options["signature"])
+    if bool(url) + appoint + resume != 1:
+        raise click.UsageError("name either the URL of a follower, --appoint or --resume")
+    if not url and (options["address"] or options["at_block"]):
+        raise click.UsageError("--address and --at-block belong to the URL of a follower")
+    if options["force"] and not appoint:
+        raise click.UsageError("--force belongs to --appoint")
+    DataDirectory(data_dir).check_is_there()
+    if url:
+        check_url(url)
+        _hand_over(data_dir, url, options["address"], options["at_block"] or 0, yes=yes)
+    elif appoint:
+        _appoint(
+            data_dir, options["owner_key"], options["signature"], force=options["force"], yes=yes
+        )
+    else:
+        head = int(_ask(data_dir, "admin_status")["epoch"], 16)
+        _confirm(
+            f"If a block after {head:,} has been signed, there will be two histories, and followers stop.",
+            yes=yes,
+        )
+        _ask(data_dir, "admin_resume")
+        click.echo("This cluster produces and signs from now on.")
+
+
+def _hand_over(
+    data_dir: Path, url: str, address: Recipient | None, block: int, *, yes: bool
+) -> None:
+    name, (_, view) = shown_url(url), asyncio.run(ask_network(url))
+    if view.genesis_hash != data(load_identity(DataDirectory(data_dir).config).genesis.hash):
+        raise Rejected(f"{name} has another chain")
+    if view.role != "follower" or view.candidate is None:
+        raise Rejected(f"{name} is no follower, or has no key to produce with")
+    if view.trouble or view.syncing:
+        raise Rejected(f"{name} isn't ready: {view.trouble or 'it is catching up'}")
+    candidate = data(parse_data(view.candidate, size=20))
+    if address is not None and data(address) != candidate:
+        raise Rejected(f"{name} would produce as {candidate}, not as {data(address)}")
+    _ask(data_dir, "admin_handOver", candidate, url, block, True)
+    _confirm(f"{name} will produce as {candidate}, and only it can give the chain back.", yes=yes)
+    first = int(_ask(data_dir, "admin_handOver", candidate, url, block)["atBlock"], 16)
+    click.echo(f"Recorded: {name} produces from block {first:,} on, and this cluster follows it.")
+    if not block and not asyncio.run(_has_taken_over(url)):
+        raise Unavailable(
+            f"{name} hasn't taken over yet, so the chain stands still; `quarkparsec status` there says why"
+        )
+
+
+async def _has_taken_over(url: str) -> bool:
+    deadline_s = time.monotonic() + TAKEOVER_WAIT_S
+    while time.monotonic() < deadline_s:
+        with contextlib.suppress(Unavailable):
+            if (await ask_network(url))[1].role == "producer":
+                return True
+        await asyncio.sleep(_POLL_S)
+    return False
+
+
+def _appoint(
+    data_dir: Path, key_file: Path | None, signature: str | None, *, force: bool, yes: bool
+) -> None:
+    # A master of release 0.3.0 refuses a second argument.
+    forced = (True,) if force else ()
+    text: str = _ask(data_dir, "admin_appoint", "0x", *forced)
+    if key_file is not None:
+        keys = list(read_keys(key_file).values())
+        if len(keys) != 1:
+            raise InvalidInput(f"{key_file} must exist, and have one private key")
+        signature = data(sign_hash(hash_message(text.encode()), keys[0]))
+    if signature is None:
+        click.echo(
+            f"The owner must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
+            "Then run this command again with --signature. Nothing was changed."
+        )
+        return
+    try:
+        parse_data(signature.strip(), size=SIGNATURE_BYTES)
+    except InvalidInput as error:
+        raise InvalidInput(f"--signature: {error}") from error
+    status = _ask(data_dir, "admin_status")
+    head = int(status["epoch"], 16)
+    if scheduled := status["rules"]["upcoming"]:
+        blocks = ", ".join(f"{int(each['atBlock'], 16):,}" for each in scheduled)
+        click.echo(f"The changes of rules that are scheduled are withdrawn: for block {blocks}.")
+    _confirm(
+        f"Receipts of blocks after {head:,} are lost, if the old producer has made any.", yes=yes
+    )
+    _ask(data_dir, "admin_appoint", signature.strip(), *forced)
+    click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
+
+
+def _confirm(warning: str, *, yes: bool) -> None:
+    click.echo(warning)
+    if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
+        raise click.ClickException("nothing was changed")
+
+
+def _ask(data_dir: Path, method: str, *params: object) -> Any:
+    async def ask() -> Any:
+        async with admin_client(data_dir) as admin:
+            return await admin.call(method, *params)
+
+    return asyncio.run(ask())

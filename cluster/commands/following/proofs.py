@@ -1,0 +1,211 @@
+"""A light client: checks a node's answer against a block that the producer has signed. It needs only the genesis
+file.
+
+The proofs are checked by the `trie` package, not by the code that has made them. A wrong one is InvalidInput.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated, Any, Final, NamedTuple
+
+import msgspec
+import rlp
+from trie import HexaryTrie
+from trie.exceptions import BadTrieProof, InvalidNode, ValidationError
+
+from cluster.following.fetching import ClusterView, Quantity, learn_producers
+from cluster.following.source_client import SourceClient
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.codec.quantities import data, parse_data, quantity
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.following.block_range import BlockRange
+from quarkparsec.following.producers import Producers
+from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
+from quarkparsec.root.following.tenures import Tenure
+from quarkparsec.state.account import Account, Spread
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import Hash32, Recipient, Slot, home_key
+
+_Nodes = Annotated[list[str], msgspec.Meta(max_length=65)]
+_WRONG: Final = (
+    BadTrieProof,
+    InvalidNode,
+    ValidationError,
+    rlp.RLPException,
+    TypeError,
+    ValueError,
+    IndexError,
+)
+
+
+class _Home(msgspec.Struct, rename="camel"):
+    account_proof: _Nodes
+
+
+class _Word(msgspec.Struct):
+    proof: _Nodes
+    part: _Home | None = None
+
+
+class _Proof(_Home, rename="camel"):
+    storage_proof: list[_Word]
+    home: _Home | None = None
+
+
+class _Place(msgspec.Struct, rename="camel"):
+    block_number: Quantity
+
+
+class ProvenReceipt(NamedTuple):
+    """What the roots of a block say about a transaction."""
+
+    block: RootBlock
+    position: int
+    status: int
+    gas_used: int
+    logs: list[Any]
+
+
+class LightClient:
+    """Asks one node. Its methods also raise RpcError and Unavailable."""
+
+    def __init__(
+        self, genesis: Genesis, producers: Producers, client: SourceClient, highest: Tenure
+    ) -> None:
+        """`highest`: the tenure that the node's chain must have reached."""
+        self._genesis, self._producers, self._client = genesis, producers, client
+        self._highest = highest
+
+    async def block(self, number: int | None) -> RootBlock:
+        """A root block that its producer vouches for; by default the node's latest."""
+        view = await self._client.call(ClusterView, "qp_getCluster")
+        if view.network is None or view.network.genesis_hash != data(self._genesis.hash):
+            raise Unavailable(
+                "it has another chain than --genesis and --shards say, by default the devnet"
+            )
+        head = int(view.epoch, 16)
+        number = head if number is None else number
+        if number > head:
+            raise Unavailable(f"it has no block {number}; its latest is {head}")
+        packed = await self._client.find(bytes, "qp_getSignedRoot", number) if number else None
+        if packed is None:
+            raise Unavailable(f"the node has no signature for block {number}")
+        await learn_producers(self._client, self._producers)
+        self._producers.check_are_current(self._highest)
+        block = self._producers.first_of(BlockRange.unpack(packed))
+        if block.number != number:
+            raise InvalidInput(f"it sent block {block.number} in place of {number}")
+        return block
+
+    async def account(
+        self, block: RootBlock, recipient: Recipient, slots: Sequence[int]
+    ) -> tuple[Account | None, list[int]]:
+        """An account after a block, or None if it doesn't exist, and the words in some of its slots."""
+        wanted = data(recipient), list(map(quantity, slots)), quantity(block.number)
+        proof = await self._client.call(_Proof, "eth_getProof", *wanted)
+        at_home = _entry(block, recipient, home_key(recipient), proof.home or proof)
+        account = at_home and _entry(block, recipient, at_home.shard_key, proof)
+        if at_home is None or account is None or account.shard_key != at_home.shard_key:
+            return None, [0] * len(slots)
+        if len(proof.storage_proof) != len(slots):
+            raise InvalidInput("it left out the proof of a slot")
+        return account, [
+            _word(block, recipient, account, Slot(slot.to_bytes(32, "big")), each)
+            for slot, each in zip(slots, proof.storage_proof, strict=True)
+        ]
+
+    async def receipt(self, transaction_hash: Hash32) -> ProvenReceipt:
+        """The receipt of a transaction. Both lists of its block are hashed again."""
+        place = await self._client.find(
+            _Place, "eth_getTransactionReceipt", data(transaction_hash)
+        )
+        if place is None:
+            raise Unavailable(
+                "the node has no receipt for this transaction, which can't be proved"
+            )
+        block = await self.block(int(place.block_number, 16))
+        if not block.is_true:
+            raise Unavailable(
+                f"block {block.number} is older than true blocks, whose roots prove receipts"
+            )
+        number, limit = quantity(block.number), RPC_RESPONSE_BYTES_MAX
+        raw_block = parse_data(
+            await self._client.call(str, "debug_getRawBlock", number, bytes_max=limit)
+        )
+        receipts = list(
+            map(
+                parse_data,
+                await self._client.call(
+                    list[str], "debug_getRawReceipts", number, bytes_max=limit
+                ),
+            )
+        )
+        try:
+            raws = [
+                each if isinstance(each, bytes) else rlp.encode(each)
+                for each in rlp.decode(raw_block)[1]
+            ]
+        except _WRONG as error:
+            raise InvalidInput("its block is malformed") from error
+        if (_list_root(raws), _list_root(receipts)) != (
+            block.header.transactions_root,
+            block.header.receipts_root,
+        ):
+            raise InvalidInput(
+                f"its transactions and receipts don't give the roots of block {block.number}"
+            )
+        hashes = list(map(keccak, raws))
+        if transaction_hash not in hashes:
+            raise InvalidInput(f"block {block.number} doesn't have the transaction")
+        position = hashes.index(transaction_hash)
+        status, gas, _, logs = _fields(receipts[position])
+        before = _fields(receipts[position - 1])[1] if position else b""
+        gas_used = int.from_bytes(gas, "big") - int.from_bytes(before, "big")
+        return ProvenReceipt(block, position, int.from_bytes(status, "big"), gas_used, logs)
+
+
+def _entry(block: RootBlock, recipient: Recipient, key: int, proof: _Home) -> Account | None:
+    """What the shard of a key has of a recipient."""
+    root = block.summaries[key % block.shard_count].shard_header().state_root
+    found = _look_up(root, recipient, proof.account_proof)
+    return Account.decode(found) if found else None
+
+
+def _word(
+    block: RootBlock, recipient: Recipient, account: Account, slot: Slot, proof: _Word
+) -> int:
+    """The word in a slot. That of a spread contract is in one of its parts."""
+    holder: Account | None = account
+    if account.spread is Spread.STORAGE:
+        if proof.part is None:
+            raise InvalidInput("it left out the part that has a slot of this spread contract")
+        part = part_of(recipient, slot)
+        holder = _entry(block, part, home_key(part), proof.part)
+    word = _look_up(holder.storage_root, slot, proof.proof) if holder else b""
+    return int.from_bytes(rlp.decode(word), "big") if word else 0
+
+
+def _look_up(root: bytes, key: bytes, nodes: list[str]) -> bytes:
+    try:
+        return bytes(
+            HexaryTrie.get_from_proof(
+                root, keccak(key), [rlp.decode(parse_data(each)) for each in nodes]
+            )
+        )
+    except _WRONG as error:
+        raise InvalidInput("its proof doesn't lead to the signed block") from error
+
+
+def _list_root(members: Sequence[bytes]) -> bytes:
+    trie = HexaryTrie({})
+    with trie.squash_changes() as changed:
+        for index, member in enumerate(members):
+            changed[rlp.encode(index)] = member
+    return bytes(trie.root_hash)
+
+
+def _fields(receipt: bytes) -> Any:
+    return rlp.decode(receipt if receipt[0] >= 0xC0 else receipt[1:])

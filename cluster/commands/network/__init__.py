@@ -1,1 +1,0 @@
-"""The commands for a network of clusters: `handover` and `verify`."""

@@ -1,0 +1,223 @@
+"""The leading master's requests to its sources, one task for each. quarkparsec/following/follower.py decides."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import secrets
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final
+
+from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.following.evidence_files import EvidenceFiles
+from cluster.following.fetching import SourcePeer, explained, fetch
+from cluster.following.signing import Signing
+from cluster.following.source_client import SourceClient
+from cluster.identity import Identity
+from quarkparsec.chain.signed import SignedBlock
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.following.block_range import range_bytes_max
+from quarkparsec.following.evidence import Evidence
+from quarkparsec.following.follower import Follower
+from quarkparsec.following.sources import NAME_BYTES, introduction, read_answer
+from quarkparsec.following.tenure_exchange import exchange
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.states import Refuted
+from quarkparsec.store import Reader
+from quarkparsec.types import Hash32
+from quarkparsec.wire.network import NetworkStatus
+
+INLINE_RANGE_BYTES_MAX: Final = 2**14
+"""A larger batch is authenticated in a thread."""
+
+log = logging.getLogger("network")
+
+
+class SourcePoller:
+    """The sources of one leading master, and the status that it tells the gateways."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        machine: RootMachine,
+        driver: Driver,
+        reader: Reader,
+        signing: Signing,
+        tell: Callable[[NetworkStatus], None],
+    ) -> None:
+        self._genesis: Final = identity.genesis
+        self._trusted: Final = identity.config.trusted
+        self._driver: Final = driver
+        self._machine: Final = machine
+        self._signing: Final = signing
+        self._tell: Final = tell
+        self._files: Final = EvidenceFiles(identity.folder)
+        self._follower: Final = Follower(
+            now_ms(), identity.genesis, machine, machine.role, machine.importer, reader
+        )
+        self._name: Final = secrets.token_bytes(NAME_BYTES)
+        self._tasks: list[asyncio.Task[None]] = []
+        self._changed = asyncio.Event()
+        self._unsaved = ""
+        """An accusation whose file couldn't be written."""
+        self.status = NetworkStatus(follows=machine.role.follows)
+
+    def look(self) -> None:
+        """Call this a few times a second, and after an operator's request."""
+        self._follower.accusation = self._unsaved or self._files.accusation()
+        self._follower.look(now_ms(), now_ms() + clock_ahead_ms())
+        self.committed()
+        self._report()
+
+    def committed(self) -> None:
+        """A block may have changed the role, and has made room for more."""
+        if self._follower.update(now_ms()):
+            self.close()
+            self._tasks = [
+                asyncio.create_task(self._keep_asking(url)) for url in self._follower.urls
+            ]
+            for task in self._tasks:
+                task.add_done_callback(self._ended)
+            self._report()
+        if self._tasks:
+            self._wake()
+
+    def refuted(self, effect: Refuted) -> None:
+        """The machine has found a block invalid."""
+        if (evidence := self._follower.refuted(now_ms(), effect)) is not None:
+            self._accuse(evidence)
+
+    def close(self) -> None:
+        """Ask nobody any more."""
+        for task in self._tasks:
+            task.cancel()
+
+    # --- tenures
+
+    async def hear(self, packed: bytes) -> None:
+        """Another cluster has shown a succession. Raises InvalidInput, Unavailable."""
+        succession = await self._signing.read_succession(packed)
+        if self._follower.hears_strangers:
+            await self.show(succession)
+
+    async def show(self, succession: SignedBlock) -> None:
+        """Admit a succession if it leads to a higher tenure. Gateways learn of that before the next block."""
+        self._driver.run(lambda: self._machine.learn(now_ms(), succession))
+        self.committed()
+        self._report()
+
+    async def proof_after(self, known: Hash32) -> Sequence[SignedBlock]:
+        """A page of the highest tenure's proof. Raises Unavailable."""
+        return await self._signing.proof_after(known)
+
+    async def _exchange(self, client: SourceClient, tenure: Hash32) -> None:
+        """If this fails, the source's blocks may still be good, and a later answer begins another exchange."""
+        try:
+            await exchange(self, self._follower.tenure, SourcePeer(client, self._genesis), tenure)
+        except QuarkparsecError as error:
+            log.info("%s has another tenure, but exchanges no proofs: %s", client.name, error)
+
+    # --- sources
+
+    async def _keep_asking(self, url: str) -> None:
+        client, said = SourceClient(url), ""
+        try:
+            while True:
+                await self._until_due(url)
+                words = await self._ask(url, client)
+                if not self._machine.role.follows:  # a producer doesn't need its former sources
+                    continue
+                if words and words != said:
+                    log.warning(
+                        "%s is passed over: %s; unless that ends, check it, or follow another",
+                        client.name,
+                        words,
+                    )
+                elif said and not words:
+                    log.info("%s is a source again", client.name)
+                said = words
+        finally:
+            await client.close()
+
+    async def _until_due(self, url: str) -> None:
+        while (left_ms := self._follower.due_ms(url) - now_ms()) > 0:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(left_ms / 1000):
+                    await self._changed.wait()
+
+    async def _ask(self, url: str, client: SourceClient) -> str:
+        """One request. Returns why it has failed."""
+        follower = self._follower
+        request, tip = follower.request(url), follower.tip
+        try:
+            name = (
+                introduction(self._name, follower.revision) if self._machine.role.follows else b""
+            )
+            answer = await fetch(
+                client, self._genesis, request, name, range_bytes_max(tip.shard_count)
+            )
+            if tenure := follower.begin_exchange(now_ms(), url, answer):
+                await self._exchange(client, tenure)
+            read = partial(read_answer, self._genesis, self._trusted, tip, request, answer)
+            found = (
+                read()
+                if len(answer.packed) <= INLINE_RANGE_BYTES_MAX
+                else await asyncio.to_thread(read)
+            )
+        except QuarkparsecError as error:
+            follower.fail(now_ms(), url, explained(error))
+            self._wake()
+            await client.close()
+            return explained(error)
+        if isinstance(found, Evidence):
+            self._accuse(found)
+            await asyncio.Event().wait()  # until it is cancelled
+        else:
+            # If the machine has stopped, the master will be closed.
+            with contextlib.suppress(QuarkparsecError):
+                self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))
+            if not request.wait_ms:  # gateways must soon learn of a source that has come up
+                self._report()
+        return ""
+
+    def _accuse(self, evidence: Evidence) -> None:
+        try:
+            self._files.save(evidence)
+        except OSError as error:
+            self._unsaved = f"{evidence}. The evidence can't be written: {error.strerror}"
+        self._follower.accusation = self._unsaved or self._files.accusation()
+        asyncio.get_running_loop().call_soon(self.committed)
+
+    def _report(self) -> None:
+        before, self.status = self.status, self._follower.status(now_ms())
+        status = self.status
+        if status == before:
+            return
+        self._tell(status)
+        if status.follows != before.follows:
+            log.info(
+                "this cluster %s the chain from now on",
+                "follows" if status.follows else "produces",
+            )
+        if status.lost_from != before.lost_from and status.lost_from:
+            log.error("this cluster shows no blocks any more, because %s", status.trouble)
+        elif status.trouble != before.trouble and status.has_evidence:
+            log.error(
+                "this cluster stays at its last good block: %s; tell the chain's other users",
+                status.trouble,
+            )
+        elif status.trouble != before.trouble and status.trouble and not status.follows:
+            log.warning(
+                "nobody can follow the new blocks: %s; see docs/concepts/network.md",
+                status.trouble,
+            )
+
+    def _wake(self) -> None:
+        self._changed.set()
+        self._changed = asyncio.Event()
+
+    def _ended(self, task: asyncio.Task[None]) -> None:
+        if not task.cancelled() and (error := task.exception()) is not None:
+            self._driver.fail(error)

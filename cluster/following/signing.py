@@ -1,0 +1,182 @@
+"""The leading master's keys: it signs root blocks for followers, and changes the producer for operators."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final, Protocol, TypeVar
+
+from cluster.driver import Driver, now_ms
+from cluster.following.keys import KEY_FILE, read_keys
+from cluster.identity import Identity
+from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.signed import BlockSignature, SignedBlock
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.following.signed_chain import SignedChain
+from quarkparsec.following.snap_sync import landmarks_page
+from quarkparsec.following.sources import PAUSE_MS_MAX, PROBE_MS
+from quarkparsec.following.tenure_exchange import pack_succession, read_succession
+from quarkparsec.following.urls import check_url
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.store import Store
+from quarkparsec.types import Epoch, Hash32, Recipient
+from quarkparsec.wire import network as wire
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.operations import RulesChanged
+from quarkparsec.wire.queries import Encoded, Nothing
+
+INLINE_ROOTS_MAX: Final = 4
+"""So many root blocks are read on the event loop, for a follower that keeps up."""
+
+HEAVY_READS_MAX: Final = 16
+"""Reads that wait for the thread. They are for followers that catch up, and take at most a third of the time."""
+
+Result = TypeVar("Result")
+
+log = logging.getLogger("network")
+
+
+class RuleRecorder(Protocol):
+    """The part of the leading master that records changes of rules. A handover is such a change."""
+
+    async def record(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
+        """Check a change, and unless it is a dry run, wait for the block that records it. Raises Rejected."""
+
+
+class Signing:
+    """The answers of one leading master about the network."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        machine: RootMachine,
+        driver: Driver,
+        store: Store,
+        rule_orders: RuleRecorder,
+    ) -> None:
+        self._genesis: Final = identity.genesis
+        self._path: Final = identity.folder / KEY_FILE
+        self._machine: Final = machine
+        self._driver: Final = driver
+        self._store: Final = store
+        self._rule_orders: Final = rule_orders
+        self._thread: Final = ThreadPoolExecutor(1, "signing")
+        self._turn: Final = asyncio.Lock()
+        self._waiting = 0
+        self._rested_s = 0.0
+        self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
+        """By then, every follower of this cluster has shown its last signature."""
+        self._read_at: tuple[int, int] | None = None
+        """The time and the size of the file when it was read last."""
+
+    def look(self) -> None:
+        """Read the keys again if their file has changed."""
+        found = self._path.stat() if self._path.exists() else None
+        before, self._read_at = self._read_at, found and (found.st_mtime_ns, found.st_size)
+        if before != self._read_at:
+            try:
+                self._machine.role.keys = read_keys(self._path)
+            except InvalidInput as error:
+                log.warning("%s; the keys from before still count, so correct the file", error)
+
+    def close(self) -> None:
+        """The store isn't used any more."""
+        self._thread.shutdown(wait=True, cancel_futures=True)
+
+    async def answer(self, query: wire.NetworkQuery) -> Message:
+        """Raises InvalidInput, PrunedHistory, Rejected, Unavailable."""
+        machine, head = self._machine, self._machine.head.number
+        match query:
+            case wire.Witness():
+                shown = BlockSignature.decode(query.signature)
+                shown.signer(self._genesis)  # a step must not fail
+                self._request(machine.role.witness, machine.head, shown)
+                return Nothing()
+            case wire.ReadSignedRoots():
+                first, count = Epoch(query.first), min(query.count, head + 1 - query.first)
+                if count < 1:
+                    return wire.SignedRoots([], [], b"")
+                return await self._read(
+                    lambda it: it.roots(first, count),
+                    is_light=(head + 1 - first if machine.role.follows else count)
+                    <= INLINE_ROOTS_MAX,
+                )
+            case wire.ReadSuccessions():
+                return await self._read(
+                    lambda it: wire.Successions(it.successions(Epoch(query.after)))
+                )
+            case wire.ReadTenure():
+                known = Hash32(query.known)
+                return await self._read(
+                    lambda it: wire.TenureProof(list(map(pack_succession, it.proof_after(known))))
+                )
+            case wire.ReadLandmarks():
+                pivot = query.pivot or max(head - 1, self._genesis.first_block)
+                if pivot > head:
+                    raise Unavailable(f"there is no block {pivot} yet")
+                return await self._read(lambda it: Encoded(landmarks_page(it, pivot, query.first)))
+
+    async def proof_after(self, known: Hash32) -> list[SignedBlock]:
+        """A page of the highest tenure's proof. Raises Unavailable."""
+        return await self._read(lambda it: it.proof_after(known))
+
+    async def read_succession(self, packed: bytes) -> SignedBlock:
+        """Read what a stranger has shown, in the time for reads. Raises InvalidInput, Unavailable."""
+        return await self._read(lambda it: read_succession(it.genesis, packed))
+
+    async def obey(
+        self, order: wire.NetworkOrder, status: Callable[[], wire.NetworkStatus]
+    ) -> Message:
+        """Do what an operator wants. Raises InvalidInput, Rejected."""
+        if isinstance(order, wire.Appoint) and not order.is_forced:
+            await asyncio.sleep(self._followers_heard_s - time.monotonic())
+        self.look()
+        role, head = self._machine.role, self._machine.head
+        match order:
+            case wire.Resume():
+                self._request(role.resume, head)
+                return Nothing()
+            case wire.Appoint():
+                text = role.appointment(head)
+                if not order.is_forced:
+                    role.check_loses_nothing(head, status().sources)
+                if order.signature:
+                    self._request(role.appoint, head, order.signature)
+                return Encoded(text.encode())
+            case wire.HandOverTo():
+                check_url(order.url)
+                change = RuleChange(Epoch(order.block), producer=Recipient(order.producer))
+                role.check_hands_over(head, Recipient(order.producer))
+                self._machine.check_change(change)
+                if not order.is_dry_run:
+                    self._request(role.expect_source, order.url)
+                return await self._rule_orders.record(change, is_dry_run=order.is_dry_run)
+
+    def _request(self, act: Callable[..., None], *arguments: object) -> None:
+        self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))
+
+    async def _read(
+        self, read: Callable[[SignedChain], Result], *, is_light: bool = False
+    ) -> Result:
+        """Blocks need the same interpreter, so the thread rests for twice as long as it has worked."""
+        if is_light:
+            return read(SignedChain(self._genesis, self._store, self._machine.role))
+        if self._waiting >= HEAVY_READS_MAX:
+            raise Unavailable("too many followers are catching up, try again in a moment")
+        self._waiting += 1
+        try:
+            async with self._turn:
+                await asyncio.sleep(self._rested_s - time.monotonic())
+                chain = SignedChain(self._genesis, self._store.snapshot(), self._machine.role)
+                began_s = time.monotonic()
+                try:
+                    return await asyncio.get_running_loop().run_in_executor(
+                        self._thread, read, chain
+                    )
+                finally:
+                    self._rested_s = 3 * time.monotonic() - 2 * began_s
+        finally:
+            self._waiting -= 1

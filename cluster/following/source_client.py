@@ -1,0 +1,226 @@
+"""A JSON-RPC client for another cluster, over HTTP(S) or a WebSocket. It trusts nothing that comes back.
+
+Every answer has a limit of size and of time, and is decoded straight into the type that is expected. Redirects aren't
+followed, and nothing is inflated. HTTP_PROXY and HTTPS_PROXY count, except for this machine's own addresses.
+A source gets no login but the one in its URL, and no error repeats a secret of that URL.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any, Final, TypeVar
+from urllib.parse import SplitResult, urlsplit
+from urllib.request import proxy_bypass
+
+import aiohttp
+import msgspec
+from aiohttp.helpers import proxies_from_env
+
+from quarkparsec.codec.json_text import USUAL_LIMITS, read_typed_json
+from quarkparsec.errors import MALFORMED, Unavailable
+from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, without_secrets
+from quarkparsec.jsonrpc.policy import is_loopback
+from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
+
+ANSWER_BYTES_MAX: Final = 8 * 2**20
+"""Twice the largest answer that a follower asks for."""
+
+ANSWER_TIMEOUT_MS: Final = 10_000
+"""For one answer, beyond the time that the source was asked to wait. That allows 3 Mbit/s."""
+
+_ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
+"""Most of a long answer is Base64 or hexadecimal. Its size is limited while it arrives."""
+
+WORDS_MAX: Final = 300
+"""Characters of a source's message that are passed on."""
+
+_HEADERS: Final = {"Content-Type": "application/json", "Accept-Encoding": "identity"}
+
+Result = TypeVar("Result")
+Call = tuple[str, Sequence[object]]
+
+
+class _Error(msgspec.Struct):
+    code: int
+    message: str = ""
+
+
+class Reply(msgspec.Struct):
+    """The answer to one call."""
+
+    id: int | None = None
+    result: msgspec.Raw = msgspec.Raw(b"null")
+    error: _Error | None = None
+
+    def value(self, kind: type[Result]) -> Result:
+        """The result. Raises RpcError if the source has refused, and Unavailable for anything but a `kind`."""
+        if self.error is not None:
+            words = printable(self.error.message)
+            if self.error.code == METHOD_NOT_FOUND:
+                words += "; it is no QuarkParsec node, runs an older release, or doesn't serve this namespace"
+            raise RpcError(self.error.code, words)
+        return _decode(bytes(self.result), kind)
+
+
+def printable(words: str) -> str:
+    """A stranger's text as one short line."""
+    return "".join(each if each.isprintable() else " " for each in words[:WORDS_MAX]).strip()
+
+
+class SourceClient:
+    """The connections to one URL. All methods raise Unavailable if there is no proper answer."""
+
+    def __init__(self, url: str) -> None:
+        parts = urlsplit(url)
+        self.name: Final = shown_url(url)
+        self._url: Final = parts._replace(scheme=HTTP_SCHEMES[parts.scheme])
+        self._is_socket: Final = parts.scheme.startswith("ws")
+        self._session: aiohttp.ClientSession | None = None
+        self._socket: aiohttp.ClientWebSocketResponse | None = None
+
+    async def call(
+        self,
+        kind: type[Result],
+        method: str,
+        *params: object,
+        path: str = "",
+        bytes_max: int = ANSWER_BYTES_MAX,
+    ) -> Result:
+        """The result of one call over HTTP. `path` is added to the URL's. Raises RpcError, too."""
+        answer = await self._ask(_request(0, (method, params)), 0, path, bytes_max)
+        return self._reply(answer).value(kind)
+
+    async def find(self, kind: type[Result], method: str, *params: object) -> Result | None:
+        """The same for a call whose result may be null."""
+        reply = self._reply(await self._ask(_request(0, (method, params)), 0))
+        is_null = reply.error is None and bytes(reply.result) == b"null"
+        return None if is_null else reply.value(kind)
+
+    async def poll(self, kind: type[Result], wait_ms: int, method: str, *params: object) -> Result:
+        """The same for a call that may wait, over the WebSocket if the URL names one. One at a time."""
+        request = _request(0, (method, params))
+        return self._reply(await self._ask(request, wait_ms, over_socket=self._is_socket)).value(
+            kind
+        )
+
+    async def batch(self, calls: Sequence[Call]) -> list[Reply]:
+        """The answers to several calls, in their order. Raises RpcError, too."""
+        body = await self._ask([_request(*each) for each in enumerate(calls)], 0)
+        if body.lstrip()[:1] == b"{":
+            self._reply(body).value(type(None))
+        by_id = {each.id: self._redacted(each) for each in _decode(body, list[Reply])}
+        if not all(number in by_id for number in range(len(calls))):
+            raise Unavailable("it left out an answer of a batch")
+        return [by_id[number] for number in range(len(calls))]
+
+    async def close(self) -> None:
+        """Close the connections. The next call makes new ones."""
+        session, self._session, self._socket = self._session, None, None
+        if session is not None:
+            await session.close()
+
+    def _reply(self, answer: bytes) -> Reply:
+        return self._redacted(_decode(answer, Reply))
+
+    def _redacted(self, reply: Reply) -> Reply:
+        if reply.error is not None:
+            reply.error.message = without_secrets(reply.error.message, self._url.geturl())
+        return reply
+
+    async def _ask(
+        self,
+        request: object,
+        wait_ms: int,
+        path: str = "",
+        bytes_max: int = ANSWER_BYTES_MAX,
+        *,
+        over_socket: bool = False,
+    ) -> bytes:
+        body = msgspec.json.encode(request)
+        try:
+            if self._session is None:
+                self._session = aiohttp.ClientSession(
+                    auto_decompress=False,
+                    cookie_jar=aiohttp.DummyCookieJar(),
+                    middlewares=(_refuse_redirects,),
+                    proxy=_proxy_for(self._url),
+                )
+            async with asyncio.timeout((wait_ms + ANSWER_TIMEOUT_MS) / 1000):
+                if over_socket:
+                    return await self._exchange(self._session, body)
+                return await self._post(self._session, body, path, bytes_max)
+        except TimeoutError as error:
+            raise Unavailable("it doesn't answer in time") from error
+        except aiohttp.ClientConnectorCertificateError as error:
+            raise Unavailable(
+                f"its certificate is refused: {error.certificate_error}; "
+                "SSL_CERT_FILE can name a private certificate authority"
+            ) from error
+        except aiohttp.ClientConnectorError as error:
+            raise Unavailable("it can't be reached") from error
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            # Their words may have the URL's secrets.
+            raise Unavailable(f"the connection failed ({type(error).__name__})") from None
+
+    async def _post(
+        self, session: aiohttp.ClientSession, body: bytes, path: str, bytes_max: int
+    ) -> bytes:
+        url = self._url._replace(path=self._url.path.rstrip("/") + path) if path else self._url
+        async with session.post(url.geturl(), data=body, headers=_HEADERS) as response:
+            answer = bytearray()
+            async for piece in response.content.iter_any():
+                answer += piece
+                if len(answer) > bytes_max:
+                    raise Unavailable(f"its answer has more than {bytes_max:,} bytes")
+            if response.status != 200 and answer[:1] != b"{":
+                said = "" if answer[:1] == b"<" else answer.decode(errors="replace")
+                words = printable(without_secrets(said, self._url.geturl()))
+                raise Unavailable(f"it answers with HTTP status {response.status} {words}".strip())
+            return bytes(answer)
+
+    async def _exchange(self, session: aiohttp.ClientSession, body: bytes) -> bytes:
+        # After an error, an old answer may still arrive on it.
+        socket, self._socket = self._socket, None
+        if socket is None:
+            socket = await session.ws_connect(self._url.geturl(), max_msg_size=ANSWER_BYTES_MAX)
+        await socket.send_str(body.decode())
+        message = await socket.receive()
+        if message.type is not aiohttp.WSMsgType.TEXT:
+            raise Unavailable("its WebSocket was closed, or sent something else than an answer")
+        self._socket = socket
+        return str(message.data).encode()
+
+
+def _proxy_for(url: SplitResult) -> str | None:
+    """The proxy that the environment names. aiohttp's `trust_env` would also send ~/.netrc to the source."""
+    host = url.hostname or ""
+    found = None if is_loopback(host) else proxies_from_env().get(url.scheme)
+    if found is None or proxy_bypass(host):
+        return None
+    proxy, login = found.proxy, found.proxy_auth
+    return str(proxy.with_user(login.login).with_password(login.password) if login else proxy)
+
+
+async def _refuse_redirects(
+    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """A WebSocket has no option for this."""
+    response = await send(request)
+    if response.status // 100 == 3:
+        response.close()
+        raise Unavailable(
+            f"it answers with HTTP status {response.status}, and redirects aren't followed"
+        )
+    return response
+
+
+def _request(number: int, call: Call) -> dict[str, Any]:
+    return {"jsonrpc": "2.0", "id": number, "method": call[0], "params": call[1]}
+
+
+def _decode(text: bytes, kind: type[Result]) -> Result:
+    try:
+        return read_typed_json(text, kind, _ANSWER_LIMITS)
+    except MALFORMED as error:
+        raise Unavailable(f"its answer is malformed: {printable(str(error))}") from error

@@ -1,1 +1,0 @@
-"""A gateway and other clusters: it serves their followers, and as a follower it forwards to its sources."""

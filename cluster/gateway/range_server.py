@@ -1,0 +1,133 @@
+"""What a gateway keeps for the clusters that follow it. It implements `jsonrpc.node.NetworkApi`.
+
+Followers that keep up all wait for the same block. Its batch is made once, and kept for a moment.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import OrderedDict
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, Final
+
+from cluster.driver import now_ms
+from cluster.gateway.port.scoreboard import FOLLOWERS_MAX
+from cluster.gateway.router import Router
+from cluster.gateway.workbench import Workbench
+from cluster.limits import LARGE_PIECE_BYTES
+from quarkparsec.errors import Unavailable
+from quarkparsec.following.range_assembly import read_range
+from quarkparsec.jsonrpc.quotas import Shares
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.types import Epoch, Hash32
+from quarkparsec.wire.connection_limiter import network_of
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.network import NetworkQuery, NetworkStatus, ShowSuccession
+
+FOLLOWER_SEEN_MS: Final = 5_000
+"""A follower counts for this long after its last request. It asks at least every two seconds."""
+
+RANGES_KEPT_MAX: Final = 8
+"""Batches that are kept, or being made."""
+
+RANGES_KEPT_BYTES_MAX: Final = 16 * 2**20
+"""Their size, apart from the newest one."""
+
+RequestAll = Callable[[Sequence[Query[Any, Any]]], Awaitable[Sequence[Any]]]
+
+
+class RangeServer:
+    """The followers of one gateway."""
+
+    def __init__(self, router: Router, request_all: RequestAll, workbench: Workbench) -> None:
+        self.genesis: Final = router.genesis
+        self._router: Final = router
+        self._request_all: Final = request_all
+        self._workbench: Final = workbench
+        self._places: Final = Shares(FOLLOWERS_MAX)
+        self._seen_ms: Final[OrderedDict[bytes, int]] = OrderedDict()
+        self._batches: Final[dict[tuple[int, int], asyncio.Task[bytes]]] = {}
+
+    @property
+    def status(self) -> NetworkStatus:
+        return self._router.root.network
+
+    def meet(self, name: bytes) -> None:
+        self._seen_ms[name] = now_ms()
+        self._seen_ms.move_to_end(name)
+        if len(self._seen_ms) > FOLLOWERS_MAX:
+            self._seen_ms.popitem(last=False)
+
+    @property
+    def follower_count(self) -> int:
+        """How many have asked lately, at any process of this port."""
+        scoreboard = self._router.root.scoreboard
+        return scoreboard.follower_count if scoreboard else len(self.own_followers)
+
+    @property
+    def own_followers(self) -> list[bytes]:
+        """The names of those that have asked this process lately."""
+        since_ms = now_ms() - FOLLOWER_SEEN_MS
+        return [name for name, seen_ms in self._seen_ms.items() if seen_ms >= since_ms]
+
+    async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
+        return await self._router.root.request(query)
+
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        return await self._request_all(queries)
+
+    async def hash_of(self, number: Epoch) -> Hash32:
+        return await self._router.root.hash_of(number)
+
+    async def packed_range(self, first: int, count: int, client: str, wait_ms: int) -> bytes:
+        network = network_of(client)
+        if not self._places.take(network, 1):
+            raise Unavailable("too many followers are waiting here; follow another node")
+        try:
+            until_s = asyncio.get_running_loop().time() + wait_ms / 1000
+            while True:
+                changed = self._router.head_changed
+                if first <= self._router.root.head().number and (
+                    packed := await self._shared(first, count)
+                ):
+                    return packed
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout_at(until_s):
+                        await changed.wait()
+                        continue
+                return b""
+        finally:
+            self._places.give_back(network, 1)
+
+    async def _shared(self, first: int, count: int) -> bytes:
+        task = self._batches.get((first, count))
+        if task is None or (task.done() and not _size(task)):
+            self._make_room()
+            task = self._batches[first, count] = asyncio.create_task(self._make(first, count))
+            # asyncio complains about an error that nobody has looked at.
+            task.add_done_callback(_size)
+        return await asyncio.shield(task)
+
+    async def _make(self, first: int, count: int) -> bytes:
+        batch = await read_range(self, first, count)
+        if batch is None:
+            return b""
+        size_bytes = sum(len(each) for some in (batch.roots, *batch.bodies) for each in some)
+        return await self._workbench.do(batch.pack, is_large=size_bytes > LARGE_PIECE_BYTES)
+
+    def _make_room(self) -> None:
+        batches = self._batches
+        for key in [key for key, task in batches.items() if task.done()]:
+            if (
+                len(batches) >= RANGES_KEPT_MAX
+                or sum(map(_size, batches.values())) > RANGES_KEPT_BYTES_MAX
+            ):
+                del batches[key]
+        if len(batches) >= RANGES_KEPT_MAX:
+            raise Unavailable("too many followers are catching up, try again in a moment")
+
+
+def _size(task: asyncio.Task[bytes]) -> int:
+    has_result = task.done() and not task.cancelled() and task.exception() is None
+    return len(task.result()) if has_result else 0

@@ -1,0 +1,152 @@
+"""A JSON-RPC client over HTTP for the commands: single calls and batches, over connections that stay open."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import time
+from collections.abc import Iterable, Sequence
+from http import HTTPStatus
+from typing import Any, Final
+from urllib.parse import urljoin
+
+import aiohttp
+import orjson
+
+from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, check_size, read_json
+from quarkparsec.crypto.json_web_token import make_token
+from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
+from quarkparsec.following.urls import shown_url, without_secrets
+from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE
+
+CONNECT_TIMEOUT_MS: Final = 2_000
+"""A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""
+
+CALLS_PER_BATCH: Final = 100
+"""Every node accepts a batch of this size."""
+
+_TIMEOUT: Final = aiohttp.ClientTimeout(total=300, sock_connect=CONNECT_TIMEOUT_MS / 1000)
+"""A call may move a shard, which takes a while."""
+
+_NOT_SENT: Final = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
+"""Errors after which the request can be sent to another URL."""
+
+Call = tuple[str, Sequence[Any]]
+"""Method and parameters."""
+
+
+class RpcClient:
+    """Calls the methods behind one URL.
+
+    A refusal is Rejected, with the server's message. It is Unavailable if there is no answer, or if the server says
+    that the answer isn't available now.
+    """
+
+    def __init__(
+        self,
+        session: aiohttp.ClientSession,
+        url: str,
+        secret: bytes | None = None,
+        others: Sequence[str] = (),
+    ) -> None:
+        """`secret` makes the token that the admin port expects with each request. `others` are URLs of the same
+        cluster, which are tried if this one can't be reached.
+        """
+        self.url: Final = url
+        self.name: Final = shown_url(url)
+        """The URL without its secrets, for messages."""
+        self._session: Final = session
+        self._secret: Final = secret
+        self._urls: Final = [url, *others]
+        """The first one is tried first: it has answered last."""
+
+    def at(self, path: str) -> RpcClient:
+        """The same server at another path."""
+        return RpcClient(self._session, urljoin(self.url, path), self._secret)
+
+    async def call(self, method: str, *params: Any) -> Any:
+        """The result of one call. Raises Rejected, Unavailable."""
+        answer = await self._post(_request(0, method, params))
+        if not isinstance(answer, dict):
+            raise Unavailable(f"{self.name} answered {method} with something other than an object")
+        return _result(answer, self.url)
+
+    async def batch(self, calls: Sequence[Call]) -> list[Any]:
+        """The results of one batch, in the order of `calls`. A call that failed has its error there."""
+        requests = [_request(number, *call) for number, call in enumerate(calls)]
+        answers = await self._post(requests)
+        if isinstance(answers, dict):
+            _result(answers, self.url)
+        if not isinstance(answers, list):
+            raise Unavailable(f"{self.name} answered a batch with something other than a list")
+        by_id = {answer.get("id"): answer for answer in answers}
+        return [_outcome(by_id.get(number), self.url) for number in range(len(calls))]
+
+    async def all(self, calls: Iterable[Call]) -> list[Any]:
+        """The results of any number of calls, batch by batch. Raises the first error among them."""
+        results: list[Any] = []
+        remaining = iter(calls)
+        while chunk := list(itertools.islice(remaining, CALLS_PER_BATCH)):
+            for outcome in await self.batch(chunk):
+                if isinstance(outcome, QuarkparsecError):
+                    raise outcome
+                results.append(outcome)
+        return results
+
+    async def _post(self, body: Any) -> Any:
+        headers = {"Content-Type": "application/json"}
+        if self._secret is not None:
+            headers["Authorization"] = f"Bearer {make_token(self._secret, int(time.time()))}"
+        for _ in self._urls:
+            with contextlib.suppress(*_NOT_SENT):
+                return await self._post_to(self._urls[0], orjson.dumps(body), headers)
+            self._urls.append(self._urls.pop(0))
+        raise Unavailable(f"cannot connect to {self.name}")
+
+    async def _post_to(self, url: str, body: bytes, headers: dict[str, str]) -> Any:
+        try:
+            async with self._session.post(
+                url, data=body, headers=headers, timeout=_TIMEOUT
+            ) as response:
+                if response.status == HTTPStatus.UNAUTHORIZED:
+                    raise Unavailable(
+                        f"{shown_url(url)} refuses the login or the token. A cluster's token needs its "
+                        "jwt.hex, and a clock that agrees with the cluster's"
+                    )
+                answer = bytearray()
+                async for piece in response.content.iter_any():
+                    answer += piece
+                    check_size(len(answer), USUAL_LIMITS)
+                return read_json(bytes(answer))
+        except _NOT_SENT:
+            raise
+        except (aiohttp.ClientResponseError, aiohttp.InvalidURL) as error:  # they repeat the URL
+            raise Unavailable(f"{shown_url(url)}: {type(error).__name__}") from None
+        except (aiohttp.ClientError, TimeoutError) as error:
+            words = without_secrets(str(error), url) or type(error).__name__
+            raise Unavailable(f"{shown_url(url)}: {words}") from None
+        except JsonPastLimit as error:
+            raise Unavailable(f"{shown_url(url)}: {error}") from error
+        except ValueError as error:
+            raise Unavailable(f"{shown_url(url)} did not answer with JSON") from error
+
+
+def _request(number: int, method: str, params: Sequence[Any]) -> dict[str, Any]:
+    return {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
+
+
+def _outcome(answer: dict[str, Any] | None, url: str) -> Any:
+    if answer is None:
+        return Unavailable("the server left out an answer of the batch")
+    try:
+        return _result(answer, url)
+    except QuarkparsecError as error:
+        return error
+
+
+def _result(answer: dict[str, Any], url: str) -> Any:
+    error = answer.get("error")
+    if error is not None:
+        kind = Unavailable if error.get("code") == UNAVAILABLE else Rejected
+        raise kind(without_secrets(str(error.get("message", error)), url))
+    return answer.get("result")

@@ -1,0 +1,252 @@
+"""A leading master's side of the network: it connects the sources with the root machine, and says how things stand.
+
+The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
+`sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
+`begin_exchange` says so. After evidence, nothing more is asked or imported.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import upgrade_advice
+from quarkparsec.chain.signed import SignedBlock, rules_after
+from quarkparsec.following.evidence import Evidence, invalid_block
+from quarkparsec.following.signed_chain import SignedChain
+from quarkparsec.following.sources import PAUSE_MS_MAX, Answer, Request, Sources, nearest
+from quarkparsec.root.clock.warnings import FOLLOWER_WAITS
+from quarkparsec.root.following.importer import QUEUED_RANGES_MAX, Importer
+from quarkparsec.root.following.role import RESUME, Role
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.states import Effect, Refuted
+from quarkparsec.root.store import RootStore
+from quarkparsec.store import Reader
+from quarkparsec.types import Hash32
+from quarkparsec.wire.network import NetworkStatus, TenureStatus
+
+
+class Follower:
+    """The sources of one leading master.
+
+    While it produces, it only asks them for their tenures. So a deposed producer hears of its successor.
+    """
+
+    def __init__(
+        self,
+        now_ms: int,
+        genesis: Genesis,
+        machine: RootMachine,
+        role: Role,
+        importer: Importer,
+        reader: Reader,
+    ) -> None:
+        """`role` and `importer` are those of `machine`. They are only read here: every change is a step of it."""
+        self.accusation = ""
+        """The lie that has stopped this follower. The caller keeps the evidence, and sets this."""
+        self.urls: tuple[str, ...] = ()
+        self._follows, self._tenure = role.follows, role.tenures.own
+        self._genesis: Final = genesis
+        self._machine: Final = machine
+        self._role: Final = role
+        self._importer: Final = importer
+        self._reader: Final = reader
+        self._sources = Sources(now_ms, (), 0)
+        self._exchange_ms: Final[dict[str, int]] = {}
+        """By source, when tenures may be exchanged again."""
+
+    def update(self, now_ms: int) -> bool:
+        """Follow a change of the role. Returns whether that or `urls` has changed, so that all requests are void."""
+        role = self._role
+        urls = () if self.accusation else role.sources
+        # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
+        is_durable = self._machine.head.number >= role.tenures.own.last
+        tenure = role.tenures.own if is_durable else self._tenure
+        has_new_tenure = not role.follows and tenure != self._tenure
+        if (urls, role.follows) == (self.urls, self._follows) and not has_new_tenure:
+            return False
+        self._follows, self._tenure = role.follows, tenure
+        self._exchange_ms.clear()
+        self.urls, self._sources = urls, Sources(now_ms, urls, self._machine.head.number)
+        return True
+
+    @property
+    def tip(self) -> RootBlock:
+        """The block that the next batch must follow."""
+        return self._importer.tip(self._machine.head)
+
+    @property
+    def revision(self) -> int:
+        """The highest revision of the rules that all processes of this cluster know."""
+        return self._machine.revision_max
+
+    def due_ms(self, url: str) -> int:
+        """When to ask a source."""
+        return self._sources.due_ms(url, has_room=self._has_room)
+
+    def request(self, url: str) -> Request:
+        """What to ask it."""
+        known = RootStore(self._reader).last_signature() if self._follows else None
+        return self._sources.request(url, self.tip.number, known, has_room=self._has_room)
+
+    @property
+    def tenure(self) -> Hash32:
+        """The `last_hash` of the highest tenure that this cluster has seen."""
+        return self._role.tenures.highest.last_hash
+
+    def begin_exchange(self, now_ms: int, url: str, answer: Answer) -> Hash32 | None:
+        """The tenure of a source, if it is time to exchange proofs with it.
+
+        There is no need while the source's own blocks are bringing its tenure.
+        """
+        theirs = answer.tenure
+        if theirs in (None, self.tenure) or now_ms < self._exchange_ms.get(url, now_ms):
+            return None
+        if answer.packed and not answer.is_other and not self._role.tenures.ahead:
+            return None
+        if any(each.root.hash == theirs for each in self._importer.waiting):
+            return None
+        self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
+        return theirs
+
+    @property
+    def hears_strangers(self) -> bool:
+        """Whether others than its sources may show it successions.
+
+        Not while it catches up: it would still take former producers and owners for the present ones.
+        """
+        is_level = self._machine.head.number >= self._sources.highest
+        return is_level or not self._follows or bool(self._lost_from)
+
+    def take(
+        self,
+        now_ms: int,
+        url: str,
+        request: Request,
+        answer: Answer,
+        blocks: Sequence[SignedBlock],
+    ) -> list[Effect]:
+        """A source has answered with these authentic blocks. This is a step of the machine."""
+        revision = max((each.root.revision for each in blocks), default=0)
+        if revision > self.revision:
+            self.fail(now_ms, url, upgrade_advice(revision, self.revision))
+            return []
+        machine, tenures = self._machine, self._role.tenures
+        is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
+        if is_next and not machine.leads_on(blocks):
+            self.fail(now_ms, url, f"its blocks are of an earlier tenure: {tenures.highest}")
+            return []
+        if tenures.ahead and answer.tenure != self.tenure:  # it may lead to a deposed producer
+            answer = answer._replace(hops=None)
+        self._sources.answered(now_ms, url, request, answer)
+        if not blocks or self.accusation or not self._role.follows:
+            return []
+        return machine.queue_blocks(now_ms, blocks, answer.head)
+
+    def fail(self, now_ms: int, url: str, words: str) -> None:
+        """A source hasn't answered, or has sent rubbish."""
+        self._sources.failed(now_ms, url, words)
+
+    def refuted(self, now_ms: int, effect: Refuted) -> Evidence | None:
+        """A block was invalid. Returns the evidence, unless the source may be to blame."""
+        if effect.is_provable:
+            return invalid_block(self._genesis, effect.blocks, effect.words)
+        for source in self._sources.statuses():
+            if source.is_current:
+                number = effect.blocks[0].root.number
+                self.fail(now_ms, source.url, f"its block {number} is invalid: {effect.words}")
+        return None
+
+    def look(self, now_ms: int, clock_ms: int) -> None:
+        """Call this a few times a second. `clock_ms`: the wall clock."""
+        head, is_idle = self._machine.head, not self._importer.batches
+        self._sources.look(
+            now_ms, head.number, clock_ms - head.header.timestamp * 1_000, is_idle=is_idle
+        )
+
+    def status(self, now_ms: int) -> NetworkStatus:
+        """What gateways show."""
+        role, head, sources = self._role, self._machine.head, self._sources
+        highest = role.tenures.highest
+        tenure = TenureStatus(
+            highest.appointment.number,
+            highest.handovers,
+            highest.producer,
+            highest.since,
+            highest.last_hash,
+        )
+        if not role.follows:
+            last = self._machine.last_block
+            has_producer = rules_after(self._genesis, last).producer and role.appointed is None
+            signed = SignedChain(self._genesis, self._reader, role)
+            return NetworkStatus(
+                candidate=role.candidate,
+                trouble=signed.obstacle(last, is_next=True) if has_producer else "",
+                tenure=tenure,
+            )
+        is_syncing = sources.is_syncing(now_ms, head.number)
+        return NetworkStatus(
+            True,
+            role.candidate,
+            sources.statuses(),
+            sources.starting,
+            sources.highest,
+            is_syncing,
+            self.accusation or self._tenure_trouble(is_syncing=is_syncing) or self._trouble(),
+            bool(self.accusation),
+            tenure=tenure,
+            lost_from=self._lost_from,
+        )
+
+    @property
+    def _lost_from(self) -> int:
+        return self._role.tenures.lost_from(self._machine.last_block)
+
+    def _tenure_trouble(self, *, is_syncing: bool) -> str:
+        """What it means for this cluster that it has seen a higher tenure than its chain has."""
+        tenures = self._role.tenures
+        is_appointed = tenures.highest.appointment != tenures.own.appointment
+        news = (
+            "the owner has appointed another producer"
+            if is_appointed
+            else "the chain is handed over"
+        )
+        if self._lost_from:
+            return (
+                f"{news}: {tenures.highest}. This cluster's blocks from {self._lost_from} on are lost; "
+                "stop it, run `quarkparsec rewind`, and follow the new producer"
+            )
+        if not tenures.ahead or is_syncing:
+            return ""
+        return (
+            f"{news}: {tenures.highest}; {self._trouble() or 'no source has sent that block yet'}"
+        )
+
+    def _trouble(self) -> str:
+        machine, statuses = self._machine, self._sources.statuses()
+        if self._importer.failure:
+            return self._importer.failure
+        if self._importer.early is not None:
+            return FOLLOWER_WAITS
+        is_producer = rules_after(self._genesis, machine.head).producer in self._role.keys
+        is_at_the_end = not self._importer.batches and all(
+            each.head <= machine.head.number for each in statuses
+        )
+        # A source that doesn't answer may be a later producer.
+        is_heard = not statuses or not all(each.trouble for each in statuses)
+        may_resume = is_producer and is_heard and not self._role.tenures.ahead
+        if may_resume and is_at_the_end and all(each.hops != 0 for each in statuses):
+            return f"this cluster follows, but is the producer; if no later block exists anywhere, run {RESUME}"
+        if not statuses:
+            return "this cluster follows, but has no source; start it with --follow URL"
+        if all(each.trouble for each in statuses):
+            return f"no source is usable: {'; '.join(dict.fromkeys(each.trouble for each in statuses))}"
+        if not nearest(statuses):
+            return "no source has a way to the producer, so there may be newer blocks"
+        return ""
+
+    @property
+    def _has_room(self) -> bool:
+        return self._follows and self._importer.batches < QUEUED_RANGES_MAX

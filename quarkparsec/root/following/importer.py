@@ -1,0 +1,224 @@
+"""A follower's epochs. They run like the producer's, but the plan and the shards' bodies come from a signed block.
+
+So the master builds the root block itself, from what its own shards have executed, and commits it only if it is the
+signed one. Summaries, fees, the supply, the order and every root are right by construction.
+
+An invalid block is *refuted*: the master drops it and all after it, and stays where it is. A block that a shard
+fails to execute may be valid, so it waits until the shard is back.
+
+A block from the future of the follower's clock isn't invalid either. It waits until its time has come.
+
+Empty blocks need no shard, so many in a row are written at once.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping, Sequence
+from itertools import islice
+from typing import Any, Final
+
+from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.header import differences
+from quarkparsec.chain.signed import SignedBlock, is_bound
+from quarkparsec.codec import rlp
+from quarkparsec.effects import Effects
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.root.blocks import build_root_block
+from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.root.following.successor import check_successor, plan_of
+from quarkparsec.root.membership import Membership
+from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
+from quarkparsec.root.store import block_batch, signature_batch
+from quarkparsec.store import WriteBatch
+from quarkparsec.types import ShardId, Wei
+from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets
+
+QUEUED_RANGES_MAX: Final = 2
+"""One is executed while the next one arrives."""
+
+_NO_TICKETS: Final = Tickets(0, 0, 0)
+
+
+class Importer:
+    """The signed blocks that wait in one leading master."""
+
+    def __init__(self, genesis: Genesis, effects: Effects[Any]) -> None:
+        self._genesis: Final = genesis
+        self._effects: Final = effects
+        self._queue: Final[deque[SignedBlock]] = deque()
+        self._batches = 0
+        self._highest = 0
+        """The last block that a source claims to have."""
+        self.failure = ""
+        """Why the last attempt at the next block has broken off, through no fault of that block."""
+        self.latest_s = 0
+        """The latest timestamp that may be imported now."""
+        self.early: RootBlock | None = None
+        """The next block, while it waits for that reason."""
+
+    def tip(self, head: RootBlock) -> RootBlock:
+        """The block that the next batch must follow."""
+        return self._queue[-1].root if self._queue else head
+
+    @property
+    def batches(self) -> int:
+        """How many batches wait, wholly or in part."""
+        return self._batches
+
+    @property
+    def waiting(self) -> Sequence[SignedBlock]:
+        """The blocks that wait, in order."""
+        return self._queue
+
+    def is_last(self, block: RootBlock) -> bool:
+        """Whether no later block is known of."""
+        return block.number >= max(self._highest, self.tip(block).number)
+
+    def add(self, head: RootBlock, batch: Sequence[SignedBlock], highest: int) -> None:
+        """Queue an authenticated batch, unless another one has been quicker."""
+        if batch[0].root.header.parent_hash == self.tip(head).hash:
+            self._queue.extend(batch)
+            self._batches, self._highest = self._batches + 1, highest
+
+    def clear(self) -> None:
+        """Forget all that waits."""
+        self._queue.clear()
+        self._batches, self.failure, self.early = 0, "", None
+
+    def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
+        """The next blocks that are valid, and neither have work nor change anything else."""
+        found: list[SignedBlock] = []
+        for given in islice(self._queue, BLOCK_HASH_WINDOW):
+            root, parent = given.root, found[-1].root if found else head
+            is_same = root.rules == parent.rules == root.next_rules is not None
+            if root.participants or not is_same or root.shard_count != parent.shard_count:
+                break
+            if self._is_early(root, parent):
+                break
+            if root_fault(self._genesis, root, parent) or result_fault(root, parent, {}, Wei(0)):
+                break
+            found.append(given)
+        return found
+
+    def next_plan(self, head: RootBlock, members: Membership, round_: Round) -> EpochPlan | None:
+        """The epoch of the next block; None if there is none, it is early or invalid, or needs an absent shard."""
+        if not self._queue:
+            return None
+        root = self._queue[0].root
+        self.early = root if self._is_early(root, head) else None
+        if self.early is not None:
+            return None
+        needed = root.participants if root.shard_count == head.shard_count else range(len(members))
+        if set(needed) & set(members.away):
+            return None
+        if fault := root_fault(self._genesis, root, head):
+            self.refute(fault, is_in_root=True)
+            return None
+        try:
+            return given_plan(self._queue[0], head, round_)
+        except InvalidInput as error:
+            self.refute(str(error))
+            return None
+
+    def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
+        """A block with its parent's time moves nothing into the future."""
+        return block.header.timestamp > max(self.latest_s, parent.header.timestamp)
+
+    def refute(self, words: str, *, is_in_root: bool = False) -> None:
+        """The next block is invalid. Unless the root block alone shows that, the bodies may be to blame."""
+        end = next(index for index, each in enumerate(self._queue) if each.signature)
+        blocks = tuple(islice(self._queue, end + 1))
+        self._effects.announce(Refuted(blocks, words, is_in_root or is_bound(blocks[0].root)))
+        self.clear()
+
+    def fail(self, down: Down) -> None:
+        """A shard has stopped in the middle of an epoch."""
+        if self._queue:
+            number = self._queue[0].root.number
+            self.failure = f"shard {down.shard_id} can't import block {number}: {down.words}"
+
+    def batch(self, last: RootBlock) -> WriteBatch:
+        """The rows of the next blocks up to `last`, with their signatures."""
+        rows: WriteBatch = {}
+        for given in islice(self._queue, last.number + 1 - self._queue[0].root.number):
+            rows |= block_batch(given.root) | signature_batch(given.signature)
+        return rows
+
+    def committed(self, head: RootBlock) -> None:
+        """The blocks up to `head` are durable."""
+        self.failure, self.early = "", None
+        while self._queue and self._queue[0].root.number <= head.number:
+            self._batches -= self._queue.popleft().signature is not None
+
+
+def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
+    """Why a root block is invalid, whatever its shards have done; "" if it isn't."""
+    found: list[str] = []
+    try:
+        check_successor(block, parent, genesis, found.append)
+    except InvalidInput as error:
+        found.append(str(error))
+    return found[0] if found else ""
+
+
+def given_plan(given: SignedBlock, parent: RootBlock, round_: Round) -> EpochPlan:
+    """The epoch that should give a block. Raises InvalidInput."""
+    root = given.root
+    fields = {
+        shard_id: rlp.split_list(rlp.wrap_list(body))
+        for shard_id, body in zip(root.participants, given.bodies, strict=True)
+    }
+    if any(len(each) != 4 for each in fields.values()):
+        raise InvalidInput("the body of a shard block has four fields")
+    legs = {shard_id: each[1] for shard_id, each in fields.items()}
+    blocks = {
+        shard_id: GivenBlock(root.summaries[shard_id].header, entries, fees, legs)
+        for shard_id, (entries, _, fees, _) in fields.items()
+    }
+    tickets = dict.fromkeys(root.participants, _NO_TICKETS)
+    return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
+
+
+def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str:
+    """Why the shards' blocks are invalid; "" if each is what its header says."""
+    for shard_id, ended in sorted(now.ended.items()):
+        if ended.fault:
+            return f"shard {shard_id}: {ended.fault}"
+    for shard_id, ended in sorted(now.ended.items()):
+        credited, wanted = from_amount(ended.credited), due.fees.get(shard_id, 0)
+        if credited != wanted:
+            return f"shard {shard_id}: the coinbase was credited {credited}, but {wanted} was due"
+    return ""
+
+
+def result_fault(
+    block: RootBlock,
+    parent: RootBlock,
+    summaries: Mapping[ShardId, ShardSummary],
+    fees: Wei,
+    roots: ListRoots = EMPTY_LISTS,
+) -> str:
+    """How a root block differs from the one that the execution of its shards' blocks gives; "" if it doesn't."""
+    built = build_root_block(
+        parent,
+        plan_of(block, parent),
+        summaries,
+        fees,
+        demand=block.demand,
+        splits=block.shard_count != parent.shard_count,
+        roots=roots,
+        upcoming=block.upcoming,
+    )
+    if built == block:
+        return ""
+    for found, due in zip(block.summaries, built.summaries, strict=True):
+        for name in (name for name in found._fields if getattr(found, name) != getattr(due, name)):
+            return f"shard {found.shard_id}: the summary has the wrong {name.replace('_', ' ')}"
+    if block.fees_pending != built.fees_pending:
+        return f"{block.fees_pending} in fees is pending, but {built.fees_pending} should be"
+    return next(differences(block.header, built.header), "the epoch gives another root block")

@@ -1,0 +1,331 @@
+"""Whether a cluster produces the chain's blocks or follows them, and when it may sign.
+
+    producer ── a block names a producer whose key it lacks ──> follower
+    follower ── a block names a producer whose key it has, the owner appoints it, or its operator resumes ──> producer
+
+The role is a row of the root chain, written with the block that changes it. A producer that is shown a higher tenure
+follows from that moment on (`tenures`).
+
+A key must never sign two histories. So a follower takes over by itself only if it was already following when the
+handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
+restored producer signs nothing until its operator resumes, and neither does one that is shown its own signature on a
+block that it doesn't have.
+
+A producer without the key still makes blocks, which nobody can follow. One later signature vouches for them all.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.signed import (
+    BlockSignature,
+    SignedBlock,
+    appointer,
+    appointment_text,
+    is_appointed,
+    is_succession,
+    numbered,
+    rules_after,
+)
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.codec.quantities import data
+from quarkparsec.effects import Effects
+from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.root.following.importer import Importer
+from quarkparsec.root.following.tenures import Tenures
+from quarkparsec.root.store import ROLE_ROW, RootStore
+from quarkparsec.store import MemoryStore, Reader, WriteBatch
+from quarkparsec.types import Epoch, Recipient
+from quarkparsec.wire.network import SourceStatus
+
+Keys = Mapping[Recipient, bytes]
+"""Private keys by their addresses."""
+
+RESUME: Final = "`quarkparsec handover --resume`"
+
+
+class NetworkSettings(NamedTuple):
+    """What a master is told when it starts."""
+
+    sources: tuple[str, ...]
+    """The URLs that it is to follow."""
+    keys: Keys
+
+
+ALONE: Final = NetworkSettings((), {})
+
+
+class StoredRole(msgspec.Struct, frozen=True):
+    """The row."""
+
+    follows: bool | None = None
+    """None: it does if it has sources."""
+    sources: tuple[str, ...] = ()
+    """Those that a handover has named."""
+    since_s: int = 0
+    """Since when this database has followed, by the wall clock; 0 if it never has."""
+    doubt: str = ""
+    """Why it signs nothing."""
+    left: tuple[str, ...] = ()
+    """The configured sources when it last took over. An operator who names another one wants it to follow."""
+
+    def is_follower(self, settings: NetworkSettings) -> bool:
+        """Whether a master that starts with these settings follows."""
+        is_told = not set(settings.sources) <= set(self.left)
+        return bool(settings.sources) if self.follows is None else self.follows or is_told
+
+    def batch(self) -> WriteBatch:
+        """The write that stores it."""
+        return {ROLE_ROW: msgspec.json.encode(self)}
+
+    @classmethod
+    def read(cls, reader: Reader) -> StoredRole:
+        """The role in a root chain. Raises Corrupt."""
+        with malformed_as(Corrupt, "the role of the cluster"):
+            return read_typed_json(reader.get(ROLE_ROW) or b"{}", cls)
+
+
+def without_urls(key: bytes, row: bytes) -> bytes:
+    """A row of the root chain as a backup has it. URLs may have secrets. Raises Corrupt."""
+    if key != ROLE_ROW:
+        return row
+    role = StoredRole.read(MemoryStore({key: row}))
+    return msgspec.json.encode(replace(role, sources=(), left=()))
+
+
+def restored_batch(genesis: Genesis, reader: Reader) -> WriteBatch:
+    """The role of a root chain from a backup. A follower stays one."""
+    role, head = StoredRole.read(reader), RootStore(reader).head()
+    if role.follows:
+        return StoredRole(follows=True, sources=role.sources).batch()
+    if rules_after(genesis, head).producer is None:
+        return {}
+    doubt = f"it was restored from a backup of block {head.number}, and may have signed later ones"
+    return StoredRole(doubt=doubt).batch()
+
+
+class Role:
+    """The role of one leading master. Its writes are in order with the blocks, so a change counts at once."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        reader: Reader,
+        settings: NetworkSettings,
+        importer: Importer,
+        effects: Effects[Any],
+    ) -> None:
+        self.keys = settings.keys
+        self.appointed: ChainRules | None = None
+        """The rules of the next block, if the owner has just appointed this cluster."""
+        self.tenures: Final = Tenures(genesis, reader)
+        self._genesis: Final = genesis
+        self._chain: Final = RootStore(reader)
+        self._configured: Final = settings.sources
+        self._importer: Final = importer
+        self._effects: Final = effects
+        self._stored = StoredRole.read(reader)
+        self._has_resumed = False
+        self._witnessed = 0
+        """The highest block on which a follower has shown the signature of this chain's producer."""
+        if self._stored.follows is False and self._stored.is_follower(settings):
+            self._stored = replace(self._stored, follows=True, since_s=0, sources=())
+
+    @property
+    def follows(self) -> bool:
+        """Whether the next block comes from elsewhere."""
+        stored = bool(self.tenures.ahead) or self._stored.follows
+        return self.appointed is None and (bool(self._configured) if stored is None else stored)
+
+    @property
+    def sources(self) -> tuple[str, ...]:
+        """The URLs to follow, the best one first."""
+        return tuple(dict.fromkeys((*self._stored.sources, *self._configured)))
+
+    @property
+    def doubt(self) -> str:
+        """Why this cluster signs nothing; "" if it may."""
+        return self._stored.doubt
+
+    def check_produces(self) -> None:
+        """Raise Rejected if only another cluster can change the chain."""
+        if self.follows:
+            raise Rejected("this cluster follows the chain; only its producer can change it")
+
+    def note_time(self, clock_ms: int) -> None:
+        """The wall clock has been read."""
+        if self.follows and not self._stored.since_s:
+            self._store(since_s=max(1, clock_ms // 1_000))
+
+    def batch(self, parent: RootBlock, block: RootBlock) -> WriteBatch:
+        """What to write with a new block."""
+        before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
+        old, followed, self.appointed = self._stored, self.follows, None
+        rows = self.tenures.follow(block)
+        if followed:
+            is_handed = after != before and after in self.keys and not is_appointed(block)
+            is_news = (
+                0 < old.since_s <= block.header.timestamp
+                and self._importer.is_last(block)
+                and not (old.doubt or self.tenures.ahead)
+            )
+            self._stored = replace(old, follows=not (is_handed and is_news))
+        elif is_appointed(block):
+            self._stored = replace(old, follows=False, doubt="")
+        elif after != before and after not in self.keys:
+            self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
+        if (followed and not self.follows) or is_appointed(block):
+            self._stored = replace(self._stored, left=self._configured)
+        if is_succession(block):
+            self._witnessed = 0
+        return rows if self._stored == old else rows | self._stored.batch()
+
+    def learn(self, succession: SignedBlock) -> bool:
+        """Admit a succession if it leads to a higher tenure, and follow from now on. Returns whether it does."""
+        is_higher = self.tenures.learn([succession])
+        if is_higher:
+            self.appointed, self._stored = None, replace(self._stored, follows=True)
+            self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
+        return is_higher
+
+    def witness(self, head: RootBlock, shown: BlockSignature) -> None:
+        """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""
+        signer = shown.signer(self._genesis)
+        if signer == self.tenures.own.producer:
+            self._witnessed = max(self._witnessed, shown.number)
+        is_ours = signer in self.keys
+        has_block = self._chain.hash_of(shown.number) == shown.block_hash
+        is_known = shown.number > head.number or shown.number >= self._chain.oldest()
+        if (
+            is_ours
+            and is_known
+            and not (has_block or self.follows or self.doubt or self._has_resumed)
+        ):
+            self._store(doubt=f"its key has signed a block {shown.number} that this chain lacks")
+
+    # --- operators' requests
+
+    def check_has_key(self, producer: Recipient | None) -> None:
+        """Raise Rejected if a change of rules names a producer whose blocks this cluster couldn't sign."""
+        if producer is not None and producer not in self.keys:
+            raise Rejected(
+                f"the leading master lacks the key of {data(producer)}; put it into producer.key on "
+                "every master's host, or let `quarkparsec handover` give the chain to another cluster"
+            )
+
+    def check_hands_over(self, head: RootBlock, successor: Recipient) -> None:
+        """Raise Rejected unless a successor could learn of a handover."""
+        self.check_produces()
+        if rules_after(self._genesis, head).producer not in self.keys or self.doubt:
+            raise Rejected(
+                "this cluster doesn't sign its blocks, so no other could take them over"
+            )
+        if successor in self.keys:
+            raise Rejected(
+                f"this cluster has the key of {data(successor)} itself, so both would produce"
+            )
+
+    def expect_source(self, url: str) -> None:
+        """Follow this URL first, once a handover is complete."""
+        self._store(sources=(url,))
+
+    def resume(self, head: RootBlock) -> None:
+        """Produce and sign from the head on, whatever was signed before. Raises Rejected."""
+        producer = rules_after(self._genesis, head).producer
+        if producer is None:
+            raise Rejected("this chain has no producer")
+        if self.tenures.ahead:
+            raise Rejected(f"the chain has gone on without this cluster: {self.tenures.highest}")
+        if producer not in self.keys:
+            raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
+        if not (self.follows or self.doubt):
+            raise Rejected("this cluster produces and signs already")
+        self._check_is_idle()
+        self._store(follows=False, doubt="", left=self._configured)
+        self._has_resumed = True
+
+    def appointment(self, head: RootBlock) -> str:
+        """What the owner must sign to appoint this cluster. Raises Rejected."""
+        if not self.follows:
+            raise Rejected("this cluster produces already")
+        if rules_after(self._genesis, head).owner is None:
+            raise Rejected("this chain has no owner who could appoint a producer")
+        if self.candidate is None:
+            raise Rejected("this cluster has no key to produce with")
+        if self._importer.early is None:  # blocks from the future may wait for years
+            self._check_is_idle()
+        if head.number and self._chain.signature(head.number) is None:
+            raise Rejected(
+                f"no source has sent the signature that vouches for block {head.number}"
+            )
+        tenures = self.tenures
+        if tenures.lost_from(head) and self.candidate == tenures.own.producer:
+            raise Rejected(
+                "this cluster's key has been deposed; `quarkparsec rewind` gives it a new one"
+            )
+        return appointment_text(
+            self._genesis, head.number, head.hash, self.candidate, self._next_appointment
+        )
+
+    def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
+        """Raise Rejected if an appointment would drop blocks that are known to exist, or are still being made."""
+        advice = "or add --force, which loses their receipts"
+        if self.tenures.ahead:
+            raise Rejected(
+                f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
+                f"Appoint a cluster that has them, {advice}"
+            )
+        if any(each.hops == 0 for each in sources):
+            raise Rejected(
+                "the producer still answers, and may be giving receipts. Stop it first, or run "
+                f"`quarkparsec handover URL` there, which loses none; {advice}"
+            )
+        claimed = max([self._importer.tip(head).number, *(each.head for each in sources)])
+        if (last := max(claimed, self._witnessed)) > head.number:
+            first = head.number + 1
+            blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
+            who = "a source" if claimed == last else "a follower"
+            raise Rejected(
+                f"{who} of this cluster has {blocks}, which this one lacks. Fetch them with --follow "
+                f"and its URL, appoint that cluster instead, {advice}"
+            )
+
+    def appoint(self, head: RootBlock, signature: bytes) -> None:
+        """Produce the next block, as the owner's signature allows. Raises Rejected."""
+        text, number = self.appointment(head), Epoch(head.number + 1)
+        rules = head.next_rules or self._genesis.rules.made_true(number)
+        producer = self.candidate or Recipient(b"")
+        rules = rules.appointed(number, producer, numbered(signature, self._next_appointment))
+        if appointer(self._genesis, rules, head.hash) != rules.owner:
+            raise Rejected(
+                f"that is not the signature of the owner, {data(rules.owner or b'')}, of {text!r}"
+            )
+        self.appointed = rules
+        self._importer.clear()
+
+    @property
+    def candidate(self) -> Recipient | None:
+        """The address under which this cluster would produce: that of its newest key."""
+        return list(self.keys)[-1] if self.keys else None
+
+    @property
+    def _next_appointment(self) -> int:
+        return self.tenures.highest.appointment.number + 1
+
+    def _check_is_idle(self) -> None:
+        if self._importer.batches:
+            raise Rejected(
+                "this cluster is still importing blocks; try again when it has them all"
+            )
+
+    def _store(self, **changes: Any) -> None:
+        self._stored = replace(self._stored, **changes)
+        self._effects.persist(self._stored.batch(), sync=True)

@@ -1,0 +1,1 @@
+"""The I/O of following other clusters."""

@@ -1,0 +1,1 @@
+"""The pure core of following other clusters. tests/followers/ has clusters of real processes."""

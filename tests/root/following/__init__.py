@@ -1,0 +1,1 @@
+"""What the root machine needs to follow another cluster."""

@@ -1,1 +1,0 @@
-"""The master's part in a network of clusters."""
