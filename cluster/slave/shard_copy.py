@@ -25,7 +25,7 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable, answer_of
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.sync.block_follower import BEFORE_ALL, BlockFollower
+from quarkparsec.sync.block_replayer import BEFORE_ALL, BlockReplayer
 from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import (
@@ -74,7 +74,7 @@ class ShardCopy:
         self._thread: Final = ThreadPoolExecutor(1, f"copy-{shard_id}")
         self._turn: Final = asyncio.Lock()
         self._store: LevelDBStore | None = None
-        self._follower: BlockFollower | None = None
+        self._replayer: BlockReplayer | None = None
         self._stage = MoveStage.COPYING
         self._snapshot: Final = SnapshotClient(shard_id, move)
         self.pool: list[Candidate] = []
@@ -105,7 +105,7 @@ class ShardCopy:
         """Follow the shard in a database that was left behind, and make that durable. Raises Unavailable, Corrupt."""
         async with self._turn:
             await self._open_close_behind()
-            await self._in_thread(self._followed().settle)
+            await self._in_thread(self._opened_replayer().settle)
 
     async def keep_up(self) -> None:
         """Follow the shard until the task is cancelled."""
@@ -117,12 +117,12 @@ class ShardCopy:
     async def complete(self, block_hash: Hash32) -> None:
         """Replay up to the last block, fetch the pool, make everything durable. Raises Unavailable, Corrupt."""
         async with self._turn:
-            follower = self._followed()
-            while follower.header.hash != block_hash:
+            replayer = self._opened_replayer()
+            while replayer.header.hash != block_hash:
                 if not await self._follow_some():
                     raise Corrupt("the copy's last block isn't the one on the root chain")
             await self._fetch_pool()
-            await self._in_thread(follower.settle)
+            await self._in_thread(replayer.settle)
             await self._close_store()
 
     async def close(self) -> None:
@@ -143,18 +143,18 @@ class ShardCopy:
     async def _named_state_root(self) -> Hash32:
         """The state root of the copy's last block, after checking that this block is on the root chain."""
         await self._open()
-        follower = self._followed()
-        epoch = follower.named_by
+        replayer = self._opened_replayer()
+        epoch = replayer.named_by
         answer = await self._ask_master(ReadRootBlock(epoch, b""))
         if not isinstance(answer, Encoded):
             raise Corrupt(f"the copy is at root block {epoch}, which isn't on the root chain")
         root = RootBlock.decode(answer.value)
-        is_on_chain = follower.root in (BEFORE_ALL, (root.number, root.hash))
+        is_on_chain = replayer.root in (BEFORE_ALL, (root.number, root.hash))
         named = root.summaries[self._shard_id].block_hash
-        if not is_on_chain or named != follower.header.hash:
+        if not is_on_chain or named != replayer.header.hash:
             raise Corrupt(f"the copy's last block isn't the one in root block {epoch}")
         await self._close_store()
-        return follower.header.state_root
+        return replayer.header.state_root
 
     # --- following
 
@@ -174,23 +174,23 @@ class ShardCopy:
 
     async def _follow_some(self) -> bool:
         """Replay the next blocks. Returns whether these were all for now."""
-        follower = self._followed()
-        query = ReadBlocksAfter(self._shard_id, follower.header.number)
+        replayer = self._opened_replayer()
+        query = ReadBlocksAfter(self._shard_id, replayer.header.number)
         answer = await self._ask(query, BlocksAfter)
-        follower.check_place(answer.shard_count)
+        replayer.check_place(answer.shard_count)
         for encoded in answer.blocks:
             block = ShardBlock.decode(encoded)
-            hashes = await self._root_hashes(follower, block.header.number)
-            await self._in_thread(follower.follow, block, hashes)
-        if answer.are_all and answer.root_epoch > follower.root.epoch:
+            hashes = await self._root_hashes(replayer, block.header.number)
+            await self._in_thread(replayer.follow, block, hashes)
+        if answer.are_all and answer.root_epoch > replayer.root.epoch:
             epoch = Epoch(answer.root_epoch)
-            hashes = await self._root_hashes(follower, epoch)
-            await self._in_thread(follower.reach, epoch, hashes)
+            hashes = await self._root_hashes(replayer, epoch)
+            await self._in_thread(replayer.reach, epoch, hashes)
         return answer.are_all
 
-    async def _root_hashes(self, follower: BlockFollower, epoch: Epoch) -> list[Hash32]:
+    async def _root_hashes(self, replayer: BlockReplayer, epoch: Epoch) -> list[Hash32]:
         """The hashes of the root blocks that the copy lacks up to `epoch`, as far as contracts can ask for them."""
-        first = follower.first_missing(epoch)
+        first = replayer.first_missing(epoch)
         hashes: list[Hash32] = []
         while first + len(hashes) <= epoch:
             answer = await self._ask_master(ReadRootHashes(first + len(hashes), epoch))
@@ -212,16 +212,16 @@ class ShardCopy:
 
     # --- within
 
-    def _followed(self) -> BlockFollower:
-        if self._follower is None:
+    def _opened_replayer(self) -> BlockReplayer:
+        if self._replayer is None:
             raise Unavailable("the copy isn't open")
-        return self._follower
+        return self._replayer
 
     async def _open(self) -> None:
-        await self._in_thread(self._open_follower)
+        await self._in_thread(self._open_replayer)
 
-    def _open_follower(self) -> None:
-        self._follower = BlockFollower(self._genesis, self._shard_id, self._open_store())
+    def _open_replayer(self) -> None:
+        self._replayer = BlockReplayer(self._genesis, self._shard_id, self._open_store())
 
     def _open_store(self) -> LevelDBStore:
         if self._store is None:
@@ -229,7 +229,7 @@ class ShardCopy:
         return self._store
 
     async def _close_store(self) -> None:
-        store, self._store, self._follower = self._store, None, None
+        store, self._store, self._replayer = self._store, None, None
         if store is not None:
             await self._in_thread(store.close)
 

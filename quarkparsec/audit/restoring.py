@@ -25,14 +25,15 @@ from quarkparsec.progress import Track
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.blocks.rows import BORN, body_batch, header_batch, kept_batch, root_batch
+from quarkparsec.shard.blocks.rows import body_batch, kept_batch, root_batch
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.stored import read_head, read_place, read_sweep
-from quarkparsec.state.tables import FIRST_STATE, JOINED_KEY, encode_epoch
+from quarkparsec.state.tables import FIRST_STATE, JOINED_KEY
 from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
-from quarkparsec.sync.block_follower import BlockFollower
+from quarkparsec.sync.adoption import adopt_state, origin_batch
+from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId
 
 Sources = Callable[[ShardId], Sequence[Reader]]
@@ -58,28 +59,24 @@ class Restoration:
 
     def run(self, track: Track) -> Epoch:
         """Bring the store to the root chain's head, and return its epoch. Raises Corrupt if that is impossible."""
-        follower, head = self._begin(track), self._chain.head()
-        numbers = self._chain.outside_gaps(range(follower.root.epoch + 1, head.number + 1))
+        replayer, head = self._begin(track), self._chain.head()
+        numbers = self._chain.outside_gaps(range(replayer.root.epoch + 1, head.number + 1))
         for number in track("running blocks", numbers):
             root = self._chain.require(number)
             here = self._whole_id(self._chain.require(number - 1))
             if here in root.participants:
-                block = self._find_block(root, here)
-                follower.follow(
-                    block, self._chain.hashes(follower.first_missing(block.header.number), number)
-                )
+                replayer.follow_to(number, [self._find_block(root, here)], self._chain.hashes)
             if self._divide_if_split(root):
-                follower = self._follower()
-        if follower.header.hash != head.summaries[self._shard_id].block_hash:
+                replayer = self._replayer()
+        if replayer.header.hash != head.summaries[self._shard_id].block_hash:
             raise Corrupt("the restored shard isn't the one that the root chain names")
-        hashes = self._chain.hashes_seen_after(head.number)
         kept = kept_batch(self._store, self._chain.first_kept())
-        self._store.write(root_batch(self._store, head.number, hashes) | kept, sync=True)
+        adopt_state(self._store, self._chain, head.number, kept, sync=True)
         return head.number
 
     # --- the beginning
 
-    def _begin(self, track: Track) -> BlockFollower:
+    def _begin(self, track: Track) -> BlockReplayer:
         if is_created(self._store):
             return self._believe_copy(track)
         if self._genesis.first_block or self._chain.first_kept():
@@ -89,7 +86,7 @@ class Restoration:
         open_shard(self._store, self._genesis, first)
         root_hash = self._chain.require(0).hash
         self._store.write(root_batch(self._store, Epoch(0), (root_hash,)), sync=False)
-        return self._follower()
+        return self._replayer()
 
     def _salvage_beginning(self) -> None:
         """Take from a damaged database what can't be made again: the first state, and the blocks up to it."""
@@ -106,23 +103,21 @@ class Restoration:
         except Corrupt as error:
             raise Corrupt(f"{error}; use a backup") from error
         write_in_pieces(store, source.scan(FIRST_STATE, prefix_stop(FIRST_STATE)))
+        marks = origin_batch(chain, whole_id, epoch) | {JOINED_KEY: source.get(JOINED_KEY)}
+        adopt_state(store, chain, epoch, marks, sync=False)
         born, blocks = chain.birth_of(whole_id), BlockStore(source)
-        last = chain.require(epoch).summaries[whole_id].shard_header()
-        store.write(header_batch(last), sync=False)  # its block may be pruned
         for number in range(max(kept, born + 1 if born else 0), epoch + 1):
             if (block := blocks.block(Epoch(number))) is not None:
                 store.write(body_batch(block, blocks.receipts(block.number)), sync=False)
-        marks = {BORN: encode_epoch(born) if born else None, JOINED_KEY: source.get(JOINED_KEY)}
-        store.write(root_batch(store, epoch, chain.hashes_seen_after(epoch)) | marks, sync=False)
 
-    def _believe_copy(self, track: Track) -> BlockFollower:
+    def _believe_copy(self, track: Track) -> BlockReplayer:
         """Check an earlier copy of the database, as of its last root block. Raises Corrupt."""
-        follower = self._follower()
-        root, place = self._chain.require(follower.root.epoch), read_place(self._store)
+        replayer = self._replayer()
+        root, place = self._chain.require(replayer.root.epoch), read_place(self._store)
         if place.shard_id != self._shard_id % place.shard_count:
             raise Corrupt(f"the copy is of shard {place.shard_id}")
         named = root.hash, root.summaries[place.shard_id].block_hash
-        if named != (follower.root.root_hash, follower.header.hash):
+        if named != (replayer.root.root_hash, replayer.header.hash):
             raise Corrupt("the copy's last block isn't one that the root chain names")
         blocks = BlockStore(self._store)
         numbers = range(max(blocks.born + 1, self._chain.first_kept()), root.number + 1)
@@ -131,8 +126,8 @@ class Restoration:
         audit = TableAudit(
             self._store, place, read_head(self._store).epoch, read_sweep(self._store), _refuse
         )
-        audit.check(follower.header.state_root)
-        return self._follower() if self._divide_if_split(root) else follower
+        audit.check(replayer.header.state_root)
+        return self._replayer() if self._divide_if_split(root) else replayer
 
     def _check_block(self, blocks: BlockStore, shard_id: ShardId, number: int) -> None:
         root, parent = self._chain.require(number), self._chain.require(number - 1)
@@ -144,8 +139,8 @@ class Restoration:
 
     # --- along the root chain
 
-    def _follower(self) -> BlockFollower:
-        return BlockFollower(self._genesis, read_place(self._store).shard_id, self._store)
+    def _replayer(self) -> BlockReplayer:
+        return BlockReplayer(self._genesis, read_place(self._store).shard_id, self._store)
 
     def _whole_id(self, root: RootBlock) -> ShardId:
         """The shard that holds the data of this shard after `root`, before later splits."""

@@ -34,15 +34,17 @@ from quarkparsec.following.block_range import inflate
 from quarkparsec.following.producers import Producers
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.limits import FRAME_BYTES_MAX, HISTORY_WINDOW, STATE_PAGE_ROWS
+from quarkparsec.queries.state_pages import is_state_row
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.block_rows import is_landmark
 from quarkparsec.root.store import RootStore
-from quarkparsec.shard.blocks.rows import BORN, header_batch, kept_batch, root_batch, rules_batch
-from quarkparsec.state.first_state import is_state_row, settle_state
+from quarkparsec.shard.blocks.rows import kept_batch, rules_batch
+from quarkparsec.state.first_state import settle_state
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import is_created
-from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, encode_epoch
+from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY
 from quarkparsec.store import Reader, Store, WriteBatch, write_in_pieces
+from quarkparsec.sync.adoption import adopt_state, origin_batch
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK
 
@@ -203,17 +205,15 @@ class ShardDownload:
         last = pivot.summaries[self.shard_id].shard_header()
         if settle_state(store, pivot.number, last.number) != last.state_root:
             raise Corrupt(f"it doesn't give the state root of block {pivot.number}")
-        born = chain.birth_of(self.shard_id)
         marks: WriteBatch = {
             _PLACE: None,
             FORMAT_ROW: TRUE_BLOCKS_MARK,
             GENESIS_KEY: self._genesis.hash,
             PLACE_KEY: Place(self.shard_id, pivot.shard_count).encode(),
-            BORN: encode_epoch(born) if born else None,
         }
-        marks |= root_batch(store, pivot.number, chain.hashes_seen_after(pivot.number))
+        marks |= origin_batch(chain, self.shard_id, pivot.number)
         marks |= kept_batch(store, pivot.number + 1) | rules_batch(pivot.next_rules)
-        store.write(marks | header_batch(last), sync=True)
+        adopt_state(store, chain, pivot.number, marks, sync=True)
 
 
 def _clear(store: Store) -> None:

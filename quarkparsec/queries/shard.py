@@ -7,9 +7,9 @@ from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere, PrunedHistory
+from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.state.first_state import state_page
 from quarkparsec.state.history import changes_exceed
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import StateHead, read_oldest

@@ -3,25 +3,22 @@
 Every replay begins with that state, but history is pruned. So each shard keeps a copy of its flat tables and codes as
 they were then. Like a block's body, the copy is believed only if it gives the state root of that block's header.
 
-Once blocks are pruned, replays begin with the oldest state that the history still shows. A follower that joins
-late gets such a state from another cluster, in pages.
+Once blocks are pruned, replays begin with the oldest state that the history still shows.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
-from heapq import merge
 from itertools import groupby
 from typing import Final
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt
-from quarkparsec.limits import STATE_PAGE_ROWS
 from quarkparsec.state.account import is_portable
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.history import changed_keys, table_as_of, value_as_of
+from quarkparsec.state.history import table_as_of
 from quarkparsec.state.stored import StateHead, decode_account, decode_word
 from quarkparsec.state.tables import (
     ACCOUNT,
@@ -41,13 +38,11 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.trie.building import rebuild
-from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Epoch, Hash32, Recipient, Slot
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, Slot
 from quarkparsec.versions import FORMAT_ROW
 
-STATE_PAGE_BYTES: Final = 2**21
-"""A page of a state ends with the code that reaches this."""
-
-_SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
+SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
+"""Where the slot begins in the key of a storage row."""
 
 
 def save_first_state(store: Store) -> None:
@@ -87,7 +82,7 @@ def copy_state(source: Reader, epoch: Epoch, last_block: Epoch, store: Store) ->
     codes = source.scan(CODE, prefix_stop(CODE))
     write_in_pieces(store, ((code_key(keccak(code)), code) for _, code in codes))
     write_in_pieces(store, table_as_of(source, ACCOUNT, epoch))
-    is_garbage = _garbage_in(source)
+    is_garbage = garbage_in(source)
     write_in_pieces(
         store, (row for row in table_as_of(source, STORAGE, epoch) if not is_garbage(row[0]))
     )
@@ -96,38 +91,13 @@ def copy_state(source: Reader, epoch: Epoch, last_block: Epoch, store: Store) ->
     return root
 
 
-def state_page(
-    reader: Reader, epoch: Epoch, start: bytes
-) -> tuple[list[tuple[bytes, bytes]], bytes]:
-    """Some rows of the state after an epoch that `reader` still shows, and the key with which the rest begins.
-
-    That key is b"" after the last page. The work is limited, however much has changed since.
-    """
-    is_garbage, rows, size_bytes = _garbage_in(reader), list[tuple[bytes, bytes]](), 0
-    for count, key in enumerate(_keys_from(reader, start)):
-        if count >= STATE_PAGE_ROWS or size_bytes >= STATE_PAGE_BYTES:
-            return rows, key
-        value = None if is_garbage(key) else value_as_of(reader, key, epoch)
-        if value is not None:
-            rows.append((key, value))
-            size_bytes += len(value)
-    return rows, b""
-
-
-def is_state_row(key: bytes, value: bytes) -> bool:
-    """Whether a row of somebody else's page has the form of an account, a word or a code."""
-    if key.startswith(STORAGE):
-        return len(key) == _SLOT_START + SLOT_BYTES
-    return len(key) == _SLOT_START if key.startswith(ACCOUNT) else key == code_key(keccak(value))
-
-
 def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
     """Turn the flat tables and codes in a store into the state after an epoch, and return its root. Raises
     Corrupt."""
     words = store.snapshot().scan(STORAGE, prefix_stop(STORAGE))
     roots = {}
-    for owner, group in groupby(words, key=lambda row: row[0][len(STORAGE) : _SLOT_START]):
-        leaves = ((keccak(key[_SLOT_START:]), rlp.encode_bytes(word)) for key, word in group)
+    for owner, group in groupby(words, key=lambda row: row[0][len(STORAGE) : SLOT_START]):
+        leaves = ((keccak(key[SLOT_START:]), rlp.encode_bytes(word)) for key, word in group)
         roots[ACCOUNT + owner] = _write_trie(store, STORAGE_NODE + owner, leaves)
     accounts, codes = list(store.scan(ACCOUNT, prefix_stop(ACCOUNT))), set()
     for key, encoded in accounts:
@@ -154,25 +124,14 @@ def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
     return root
 
 
-def _keys_from(reader: Reader, start: bytes) -> Iterator[bytes]:
-    """The keys of accounts, codes and words that exist, or have existed in a state that is still shown."""
-    for table in (ACCOUNT, CODE, STORAGE):
-        first, stop = max(start, table), prefix_stop(table)
-        if first < stop:
-            present = (key for key, _ in reader.scan(first, stop))
-            yield from (
-                key for key, _ in groupby(merge(present, changed_keys(reader, first, stop)))
-            )
-
-
-def _garbage_in(reader: Reader) -> Callable[[bytes], bool]:
+def garbage_in(reader: Reader) -> Callable[[bytes], bool]:
     """Tells whether a key is that of a word which a split has left behind."""
 
     @lru_cache(maxsize=1)
     def is_listed(owner: bytes) -> bool:
         return reader.get(GARBAGE_STORAGE + owner) is not None
 
-    return lambda key: key.startswith(STORAGE) and is_listed(key[len(STORAGE) : _SLOT_START])
+    return lambda key: key.startswith(STORAGE) and is_listed(key[len(STORAGE) : SLOT_START])
 
 
 def _write_trie(store: Store, prefix: bytes, leaves: Iterable[tuple[bytes, bytes]]) -> Hash32:

@@ -14,7 +14,8 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.store import Store, WriteBatch, prefix_stop
-from quarkparsec.sync.block_follower import BlockFollower
+from quarkparsec.sync.adoption import adopt_state
+from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, ShardId
 
 
@@ -29,13 +30,10 @@ def advance(
 
     `blocks_after` has the shard's blocks after an epoch. It is read no further than necessary.
     """
-    follower = BlockFollower(genesis, shard_id, store)
+    replayer = BlockReplayer(genesis, shard_id, store)
     last = chain.head().summaries[shard_id].shard_header()
-    blocks = iter(blocks_after(follower.header.number))
-    while follower.header.number < last.number and (block := next(blocks, None)) is not None:
-        number = block.header.number
-        follower.follow(block, chain.hashes(follower.first_missing(number), number))
-    if follower.header.hash != last.hash:
+    replayer.follow_to(last.number, blocks_after(replayer.header.number), chain.hashes)
+    if replayer.header.hash != last.hash:
         raise Corrupt(f"the last block of shard {shard_id} isn't the one on the root chain")
 
 
@@ -47,5 +45,4 @@ def detach(store: Store, chain: RootStore, epoch: Epoch) -> None:
     """
     batch: WriteBatch = dict.fromkeys((rows.SEALED, rows.FOLLOWED, rows.INCARNATION))
     batch |= {key: None for key, _ in store.scan(rows.ROOT, prefix_stop(rows.ROOT))}
-    batch |= rows.root_batch(store, epoch, chain.hashes_seen_after(epoch))
-    store.write(batch, sync=False)
+    adopt_state(store, chain, epoch, batch, sync=False)

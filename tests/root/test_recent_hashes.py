@@ -17,7 +17,7 @@ from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import root_batch
 from quarkparsec.store import MemoryStore
-from quarkparsec.sync.block_follower import BlockFollower
+from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch
 from quarkparsec.wire.development import Settings
 from quarkparsec.wire.envelope import Message
@@ -59,5 +59,5 @@ def test_a_copy_far_behind_gets_the_whole_history(store: MemoryStore, tmp_path: 
         return read_root(store, chain, Directory(store, GENESIS), query)
 
     copy = ShardCopy(GENESIS, HOME, None, tmp_path, ask, ask)
-    hashes = asyncio.run(copy._root_hashes(BlockFollower(GENESIS, HOME, behind), Epoch(HEAD)))
+    hashes = asyncio.run(copy._root_hashes(BlockReplayer(GENESIS, HOME, behind), Epoch(HEAD)))
     assert hashes == chain.hashes(HEAD - 8_191, HEAD)

@@ -13,7 +13,7 @@ from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.membership import Member
 from quarkparsec.root.orders import welcome_order
 from quarkparsec.store import MemoryStore
-from quarkparsec.sync.block_follower import BlockFollower
+from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
 from quarkparsec.wire.moves import MoveId
@@ -49,4 +49,4 @@ def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:
 
     copied = MemoryStore()
     copied.write(dict(unpack_rows(asyncio.run(scene()).packed)), sync=True)
-    assert BlockFollower(GENESIS, SHARD, copied).root.epoch == 0
+    assert BlockReplayer(GENESIS, SHARD, copied).root.epoch == 0

@@ -17,8 +17,8 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.failure import SHARD_RESTART_DELAY_MS, RestartPolicy, ShardFailure, judge
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore, Store
-from quarkparsec.sync.block_follower import BlockFollower
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.sync.block_replayer import BlockReplayer
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.replication import decode_reached
 from tests.serializability.violation import require
@@ -192,18 +192,20 @@ class Replica(BusyProcess):
 
     def _follow_blocks(self, store: Store, leader: Replica) -> None:
         """Execute the leader's blocks. Raises Corrupt."""
-        copy = BlockFollower(self._world.genesis, self.shard_id, store)
+        copy = BlockReplayer(self._world.genesis, self.shard_id, store)
         copy.check_place(read_place(leader.disk).shard_count)
         blocks, roots = BlockStore(leader.disk), self._world.checker.roots
-        for number in blocks.epochs_after(copy.header.number):
-            block = blocks.block(number)
-            assert block is not None
-            first = copy.first_missing(number)
-            copy.follow(block, [root.hash for root in roots[first : number + 1]])
+
+        def hashes(first: int, last: int) -> list[Hash32]:
+            return [root.hash for root in roots[first : last + 1]]
+
+        missing = [blocks.block(number) for number in blocks.epochs_after(copy.header.number)]
+        assert None not in missing
+        if missing:
+            copy.follow_to(missing[-1].header.number, missing, hashes)
         last, _ = blocks.last_root() or (Epoch(0), b"")
         if last > copy.root.epoch:
-            first = copy.first_missing(last)
-            copy.reach(last, [root.hash for root in roots[first : last + 1]])
+            copy.reach(last, hashes(copy.first_missing(last), last))
         copy.settle()
 
 

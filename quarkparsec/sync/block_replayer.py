@@ -7,7 +7,7 @@ the one that the root chain names, the copy's whole state is what the cluster ag
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import ShardBlock
@@ -37,8 +37,8 @@ BEFORE_ALL: Final = RootPlace(Epoch(0), ZERO_HASH)
 """Where the new half of a split shard begins: it has the old shard's last block, and has followed no root block."""
 
 
-class BlockFollower:
-    """A copy of a shard in a store."""
+class BlockReplayer:
+    """Replays a shard's blocks on a copy of it in a store."""
 
     def __init__(self, genesis: Genesis, shard_id: ShardId, store: Store) -> None:
         """Raises Corrupt unless the store holds a shard that has been on the root chain."""
@@ -93,6 +93,21 @@ class BlockFollower:
         self._store.write(commit_batch(self._store, header.number, (last,), built), sync=False)
         self._state.commit(built.state)
         self._header, self._root = header, RootPlace(header.number, last)
+
+    def follow_to(
+        self,
+        epoch: int,
+        blocks: Iterable[ShardBlock],
+        hashes: Callable[[int, int], Sequence[Hash32]],
+    ) -> None:
+        """Execute the next blocks until the copy has that of `epoch`, or they run out. Raises Corrupt.
+
+        `blocks` is read no further than necessary. `hashes` gives those of the root blocks from a first to a last.
+        """
+        remaining = iter(blocks)
+        while self._header.number < epoch and (block := next(remaining, None)) is not None:
+            number = block.header.number
+            self.follow(block, hashes(self.first_missing(number), number))
 
     def check_place(self, shard_count: int) -> None:
         """Raise Corrupt if the shard has been split since it was copied: blocks don't say which half this is."""

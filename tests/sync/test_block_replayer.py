@@ -12,7 +12,7 @@ from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, HEAD_KEY
 from quarkparsec.store import MemoryStore, prefix_stop
-from quarkparsec.sync.block_follower import BlockFollower
+from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId
 from tests.shard.cluster_of_one import ALICE, GENESIS, Driven, summary_of
 
@@ -49,65 +49,65 @@ def shard() -> Driven:
 
 def test_a_copy_that_has_replayed_all_blocks_equals_the_shard(shard: Driven) -> None:
     copy = shard.store.snapshot()
-    follower = BlockFollower(GENESIS, ShardId(0), copy)
+    replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     for block in make_blocks(shard, BLOCKS + 1):
-        first, last = follower.first_missing(block.header.number), block.header.number
-        follower.follow(block, root_hashes(shard, first, last))
-    follower.settle()
-    assert follower.root.epoch == 2 * BLOCKS
+        first, last = replayer.first_missing(block.header.number), block.header.number
+        replayer.follow(block, root_hashes(shard, first, last))
+    replayer.settle()
+    assert replayer.root.epoch == 2 * BLOCKS
     assert copy.get(HEAD_KEY) == shard.store.get(HEAD_KEY)
     rows = ACCOUNT, prefix_stop(ACCOUNT)
     assert list(copy.scan(*rows)) == list(shard.store.scan(*rows))
-    assert follower.header.hash == shard.machine.blocks.head_header(shard.machine.shard_state).hash
+    assert replayer.header.hash == shard.machine.blocks.head_header(shard.machine.shard_state).hash
 
 
 def test_a_copy_also_knows_root_blocks_without_a_block_of_the_shard(shard: Driven) -> None:
     copy = shard.store.snapshot()
-    follower = BlockFollower(GENESIS, ShardId(0), copy)
-    shard.commit(follower.header.hash, BLOCKS + 1)
+    replayer = BlockReplayer(GENESIS, ShardId(0), copy)
+    shard.commit(replayer.header.hash, BLOCKS + 1)
     block, *_ = make_blocks(shard, BLOCKS + 2)
-    assert follower.first_missing(block.header.number) == BLOCKS + 1
-    follower.follow(block, root_hashes(shard, BLOCKS + 1, BLOCKS + 2))
+    assert replayer.first_missing(block.header.number) == BLOCKS + 1
+    replayer.follow(block, root_hashes(shard, BLOCKS + 1, BLOCKS + 2))
     known = [BlockStore(copy).root_hash(epoch) for epoch in range(BLOCKS + 3)]
     assert known == [shard.machine.blocks.root_hash(epoch) for epoch in range(BLOCKS + 3)]
 
 
 def test_a_block_in_the_wrong_order_is_refused(shard: Driven) -> None:
     copy = shard.store.snapshot()
-    follower = BlockFollower(GENESIS, ShardId(0), copy)
+    replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     *_, last = make_blocks(shard, BLOCKS + 1)
-    hashes = root_hashes(shard, follower.first_missing(last.header.number), last.header.number)
+    hashes = root_hashes(shard, replayer.first_missing(last.header.number), last.header.number)
     with pytest.raises(Corrupt, match="doesn't follow the copy's last block"):
-        follower.follow(last, hashes)
+        replayer.follow(last, hashes)
 
 
 def test_a_block_that_is_not_in_the_root_chain_is_refused(shard: Driven) -> None:
     copy = shard.store.snapshot()
-    follower = BlockFollower(GENESIS, ShardId(0), copy)
+    replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     block, *_ = make_blocks(shard, BLOCKS + 1)
     elsewhere = replace(block.header, parent_beacon_block_root=Hash32(bytes(32)))
     with pytest.raises(Corrupt, match="doesn't follow the copy's last block"):
-        follower.follow(
+        replayer.follow(
             replace(block, header=elsewhere), root_hashes(shard, BLOCKS + 1, BLOCKS + 1)
         )
 
 
 def test_a_copy_does_not_follow_a_shard_that_was_split_meanwhile(shard: Driven) -> None:
     """Not even if there is no block since, which would show it."""
-    follower = BlockFollower(GENESIS, ShardId(0), shard.store.snapshot())
-    follower.check_place(GENESIS.shard_count)
+    replayer = BlockReplayer(GENESIS, ShardId(0), shard.store.snapshot())
+    replayer.check_place(GENESIS.shard_count)
     with pytest.raises(Corrupt, match="was split"):
-        follower.check_place(2 * GENESIS.shard_count)
+        replayer.check_place(2 * GENESIS.shard_count)
 
 
 def test_a_database_that_never_followed_the_root_chain_is_refused() -> None:
     with pytest.raises(Corrupt, match="never been on the root chain"):
-        BlockFollower(GENESIS, ShardId(0), MemoryStore())
+        BlockReplayer(GENESIS, ShardId(0), MemoryStore())
 
 
 def test_a_new_half_is_followed_from_its_first_block(shard: Driven) -> None:
     half = shard.store.snapshot()
     half.write(half_batch(half, Epoch(3)), sync=True)
-    follower = BlockFollower(GENESIS, ShardId(1), half)
-    assert follower.named_by == 3
-    assert follower.first_missing(Epoch(5)) == 0
+    replayer = BlockReplayer(GENESIS, ShardId(1), half)
+    assert replayer.named_by == 3
+    assert replayer.first_missing(Epoch(5)) == 0
