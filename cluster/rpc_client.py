@@ -1,19 +1,29 @@
-"""A JSON-RPC client over HTTP for the commands: single calls and batches, over connections that stay open."""
+"""The client's side of JSON-RPC over HTTP: single calls and batches, over connections that stay open.
+
+The commands use `RpcClient`, which takes no proxy from the environment. A follower sends the same requests with the
+same `post`, but holds its sources to tighter limits (cluster/following/source_client.py).
+"""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urljoin
 
 import aiohttp
-import orjson
+import msgspec
 
-from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, check_size, read_json
+from quarkparsec.codec.json_text import (
+    USUAL_LIMITS,
+    JsonLimits,
+    JsonPastLimit,
+    check_size,
+    read_json,
+)
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.following.urls import shown_url, without_secrets
@@ -33,6 +43,37 @@ _NOT_SENT: Final = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError
 
 Call = tuple[str, Sequence[Any]]
 """Method and parameters."""
+
+
+def encode_call(method: str, params: Sequence[Any]) -> bytes:
+    """The body of a request with one call."""
+    return msgspec.json.encode(_request(0, method, params))
+
+
+def encode_batch(calls: Sequence[Call]) -> bytes:
+    """The body of a request with several calls. The id of each is its index."""
+    return msgspec.json.encode([_request(number, *call) for number, call in enumerate(calls)])
+
+
+async def post(
+    session: aiohttp.ClientSession,
+    url: str,
+    body: bytes,
+    headers: Mapping[str, str],
+    limits: JsonLimits,
+    time_limits: aiohttp.ClientTimeout,
+) -> tuple[int, bytes]:
+    """Send a request, and return the HTTP status and the body of its answer.
+
+    Raises JsonPastLimit as soon as too many bytes have arrived, and aiohttp's errors.
+    """
+    headers = {"Content-Type": "application/json", **headers}
+    async with session.post(url, data=body, headers=headers, timeout=time_limits) as response:
+        answer = bytearray()
+        async for piece in response.content.iter_any():
+            answer += piece
+            check_size(len(answer), limits)
+        return response.status, bytes(answer)
 
 
 class RpcClient:
@@ -66,15 +107,14 @@ class RpcClient:
 
     async def call(self, method: str, *params: Any) -> Any:
         """The result of one call. Raises Rejected, Unavailable."""
-        answer = await self._post(_request(0, method, params))
+        answer = await self._post(encode_call(method, params))
         if not isinstance(answer, dict):
             raise Unavailable(f"{self.name} answered {method} with something other than an object")
         return _result(answer, self.url)
 
     async def batch(self, calls: Sequence[Call]) -> list[Any]:
         """The results of one batch, in the order of `calls`. A call that failed has its error there."""
-        requests = [_request(number, *call) for number, call in enumerate(calls)]
-        answers = await self._post(requests)
+        answers = await self._post(encode_batch(calls))
         if isinstance(answers, dict):
             _result(answers, self.url)
         if not isinstance(answers, list):
@@ -93,31 +133,25 @@ class RpcClient:
                 results.append(outcome)
         return results
 
-    async def _post(self, body: Any) -> Any:
-        headers = {"Content-Type": "application/json"}
+    async def _post(self, body: bytes) -> Any:
+        headers = {}
         if self._secret is not None:
             headers["Authorization"] = f"Bearer {make_token(self._secret, int(time.time()))}"
         for _ in self._urls:
             with contextlib.suppress(*_NOT_SENT):
-                return await self._post_to(self._urls[0], orjson.dumps(body), headers)
+                return await self._post_to(self._urls[0], body, headers)
             self._urls.append(self._urls.pop(0))
         raise Unavailable(f"cannot connect to {self.name}")
 
     async def _post_to(self, url: str, body: bytes, headers: dict[str, str]) -> Any:
         try:
-            async with self._session.post(
-                url, data=body, headers=headers, timeout=_TIMEOUT
-            ) as response:
-                if response.status == HTTPStatus.UNAUTHORIZED:
-                    raise Unavailable(
-                        f"{shown_url(url)} refuses the login or the token. A cluster's token needs its "
-                        "jwt.hex, and a clock that agrees with the cluster's"
-                    )
-                answer = bytearray()
-                async for piece in response.content.iter_any():
-                    answer += piece
-                    check_size(len(answer), USUAL_LIMITS)
-                return read_json(bytes(answer))
+            status, answer = await post(self._session, url, body, headers, USUAL_LIMITS, _TIMEOUT)
+            if status == HTTPStatus.UNAUTHORIZED:
+                raise Unavailable(
+                    f"{shown_url(url)} refuses the login or the token. A cluster's token needs its "
+                    "jwt.hex, and a clock that agrees with the cluster's"
+                )
+            return read_json(answer)
         except _NOT_SENT:
             raise
         except (aiohttp.ClientResponseError, aiohttp.InvalidURL) as error:  # they repeat the URL

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from typing import Any, Final, TypeVar
+from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 from urllib.request import proxy_bypass
 
@@ -17,7 +17,8 @@ import aiohttp
 import msgspec
 from aiohttp.helpers import proxies_from_env
 
-from quarkparsec.codec.json_text import USUAL_LIMITS, read_typed_json
+from cluster.rpc_client import Call, encode_batch, encode_call, post
+from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, Unavailable
 from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, without_secrets
 from quarkparsec.jsonrpc.policy import is_loopback
@@ -35,10 +36,9 @@ _ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
 WORDS_MAX: Final = 300
 """Characters of a source's message that are passed on."""
 
-_HEADERS: Final = {"Content-Type": "application/json", "Accept-Encoding": "identity"}
+_HEADERS: Final = {"Accept-Encoding": "identity"}
 
 Result = TypeVar("Result")
-Call = tuple[str, Sequence[object]]
 
 
 class _Error(msgspec.Struct):
@@ -88,25 +88,25 @@ class SourceClient:
         bytes_max: int = ANSWER_BYTES_MAX,
     ) -> Result:
         """The result of one call over HTTP. `path` is added to the URL's. Raises RpcError, too."""
-        answer = await self._ask(_request(0, (method, params)), 0, path, bytes_max)
+        answer = await self._ask(encode_call(method, params), 0, path, bytes_max)
         return self._reply(answer).value(kind)
 
     async def find(self, kind: type[Result], method: str, *params: object) -> Result | None:
-        """The same for a call whose result may be null."""
-        reply = self._reply(await self._ask(_request(0, (method, params)), 0))
+        """The result of one call over HTTP, or None if that is null. Raises RpcError, too."""
+        reply = self._reply(await self._ask(encode_call(method, params), 0))
         is_null = reply.error is None and bytes(reply.result) == b"null"
         return None if is_null else reply.value(kind)
 
     async def poll(self, kind: type[Result], wait_ms: int, method: str, *params: object) -> Result:
-        """The same for a call that may wait, over the WebSocket if the URL names one. One at a time."""
-        request = _request(0, (method, params))
+        """The result of a call that may wait, over the WebSocket if the URL names one. One at a time."""
+        request = encode_call(method, params)
         return self._reply(await self._ask(request, wait_ms, over_socket=self._is_socket)).value(
             kind
         )
 
     async def batch(self, calls: Sequence[Call]) -> list[Reply]:
         """The answers to several calls, in their order. Raises RpcError, too."""
-        body = await self._ask([_request(*each) for each in enumerate(calls)], 0)
+        body = await self._ask(encode_batch(calls), 0)
         if body.lstrip()[:1] == b"{":
             self._reply(body).value(type(None))
         by_id = {each.id: self._redacted(each) for each in _decode(body, list[Reply])}
@@ -130,14 +130,13 @@ class SourceClient:
 
     async def _ask(
         self,
-        request: object,
+        body: bytes,
         wait_ms: int,
         path: str = "",
         bytes_max: int = ANSWER_BYTES_MAX,
         *,
         over_socket: bool = False,
     ) -> bytes:
-        body = msgspec.json.encode(request)
         try:
             if self._session is None:
                 self._session = aiohttp.ClientSession(
@@ -167,17 +166,18 @@ class SourceClient:
         self, session: aiohttp.ClientSession, body: bytes, path: str, bytes_max: int
     ) -> bytes:
         url = self._url._replace(path=self._url.path.rstrip("/") + path) if path else self._url
-        async with session.post(url.geturl(), data=body, headers=_HEADERS) as response:
-            answer = bytearray()
-            async for piece in response.content.iter_any():
-                answer += piece
-                if len(answer) > bytes_max:
-                    raise Unavailable(f"its answer has more than {bytes_max:,} bytes")
-            if response.status != 200 and answer[:1] != b"{":
-                said = "" if answer[:1] == b"<" else answer.decode(errors="replace")
-                words = printable(without_secrets(said, self._url.geturl()))
-                raise Unavailable(f"it answers with HTTP status {response.status} {words}".strip())
-            return bytes(answer)
+        limits = USUAL_LIMITS._replace(bytes_max=bytes_max)
+        try:
+            status, answer = await post(
+                session, url.geturl(), body, _HEADERS, limits, session.timeout
+            )
+        except JsonPastLimit as error:
+            raise Unavailable(f"its answer has more than {bytes_max:,} bytes") from error
+        if status != 200 and answer[:1] != b"{":
+            said = "" if answer[:1] == b"<" else answer.decode(errors="replace")
+            words = printable(without_secrets(said, self._url.geturl()))
+            raise Unavailable(f"it answers with HTTP status {status} {words}".strip())
+        return answer
 
     async def _exchange(self, session: aiohttp.ClientSession, body: bytes) -> bytes:
         # After an error, an old answer may still arrive on it.
@@ -213,10 +213,6 @@ async def _refuse_redirects(
             f"it answers with HTTP status {response.status}, and redirects aren't followed"
         )
     return response
-
-
-def _request(number: int, call: Call) -> dict[str, Any]:
-    return {"jsonrpc": "2.0", "id": number, "method": call[0], "params": call[1]}
 
 
 def _decode(text: bytes, kind: type[Result]) -> Result:
