@@ -17,7 +17,7 @@ _SCRIPT: Final = re.compile(r"(?<![\w/])scripts/(\w+)\.py\b")
 
 
 def as_typed(words: str) -> str:
-    """The same words, with every command as the user of this copy types it."""
+    """A message with every command in it as the user of this copy types it."""
     if not IS_INSTALLED:
         return words
     words = words.replace("python -m cluster log", "quarkparsec log")

@@ -40,10 +40,11 @@ class Command(click.Command):
 
     def __init__(self, name: str | None, **options: Any) -> None:
         super().__init__(name, context_settings=CONTEXT_SETTINGS, **options)
-        self.help = self.help and as_typed(self.help)
+        if self.help:
+            self.help = as_typed(self.help)
         for option in self.params:
             if isinstance(option, click.Option):
-                option.help = option.help and as_typed(option.help)
+                option.help = as_typed(option.help) if option.help else option.help
 
     def invoke(self, ctx: click.Context) -> Any:
         try:

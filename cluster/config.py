@@ -337,7 +337,8 @@ def _has_several_hosts(config: ClusterConfig) -> bool:
 
 
 def _check_ports(config: ClusterConfig) -> None:
-    """Each host of a cluster has its own loopback address, so only addresses of one machine are compared."""
+    """Check that no port is used twice. Each host has its own loopback address, so only addresses of one machine are
+    compared."""
     users: dict[tuple[str, int], str] = {}
     for name, host, port in _listeners(config):
         if port not in _PORTS:
@@ -367,7 +368,7 @@ def _listeners(config: ClusterConfig) -> Iterator[tuple[str, str, int]]:
 
 
 def with_retention(config: ClusterConfig, keep_blocks: str | None) -> ClusterConfig:
-    """The same cluster with what `--keep-blocks` says, if anything. Raises InvalidInput."""
+    """A copy of the configuration with what `--keep-blocks` says, if anything. Raises InvalidInput."""
     if keep_blocks is None:
         return config
     is_all = parse_retention(keep_blocks) is None

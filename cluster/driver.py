@@ -36,7 +36,7 @@ log = logging.getLogger("driver")
 Result = TypeVar("Result")
 
 _UNINTERRUPTED: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-"""Only Linux has the first one. Elsewhere, the other one may count suspensions, too."""
+"""A clock that counts suspensions. Only Linux has CLOCK_BOOTTIME; elsewhere, CLOCK_MONOTONIC may count them, too."""
 
 
 def now_ms() -> int:
@@ -110,7 +110,7 @@ class Driver:
             raise Unavailable(f"{self._name} has stopped")
 
     def _take(self, step: Callable[..., list[Any]], *arguments: Any) -> bool:
-        """Returns whether the machine still runs after the step. Raises Rejected."""
+        """Take a step, and return whether the machine still runs after it. Raises Rejected."""
         if self.failed.done():
             return False
         try:
@@ -138,7 +138,7 @@ class Driver:
         if self.failed.done():
             return
         is_expected = isinstance(error, Unavailable | Corrupt | OSError)
-        if is_expected and not isinstance(error, ExecutionFault):  # its owner says what to do
+        if is_expected and not isinstance(error, ExecutionFault):  # its caller says what to do
             trace = None if isinstance(error, Unavailable) else error
             log.info("%s has stopped: %s", self._name, error, exc_info=trace)
         else:

@@ -40,7 +40,7 @@ class Engine(NamedTuple):
     """The interpreter in use."""
 
     name: str
-    """"native" or "plain"."""
+    """The name of the interpreter: "native" or "plain"."""
     obstacle: str = ""
     """Why the native one can't run."""
 
@@ -156,7 +156,7 @@ def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
 
 
 def _read(folder: int, name: str) -> bytes:
-    """Raises OSError unless the file is the user's own, and whole."""
+    """The contents of a cached file. Raises OSError unless the file is the user's own, and whole."""
     descriptor = os.open(
         name + _SUFFIX, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder
     )

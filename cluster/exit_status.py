@@ -36,7 +36,7 @@ class ProcessExit(NamedTuple):
     """How a process ended."""
 
     status: int
-    """As subprocess reports it: a signal is negative."""
+    """The exit status as subprocess reports it: a signal is negative."""
     reason: str
     """What the process said, or nothing."""
 

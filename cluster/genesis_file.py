@@ -46,9 +46,9 @@ class Summary(msgspec.Struct, frozen=True):
     """All that a running chain needs of its genesis file."""
 
     sha256: bytes
-    """Of the genesis file that the summary is for."""
+    """The hash of the genesis file that the summary is for."""
     fields: bytes
-    """That file without its accounts."""
+    """The genesis file without its accounts."""
     alloc: AllocSummary
 
     def genesis(self, path: Path, track: Track = untracked) -> Genesis:
@@ -159,7 +159,7 @@ def is_included(path: Path) -> bool:
 
 
 def summary_of(text: bytes, genesis: Genesis) -> Summary:
-    """`genesis` is the parsed `text`."""
+    """The summary of a genesis file. `genesis` is the parsed `text`."""
     return Summary(hashlib.sha256(text).digest(), without_accounts(text), genesis.alloc.summary)
 
 

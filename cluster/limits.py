@@ -23,7 +23,7 @@ UNREAD_BYTES_MAX: Final = 2**20
 """With this many unsent bytes on a connection, answers wait until the peer reads: a few milliseconds."""
 
 HANDSHAKE_TIMEOUT_MS: Final = 5_000
-"""From the connection to the end of the handshake."""
+"""The time from the connection to the end of the handshake."""
 
 BEAT_MS: Final = 500
 """How often each end of a connection shows that it is alive."""
@@ -60,7 +60,8 @@ ETCD_TIMEOUT_MS: Final = 2_000
 # --- processes on one machine
 
 START_TIMEOUT_MS: Final = 60_000
-"""From the start, or its last progress, until every slave is connected: seconds, or a replay after a power cut."""
+"""The time from the start, or its last progress, until every slave is connected: seconds, or a replay after a power
+cut."""
 
 START_WAIT_MS: Final = 20_000
 """How long a request waits for a master or a shard that is starting: two thirds of the time for one answer."""
@@ -125,20 +126,23 @@ BATCH_WAIT_MS: Final = 5
 """How long quick reads wait for the batch before them at most. It is usually back sooner."""
 
 HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
-"""From the connection to the first complete request head."""
+"""The time from the connection to the first complete request head."""
 
 HTTP_BODY_TIMEOUT_MS: Final = 10_000
-"""From a request's head to the end of its body, and as much again for each HTTP_BODY_STEP_BYTES that have come."""
+"""The time from a request's head to the end of its body, and as much again for each HTTP_BODY_STEP_BYTES that have
+come."""
 
 HTTP_BODY_STEP_BYTES: Final = 2**20
-"""So a body of any size must come at 100 KB a second."""
+"""The bytes for which a body gets HTTP_BODY_TIMEOUT_MS again. So a body of any size must come at 100 KB a second."""
 
 HTTP_READ_BYTES: Final = 2**16
-"""One read from a connection, which then waits for its handler to take that much of a body. Only the handler counts a
-body towards MEMORY_BUDGET_BYTES, and a busy port reads from all its connections before any handler runs."""
+"""The size of one read from a connection, which then waits for its handler to take that much of a body. Only the
+handler counts a body towards MEMORY_BUDGET_BYTES, and a busy port reads from all its connections before any handler
+runs."""
 
 SOCKET_READ_BYTES: Final = 2**18
-"""One read from a WebSocket, as much as asyncio takes by itself. These bytes are counted as they arrive."""
+"""The size of one read from a WebSocket, as much as asyncio takes by itself. These bytes are counted as they
+arrive."""
 
 HTTP_HALF_CLOSED_MS: Final = 5_000
 """The time for an answer once the client has closed its side of the connection. It may still read, or have left:
@@ -196,7 +200,7 @@ WATCH_MS_MIN: Final = 10
 """How soon a gateway looks again at something that has just changed. The stages of a transaction are short."""
 
 WATCH_MS_MAX: Final = 500
-"""How often it looks if nothing happens."""
+"""How often a gateway looks again at something that doesn't change."""
 
 ACTIVITY_PAUSE_MS: Final = 50
 """The least time between two reports of activity. No eye follows more."""

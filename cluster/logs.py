@@ -39,7 +39,7 @@ class LogOptions(NamedTuple):
 
 
 class LogLine(NamedTuple):
-    """One record."""
+    """One record of a log."""
 
     time_s: float
     level: str

@@ -35,7 +35,7 @@ REPORT_VARIABLE: Final = "QUARKPARSEC_REPORT_PROGRESS"
 """Set for a process whose launcher reads its reports."""
 
 _LINE: Final = re.compile("\x1e([0-9]+) ([0-9]+) (.+)\n")
-"""It begins with ASCII's record separator, unlike the reason for an exit."""
+"""A line that reports progress. It begins with ASCII's record separator, unlike the reason for an exit."""
 
 PRINTED: Final = "\x1f"
 """ASCII's unit separator begins a line that a contract has printed."""

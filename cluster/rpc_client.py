@@ -102,7 +102,7 @@ class RpcClient:
         """The first one is tried first: it has answered last."""
 
     def at(self, path: str) -> RpcClient:
-        """The same server at another path."""
+        """A client for another path of this server."""
         return RpcClient(self._session, urljoin(self.url, path), self._secret)
 
     async def call(self, method: str, *params: Any) -> Any:

@@ -26,7 +26,7 @@ class MasterHandler(Protocol):
     """Handles the messages of the leading master, one master after the other."""
 
     def met(self, master: Connection) -> None:
-        """This master leads from now on. The one before it was lost."""
+        """Note that `master` leads from now on. The one before it was lost."""
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         """Answer a request. A QuarkparsecError is sent to the master."""

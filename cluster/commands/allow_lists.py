@@ -40,7 +40,7 @@ class Accounts(ValueType[list[str]]):
 
 
 def allow_option(role: str, verb: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """`--allow-sender` or `--allow-deployer`."""
+    """The option `--allow-sender` or `--allow-deployer`."""
     return click.option(
         f"--allow-{role}",
         type=Accounts(),

@@ -36,7 +36,7 @@ def main(file: Path | None, example: str | None, list_examples: bool) -> None:
 
     The output is JSON, as from a compiler: {"abi": [...], "bytecode": "0x..."}. Tools for Ethereum can deploy it.
     """
-    if (file is not None) + (example is not None) + list_examples != 1:
+    if [file is not None, example is not None, list_examples].count(True) != 1:
         raise click.UsageError("give one of FILE, --example and --list-examples")
     if list_examples:
         click.echo("\n".join(f"{name:<10}{path}" for name, path in _EXAMPLES.items()))

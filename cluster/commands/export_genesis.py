@@ -78,7 +78,7 @@ def main(data_dir: Path, block: int | None, file_format: str, output: Path) -> N
 
 
 def export_text(fields: dict[str, Any], accounts: Iterable[tuple[str, object]]) -> Iterator[bytes]:
-    """One line for each account, so that the file is never in memory."""
+    """The text of the export, with one line for each account, so that the file is never in memory."""
     yield encode_file(fields).rstrip().removesuffix(b"}").rstrip() + b',\n  "alloc": {'
     for number, (name, account) in enumerate(accounts):
         yield b'%b\n    "%b": %b' % (b"," if number else b"", name.encode(), orjson.dumps(account))

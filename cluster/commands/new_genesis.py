@@ -16,11 +16,7 @@ from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
-from cluster.options import Account
-from cluster.options import GenesisPath
-from cluster.options import UserPath
-from cluster.options import ValueType
-from cluster.options import check_shards_max
+from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
 from quarkparsec.chain.genesis.file import encode_file, plain_fields

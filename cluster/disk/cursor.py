@@ -27,10 +27,10 @@ SEEK_US: Final = 40
 it causes, up to 50."""
 
 SEEK_DELAY_US_MAX: Final = 2_000
-"""If seeks have together taken this much longer, they aren't just meeting cold tables."""
+"""By how much seeks may be late in all. Beyond that, they aren't just meeting cold tables."""
 
 SEEK_REST_FACTOR: Final = 20
-"""For this many times as long, lookups then do without seeks. So the delays take at most 5 % of the time."""
+"""For how many times their delay lookups do without seeks. So the delays take at most 5 % of the time."""
 
 
 class Cursor:
@@ -39,7 +39,7 @@ class Cursor:
     def __init__(self, database: Any) -> None:
         self._database: Final = database
         self._iterator: Any = None
-        """It shows what the last write has left."""
+        """The iterator for lookups. It shows the database as the last write has left it."""
         self._lock: Final = threading.Lock()
         self._delay_us = 0.0
         """By how much the latest seeks have taken longer than they may."""

@@ -62,7 +62,7 @@ STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
 BLOOM_FILTER_BITS: Final = 10
 
 QUICK_ROWS_MAX: Final = 64
-"""So many rows take about as long to write as it takes to wake a thread."""
+"""The rows of a quick write. They take about as long to write as it takes to wake a thread."""
 
 QUICK_LOG_SHARE: Final = 2 / 3
 """Until the log has this share of the write buffer's size, the buffer has room. Rows take more memory than log."""
@@ -178,7 +178,7 @@ class LevelDBStore(LevelDBReader):
         )
 
     def expect_small_writes(self) -> None:
-        """For a development chain, which writes the same few rows again and again, all in one thread.
+        """Tune the store for a development chain, which writes the same few rows again and again, all in one thread.
 
         Scans are cached. Lookups do without the cursor, whose iterator would be made anew after each write.
         """

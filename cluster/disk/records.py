@@ -12,7 +12,7 @@ _HEADER_BYTES: Final = 7
 _FULL, _FIRST, _MIDDLE, _LAST = 1, 2, 3, 4
 
 _POLYNOMIAL: Final = 0x82F63B78
-"""That of CRC-32C, with its bits reversed."""
+"""The polynomial of CRC-32C, with its bits reversed."""
 _CHECKSUM_OFFSET: Final = 0xA282EAD8
 _ONES: Final = 0xFFFFFFFF
 

@@ -34,7 +34,7 @@ class WriteLog:
         self._database: Final = database
         self._folder: Final = folder
         self.size_bytes = 0
-        """Of the log, after the last batch."""
+        """The size of the log after the last write batch."""
         self._begin()
 
     def append(self, batch: Any, *, sync: bool) -> None:

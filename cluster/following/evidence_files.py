@@ -22,7 +22,7 @@ class EvidenceFiles:
         """The name of the file that was read last, and what it says."""
 
     def save(self, evidence: Evidence) -> None:
-        """Raises OSError."""
+        """Write the evidence to a file in the folder. Raises OSError."""
         make_folder(self._folder)
         write_file(self._folder / f"block-{evidence.block}.json", evidence.encode())
 

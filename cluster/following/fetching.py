@@ -58,7 +58,7 @@ class NetworkView(msgspec.Struct, rename="camel"):
 
 
 class ClusterView(msgspec.Struct):
-    """That much of `qp_getCluster`. An older release has no network."""
+    """The part of `qp_getCluster` that followers and light clients read. An older release has no network."""
 
     epoch: Quantity
     network: NetworkView | None = None

@@ -31,7 +31,7 @@ FORWARDED_BYTES_MAX: Final = 2**20
 """Transactions in one request to a source. In hexadecimal, they fit into any node's limit."""
 
 FORWARDED_MAX: Final = 500
-"""The same by number."""
+"""The number of transactions in one request to a source."""
 
 SOURCE_WAIT_MS: Final = 2_000
 """How long a transaction waits for a source, just after a start or a handover."""
@@ -155,7 +155,7 @@ class Forwarder:
         return status is not None and status.stage is not Stage.REFUSED
 
     async def waiting(self, transaction_hash: Hash32) -> BodyEntry | None:
-        """Such a transaction."""
+        """A transaction that this cluster doesn't have yet, as a source shows it."""
         if self._root.first_kept and not await self.is_waiting(transaction_hash):
             return None  # it may be one that this cluster has pruned
 
@@ -202,14 +202,14 @@ class Forwarder:
             await asyncio.sleep(_POLL_S)
 
     async def _try(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result | None:
-        """Without an answer, the follower shows what it knows itself."""
+        """A source's answer, or None if there is none. Then the follower shows what it knows itself."""
         try:
             return await self._ask(ask)
         except QuarkparsecError:
             return None
 
     async def _ask(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result:
-        """Raises RpcError if a source refuses, and Unavailable."""
+        """The answer of the nearest source that gives one. Raises RpcError if a source refuses, and Unavailable."""
         await self._until_heard()
         status = self._root.network
         words = status.trouble or "no source has a way to it"

@@ -23,7 +23,7 @@ from quarkparsec.types import Recipient
 KEY_FILE: Final = "producer.key"
 
 DEVNET_KEY: Final = bytes(keccak(b"QuarkParsec devnet producer"))
-"""It is public, like the keys of the devnet's accounts."""
+"""The key of the devnet's producer. It is public, like the keys of the devnet's accounts."""
 
 
 def key_beside(genesis: Path) -> Path:

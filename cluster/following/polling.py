@@ -65,7 +65,7 @@ class SourcePoller:
         self.status = NetworkStatus(follows=machine.role.follows)
 
     def look(self) -> None:
-        """Call this a few times a second, and after an operator's request."""
+        """Update and report the follower's status. Call this a few times a second, and after an operator's request."""
         self._follower.accusation = self._unsaved or self._files.accusation()
         self._follower.look(now_ms(), now_ms() + clock_ahead_ms())
         self.committed()
@@ -113,7 +113,8 @@ class SourcePoller:
         return await self._signing.proof_after(known)
 
     async def _exchange(self, client: SourceClient, tenure: Hash32) -> None:
-        """If this fails, the source's blocks may still be good, and a later answer begins another exchange."""
+        """Exchange proofs of tenures with a source. If this fails, the source's blocks may still be good, and a later
+        answer begins another exchange."""
         try:
             await exchange(self, self._follower.tenure, SourcePeer(client, self._genesis), tenure)
         except QuarkparsecError as error:
@@ -148,7 +149,7 @@ class SourcePoller:
                     await self._changed.wait()
 
     async def _ask(self, url: str, client: SourceClient) -> str:
-        """One request. Returns why it has failed."""
+        """Make one request to a source. Returns why it has failed; "" if it hasn't."""
         follower = self._follower
         request, tip = follower.request(url), follower.tip
         try:

@@ -29,7 +29,7 @@ from quarkparsec.wire.operations import RulesChanged
 from quarkparsec.wire.queries import Encoded, Nothing
 
 INLINE_ROOTS_MAX: Final = 4
-"""So many root blocks are read on the event loop, for a follower that keeps up."""
+"""Root blocks that are read on the event loop instead of in a thread, for a follower that keeps up."""
 
 HEAVY_READS_MAX: Final = 16
 """Reads that wait for the thread. They are for followers that catch up, and take at most a third of the time."""
@@ -68,7 +68,7 @@ class Signing:
         self._waiting = 0
         self._rested_s = 0.0
         self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
-        """By then, every follower of this cluster has shown its last signature."""
+        """The time by which every follower of this cluster has shown its last signature."""
         self._read_at: tuple[int, int] | None = None
         """The time and the size of the file when it was read last."""
 
@@ -87,7 +87,8 @@ class Signing:
         self._thread.shutdown(wait=True, cancel_futures=True)
 
     async def answer(self, query: wire.NetworkQuery) -> Message:
-        """Raises InvalidInput, PrunedHistory, Rejected, Unavailable."""
+        """Answer a query about signed blocks or the producer. Raises InvalidInput, PrunedHistory, Rejected,
+        Unavailable."""
         machine, head = self._machine, self._machine.head.number
         match query:
             case wire.Witness():

@@ -28,7 +28,7 @@ ANSWER_BYTES_MAX: Final = 8 * 2**20
 """Twice the largest answer that a follower asks for."""
 
 ANSWER_TIMEOUT_MS: Final = 10_000
-"""For one answer, beyond the time that the source was asked to wait. That allows 3 Mbit/s."""
+"""The time for one answer, beyond the time that the source was asked to wait. That allows 3 Mbit/s."""
 
 _ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
 """Most of a long answer is Base64 or hexadecimal. Its size is limited while it arrives."""

@@ -112,7 +112,7 @@ class ClusterNode:
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
         self.read_cache: Final = None if self.is_development else ReadCache(router)
-        """The owner of a development chain changes accounts without a block."""
+        """The user of a development chain changes accounts without a block."""
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
         traces = RemoteTraces(router, calls)
         self.submit, self.submissions = admission.submit, admission.submissions
@@ -343,7 +343,7 @@ class ClusterNode:
         )
         return [ShardLoad(*each) for each in zip(transactions, sizes, strict=True)]
 
-    # --- the owner of a development chain
+    # --- the user of a development chain
 
     @property
     def is_development(self) -> bool:

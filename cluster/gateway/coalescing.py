@@ -43,9 +43,9 @@ class _Queue(Generic[Item, Found]):
         self._send: Final = send
         self._on_empty: Final = on_empty
         self._batches: Final[dict[Item, _Batch[Item, Found]]] = {}
-        """Those that aren't back, by their queries."""
+        """The batches that aren't back, by their queries."""
         self._open: _Batch[Item, Found] | None = None
-        """The one that still takes queries."""
+        """The batch that still takes queries."""
         self._timer: asyncio.TimerHandle | None = None
 
     def pack(self, items: Iterable[Item]) -> dict[Item, _Batch[Item, Found]]:
@@ -111,7 +111,7 @@ class Coalescer(Generic[Route, Item, Found]):
         """`send` returns an answer or None for each query. If it raises an error, none has an answer."""
         self._send: Final = send
         self._queues: Final[dict[Route, _Queue[Item, Found]]] = {}
-        """Only those with batches."""
+        """The queues of the routes that have batches."""
 
     async def request(self, queries: Iterable[tuple[Route, Item]]) -> dict[Item, Found]:
         """The answers that came. A batch is withdrawn if nobody waits for it any more."""

@@ -76,4 +76,4 @@ class LocalLinks:
         return name in self._links
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing: no connection is open."""

@@ -215,7 +215,7 @@ def _public_server(
     faucet: Method | None,
     share: PortShare | None,
 ) -> HttpServer:
-    """The server for wallets and tools, and for the owner of a development chain. Raises InvalidInput."""
+    """The server for wallets and tools, and for the user of a development chain. Raises InvalidInput."""
     methods = METHODS if config.apis is None else methods_of(config.apis)
     if node.is_development:
         check_private(config.host)
@@ -313,7 +313,7 @@ def _answer(
 
 
 def _after_start(node: ClusterNode, handler: Handler) -> Handler:
-    """Only for the public port. Operators are told at once what is missing."""
+    """A handler that waits for the start, for the public port only. Operators are told at once what is missing."""
 
     async def answer(body: bytes, client: Client) -> bytes:
         await node.until_started()

@@ -29,10 +29,10 @@ FOLLOWER_SEEN_MS: Final = 5_000
 """A follower counts for this long after its last request. It asks at least every two seconds."""
 
 RANGES_KEPT_MAX: Final = 8
-"""Batches that are kept, or being made."""
+"""Block ranges that are kept, or being made."""
 
 RANGES_KEPT_BYTES_MAX: Final = 16 * 2**20
-"""Their size, apart from the newest one."""
+"""The size of the block ranges that are kept, apart from the newest one."""
 
 RequestAll = Callable[[Sequence[Query[Any, Any]]], Awaitable[Sequence[Any]]]
 

@@ -56,7 +56,8 @@ class Start:
         await self.until_shards(())
 
     async def until_shards(self, shards: Collection[ShardId]) -> None:
-        """The same until these shards have started, too."""
+        """Wait, for at most START_WAIT_MS, until a master has named the latest block and these shards have
+        started."""
         if not self.lasts:
             return
         with contextlib.suppress(TimeoutError):

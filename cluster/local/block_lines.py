@@ -71,11 +71,11 @@ async def follow_blocks(
 
 
 def _line(blocks: Sequence[Block]) -> str:
-    """`21:07:15  block 12: 3 transactions, 63,000 gas`."""
+    """The line for some blocks, such as `21:07:15  block 12: 3 transactions, 63,000 gas`."""
     first, last = (int(block["number"], 16) for block in (blocks[0], blocks[-1]))
     count, gas = (
         sum(int(block[name], 16) for block in blocks) for name in ("transactions", "gasUsed")
     )
     clock = time.strftime("%H:%M:%S", time.localtime(int(blocks[-1]["timestamp"], 16)))
     numbers = f"block {first}" if first == last else f"blocks {first} to {last}"
-    return f"{clock}  {numbers}: {count:,} transaction{'s' * (count != 1)}, {gas:,} gas"
+    return f"{clock}  {numbers}: {count:,} transaction{'' if count == 1 else 's'}, {gas:,} gas"

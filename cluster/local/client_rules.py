@@ -36,7 +36,8 @@ class ClientRules(NamedTuple):
 
 
 def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
-    """The same cluster with other rules for its clients. Gateways that a user has added stay as they are."""
+    """A copy of the configuration with other rules for its clients. Gateways that a user has added stay as they
+    are."""
     asked = {name: value for name, value in rules._asdict().items() if value is not None}
     ours, added = config.gateways[: config.replicas], config.gateways[config.replicas :]
     changed = [msgspec.structs.replace(gateway, **asked) for gateway in ours]
@@ -59,7 +60,7 @@ def _with_localhost(_: object, __: object, hosts: tuple[str, ...] | None) -> obj
     for host in hosts or ():
         if "://" in host or re.fullmatch(r"[^:]+:\d+", host):
             _warn(f"--http.vhosts takes names without scheme and port, so {host} matches nothing")
-    return hosts and tuple(dict.fromkeys((LOCALHOST, *hosts)))
+    return tuple(dict.fromkeys((LOCALHOST, *hosts))) if hosts else hosts
 
 
 def _check_origins(_: object, __: object, origins: tuple[str, ...] | None) -> object:

@@ -111,14 +111,14 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 @click.option(
     "--replicas",
     type=click.Choice(["1", "3", "5"]),
-    callback=lambda _, __, value: value and int(value),
+    callback=lambda _, __, value: int(value) if value else None,
     help="How many processes have each piece of data. Three can lose one of them, five can lose two.",
     show_default="as before, or 1",
 )
 @click.option(
     "--dev",
     is_flag=True,
-    help="A development chain, with the methods of hardhat and anvil: its owner may change everything.",
+    help="A development chain, with the methods of hardhat and anvil: its user may change everything.",
 )
 @click.option(
     "--in-memory",

@@ -83,21 +83,21 @@ class Options(NamedTuple):
     """The options of the launcher that shape the cluster."""
 
     genesis: Path | None
-    """None: the chain in the data directory, or else the development chain."""
+    """The genesis file. None means the chain in the data directory, or else the development chain."""
     shards: int | None
     slaves: int | None
-    """None: as many as before, or else as many as suit the cores."""
+    """The number of slaves. None means as many as before, or else as many as suit the cores."""
     rpc_port: int
-    """0: any free one. The same goes for the admin port."""
+    """The port for JSON-RPC. Here and for the admin port, 0 means any free one."""
     admin_port: int
     min_epoch_ms: int | None
     replicas: Replicas | None = None
-    """None: as many as before, or else one."""
+    """The replicas of each shard. None means as many as before, or else one."""
     rules: ClientRules = ClientRules()
     dev: bool = False
     """Whether it is a development chain."""
     keep_blocks: str | None = None
-    """None: as before, or else all."""
+    """The blocks to keep. None means as before, or else all."""
     joining: Joining = Joining()
     gateways: int | None = None
     """The processes behind the JSON-RPC port. None: as many as before, or else as many as suit the cores."""

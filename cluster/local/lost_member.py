@@ -26,7 +26,8 @@ _NEW: Final = "new"
 """The name of the mark."""
 
 _PATIENCE_S: Final = 20.0
-"""etcd changes its members only once all others have been connected for five seconds."""
+"""How long to try to replace a member. etcd changes its members only once all others have been connected for five
+seconds."""
 _REST_S: Final = 0.5
 
 _HEADERS: Final = {"Content-Type": "application/json"}

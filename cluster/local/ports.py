@@ -66,7 +66,7 @@ class PortReservations:
         return found
 
     def next_row(self, host: str, first: int, count: int, others: Collection[int]) -> range:
-        """Likewise, but the ports are in a row."""
+        """Reserve the next `count` free ports in a row from `first` on, except `others`. Raises Rejected."""
         row = range(first, first)
         for port in self._reserving(host, first, others):
             if port != row.stop:

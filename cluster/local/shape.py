@@ -54,7 +54,8 @@ class RpcPorts(NamedTuple):
 def chosen_rpc_ports(
     asked: RpcPorts, host: str, held: ClusterConfig | None, ports: PortReservations
 ) -> RpcPorts:
-    """The same ports for clients, with a free one for each 0. `held`: the cluster as it was before, if any."""
+    """The ports for clients that were asked for, with a free one for each 0. `held`: the cluster as it was before, if
+    any."""
     taken = [*asked, *(_inner_ports(held) if held else ())]
     first = secrets.choice(_ANY_PORT)
     rpc_port = asked.rpc_port or ports.next_free(host, first, 1, taken)[0]
@@ -95,7 +96,8 @@ def new_config(
 def with_replicas(
     config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts, ports: PortReservations
 ) -> ClusterConfig:
-    """The same cluster with another number of masters, and with enough slaves. It keeps those that it has."""
+    """A copy of the configuration with another number of masters, and with enough slaves. It keeps those that it
+    has."""
     first, gateways = config.masters[0], config.gateways[:replicas]
     if replicas == 1:
         return msgspec.structs.replace(
@@ -125,7 +127,7 @@ def with_replicas(
 def with_rpc_ports(
     config: ClusterConfig, rpc_ports: RpcPorts, ports: PortReservations
 ) -> ClusterConfig:
-    """The same cluster with these ports for clients. Gateways that a user has added stay as they are."""
+    """A copy of the configuration with these ports for clients. Gateways that a user has added stay as they are."""
     added = config.gateways[config.replicas :]
     taken = [*rpc_ports, *(port for one in added for port in (one.port, one.admin.port))]
     taken += _inner_ports(config)
@@ -146,7 +148,8 @@ def with_rpc_ports(
 
 
 def with_gateway_processes(config: ClusterConfig, count: int | None) -> ClusterConfig:
-    """The same cluster with so many processes behind its first port for clients. None leaves them as they are."""
+    """A copy of the configuration with `count` processes behind its first port for clients. None leaves them as they
+    are."""
     if count is None:
         return config
     first, *others = config.gateways

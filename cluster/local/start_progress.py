@@ -19,11 +19,12 @@ class StartProgress:
 
     def __init__(self, console: Console) -> None:
         self.advanced_s = -math.inf
-        """That time, by the monotonic clock. A process that fails and repeats its work doesn't advance it."""
+        """When a process last got further than ever, by the monotonic clock. A process that fails and repeats its
+        work doesn't advance it."""
         self._console: Final = console
         self._bars: Final = Bars(console)
         self._furthest: Final[dict[str, dict[str, int]]] = {}
-        """By process and stage."""
+        """The furthest that each process has got, by process and stage."""
         self._line_due_s = time.monotonic() + PROGRESS_LINE_MS / 1000
 
     def take(self, process: str, progress: StageProgress) -> None:

@@ -73,6 +73,6 @@ def troubles_of(view: View) -> dict[str, str]:
     shards = {f"shard {int(one['shardId'], 16)}": one["trouble"] for one in view["shards"]}
     away = {one["name"]: _SILENT for one in view["processes"] if one["awaySince"]}
     network = view.get("network") or {}
-    following = network.get("role") == "follower" and network["trouble"]
+    following = network["trouble"] if network.get("role") == "follower" else ""
     troubles = {"the chain": view["trouble"], "following": following, **shards, **away}
     return {where: words for where, words in troubles.items() if words}

@@ -23,10 +23,10 @@ from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
 _HEADERS: Final = {"Content-Type": "application/json"}
 _DAMAGING: Final = ("3.5.0", "3.5.1", "3.5.2")
-"""These releases can lose or change data after a crash (etcd-io/etcd#13766)."""
+"""The releases of etcd that can lose or change data after a crash (etcd-io/etcd#13766)."""
 
 _REST_S: Final = 0.05
-"""Before the next attempt. Without a leader, members refuse requests at once."""
+"""The pause before the next attempt. Without a leader, members refuse requests at once."""
 
 _OK: Final = 200
 _NO_SUCH_PAGE: Final = 404
@@ -35,7 +35,7 @@ _UNAUTHENTICATED: Final = 16
 _REFUSALS: Final = (3, 7, 9, 11)
 """Codes of gRPC: InvalidArgument, PermissionDenied, FailedPrecondition and OutOfRange."""
 _OF_ONE_MEMBER: Final = ("not leader", "not capable", "not supported for learner")
-"""These come with such a code, too, but another member may accept the request."""
+"""Messages that come with a code of refusal, although another member may accept the request."""
 _OLD_LOGIN: Final = ("auth token", "revision of auth store is old")
 _NO_LEASE: Final = "requested lease not found"
 _NO_SPACE: Final = "database space exceeded"
@@ -105,7 +105,7 @@ class Etcd:
         """The first one is asked first."""
         self._connection: http.client.HTTPConnection | None = None
         self._token: str | None = None
-        """From the last login. Every member knows it, and a login takes much longer than a request."""
+        """The token from the last login. Every member knows it, and a login takes much longer than a request."""
         self._seen = 0
         """The number of the last change when the last answer was made."""
 

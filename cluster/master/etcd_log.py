@@ -58,9 +58,9 @@ class Claim(NamedTuple):
     """What a leading master's transactions depend on."""
 
     revision: int
-    """The one that created its leader key."""
+    """The revision of etcd that created the master's leader key."""
     left_ms: Callable[[], int]
-    """For how long it surely leads."""
+    """Tells for how long the master surely leads."""
 
 
 class EtcdLog:

@@ -286,7 +286,7 @@ class Master:
         return await self.moves.handle(message)
 
     def _hide_secrets(self, urls: Iterable[str]) -> None:
-        """The role in the database names sources. If their URLs may hold a secret, only the owner may read it."""
+        """The role in the database names sources. If their URLs may hold a secret, only this user may read it."""
         if any(map(may_have_secret, urls)):
             self._folder.chmod(0o700)
 

@@ -92,7 +92,8 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
 
 
 async def _prune(database: LevelDBStore) -> None:
-    """Raises Corrupt. A full disk is left to the master's next write, which tells the gateways."""
+    """Prune the root chain's database. Raises Corrupt. A full disk is left to the master's next write, which tells
+    the gateways."""
     with suppress(DiskFull):
         await Pruning(database, RootPruner(database)).run()
     await asyncio.Event().wait()

@@ -94,7 +94,8 @@ class RuleOrders:
         return await self.record(change, is_dry_run=order.is_dry_run)
 
     async def record(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
-        """The same for a chain of true blocks, whoever has the key of a new producer. Raises Rejected."""
+        """Check and record a change on a chain of true blocks, whoever has the key of a new producer. Raises
+        Rejected."""
         block, before, after, recorded_by = self._machine.check_change(change)
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
@@ -127,7 +128,7 @@ class RuleOrders:
 
 
 def _values(rules: ChainRules | RuleChange) -> dict[str, Any]:
-    """Those that an operator can change."""
+    """The rules that an operator can change, by name."""
     return {name: getattr(rules, name) for name in RuleChange._fields[1:]}
 
 

@@ -70,7 +70,8 @@ class ShardFailover:
         self._watching.cancel()
 
     def _ended(self, watching: asyncio.Task[None]) -> None:
-        """Without this task, shards would stay away. So the master stops with it, and starts again."""
+        """Stop the master if the watching task has failed, so that it starts again. Without that task, shards would
+        stay away."""
         if not watching.cancelled() and (error := watching.exception()) is not None:
             self._driver.fail(error)
 
@@ -147,7 +148,7 @@ class ShardFailover:
         log.info("%s leads shard %d now", slave, shard_id)
 
     def _appoint(self, shard_id: ShardId, slave: str, replica: ReplicaState) -> None:
-        """Raises Rejected, Unavailable."""
+        """Make the replica on `slave` the leader of a shard. Raises Rejected, Unavailable."""
         self._driver.run(lambda: self._machine.lead(now_ms(), shard_id, slave, replica))
 
     async def _care_for(self, shard_id: ShardId) -> None:

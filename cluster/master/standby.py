@@ -181,7 +181,7 @@ class StandbyLink:
         self.heard = NOBODY
         """What the leading master said last about everybody."""
         self.time_offset: int | None = None
-        """Its time minus `awake_or_asleep_ms`, if it has told that."""
+        """The leading master's time minus `awake_or_asleep_ms`, if it has told that."""
         self._asked_ms: int | None = None
         """When the first report without an answer was sent."""
         self._masters: Final = [one for one in identity.config.masters if one.name != name]

@@ -37,7 +37,7 @@ class MasterMeter:
 
     def __init__(self, folder: Path) -> None:
         self.disconnects: Final = Counter[str]()
-        """By slave."""
+        """Lost connections, by slave."""
         self._folder: Final = folder
         self._epochs: Final = Durations()
         self._phases: Final = {

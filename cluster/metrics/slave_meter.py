@@ -87,7 +87,8 @@ class SlaveMeter:
     def measure_shards(
         self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
     ) -> Iterator[Measurement]:
-        """The same without the process, its disk and the waits: a development chain mines when it is told to."""
+        """The measurements of the shards, without the process, its disk and the waits: a development chain mines when
+        it is told to."""
         name = self._folder.name
         yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():

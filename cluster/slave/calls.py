@@ -29,7 +29,7 @@ SEARCHES: Final = "searches"
 """Log searches take turns with the clients' calls as if they all came from one more client."""
 
 Turn = asyncio.Future[None]
-"""Done when its call may run."""
+"""A call's place in the queue. It is done when the call may run."""
 
 
 class Calls:

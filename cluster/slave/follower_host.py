@@ -19,7 +19,7 @@ from quarkparsec.wire.replication import FollowerReport
 
 
 class FollowerHost(OpenShard):
-    """One follower."""
+    """An open shard whose leader is on another slave."""
 
     def __init__(
         self,

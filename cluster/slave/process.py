@@ -135,7 +135,7 @@ class Slave:
         self._check_belongs(connection.peer)
 
     def met(self, master: Connection) -> None:
-        """This master leads (see cluster/bus/masters.py)."""
+        """Note that `master` leads (see cluster/bus/masters.py)."""
         self._master = master
         self._report()
         self.moves.meet_master()

@@ -40,7 +40,7 @@ log = logging.getLogger("replica")
 
 
 class Replica:
-    """One replica that follows."""
+    """One backup replica, from its first copy on."""
 
     def __init__(
         self,

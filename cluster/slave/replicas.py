@@ -29,7 +29,7 @@ class Peers(Protocol):
 
 
 class Replicas:
-    """All of them."""
+    """All backup replicas of one slave."""
 
     def __init__(
         self,

@@ -87,7 +87,7 @@ class Stopped(Enum):
 
     FOR_OTHERS = auto()
     STARVING = auto()
-    """It is entitled to a priority that its process can't get back."""
+    """The call is entitled to a priority that its process can't get back."""
 
 
 class _CpuUse:

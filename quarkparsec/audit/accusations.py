@@ -117,7 +117,8 @@ class Accusations:
         return epoch.fault()
 
     def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
-        """From the history of the shards if they show that block, and otherwise by running all blocks again."""
+        """The shards' states after a block: from the history of the shards if they show that block, and otherwise by
+        running all blocks again."""
         chain, findings = self._chain, Findings()
         oldest = oldest_shown(chain, self._shards)
         first = (

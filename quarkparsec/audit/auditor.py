@@ -68,7 +68,7 @@ class Databases(NamedTuple):
     missing: Sequence[tuple[ShardId, str]]
     """Further replicas that aren't here, with their slaves."""
     at_rest: bool
-    """Nothing was written while they were copied, so no shard may be ahead of the root chain."""
+    """Whether nothing was written while the databases were copied, so no shard may be ahead of the root chain."""
     empty_store: Callable[[ShardId], Store]
     """Makes an empty store, in which a shard's blocks are run again."""
 
@@ -146,9 +146,10 @@ class Auditor:
             self._replay(first_block, first, last)
 
     def _check_kept_states(self, first: Epoch, last: Epoch, *, replay: bool) -> None:
-        """Of a pruned chain, only what the tables still show can be the beginning of a replay."""
+        """Check the states of a pruned chain, where a replay can only begin with what the tables still show."""
         oldest = self._oldest_shown(Epoch(first - 1), last)
-        self.unreplayable = range(first, min(last + 1, oldest + replay))
+        checkable = oldest + 1 if replay else oldest
+        self.unreplayable = range(first, min(last + 1, checkable))
         self._check_tables(max(oldest, last if replay else first), last)
         if replay and oldest < last:
             self._replay(oldest, first, last)

@@ -62,7 +62,7 @@ def check_list_roots(
 
 
 class BodyAudit:
-    """One block of one shard. `summary` is what the root block says about it."""
+    """The audit of one block of one shard. `summary` is what the root block says about it."""
 
     def __init__(
         self, genesis: Genesis, blocks: BlockStore, summary: ShardSummary, report: ReportFinding

@@ -196,7 +196,8 @@ class Export:
         return fields
 
     def _well_known(self, section: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
-        """Those that still have their code. The owner of a development chain may have changed it."""
+        """The well-known contracts that still have their code. The user of a development chain may have changed
+        it."""
         for name in (name for name in section if name != COMMENT):
             recipient = read_address(name)
             shard_id = shard_of(home_key(recipient), self.block.shard_count)
@@ -268,5 +269,6 @@ class Export:
         balance = account.balance + (0 if recipient is None else self._added.pop(recipient, 0))
         self.count += 1
         self._supply += balance
-        self._in_lua += is_portable(code)
+        if is_portable(code):
+            self._in_lua += 1
         return GenesisEntry(account.shard_key, account.nonce, balance, code, storage)

@@ -23,7 +23,7 @@ class Finding(NamedTuple):
 
     epoch: Epoch
     shard_id: ShardId | None
-    """None if it doesn't concern a single shard."""
+    """The shard that the finding is about; None if it doesn't concern a single shard."""
     check: Check
     words: str
     slave: str = ""
@@ -60,7 +60,7 @@ class CheckedPlace:
     """Where something is checked. Data that can't be read there becomes a finding and ends the check."""
 
     def __init__(self, findings: Findings, where: Finding) -> None:
-        """`where` has no words yet."""
+        """`where` is a finding that has no reason yet."""
         self._findings: Final = findings
         self._where: Final = where
 

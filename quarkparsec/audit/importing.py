@@ -4,7 +4,7 @@
     shard.checks.importing               each shard's block is valid, and executes to its header
     lane_fault and result_fault there    the tips are paid as due, and the shards' results give the root block
 
-Nobody can follow a development chain. Its owner may choose a block's base fee and seed, and who is paid, so only the
+Nobody can follow a development chain. Its user may choose a block's base fee and seed, and who is paid, so only the
 first two apply to it.
 """
 

@@ -25,7 +25,7 @@ class Money(NamedTuple):
 
     epoch: Epoch
     balances: Wei
-    """Of all own entries of all shards."""
+    """The sum of all own entries of all shards."""
     fees_pending: Wei
     supply: Wei
     """According to the root block: genesis supply − burned."""

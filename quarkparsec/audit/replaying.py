@@ -219,7 +219,8 @@ class ClusterReplay:
         return run
 
     def _checks(self, root: RootBlock, parent: RootBlock) -> EpochImport | None:
-        """None if the epoch has no blocks, or one that can't be read, which its own replay reports."""
+        """A follower's checks of an epoch; None if it has no blocks, or one that can't be read, which its own replay
+        reports."""
         stores = (BlockStore(self._stores[each]) for each in root.participants)
         try:
             bodies = [read_block(each, root.number).body for each in stores]
@@ -248,4 +249,6 @@ class ClusterReplay:
     def _split(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:
         replay = self._replays[shard_id]
         blocks = BlockStore(self._stores[half])
-        self._replays[half] = replay and replay.divide(born, blocks, self._empty_store(half))
+        self._replays[half] = (
+            replay.divide(born, blocks, self._empty_store(half)) if replay else None
+        )

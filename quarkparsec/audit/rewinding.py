@@ -96,7 +96,7 @@ class Rewind:
             self._shard_batch(shard_id)
 
     def write(self) -> None:
-        """Go back."""
+        """Take the databases back to the block."""
         for shard_id, store in self._shards.items():
             store.write(self._shard_batch(shard_id), sync=True)
         self._root.write(self._root_batch(), sync=True)
@@ -170,13 +170,13 @@ class Rewind:
         return batch | tenures.batch() | replace(self._role, since_s=0).batch()
 
     def _later_successions(self) -> Iterator[SignedBlock]:
-        """Those among the blocks that go, unless a later appointment has made them void."""
+        """The successions among the blocks that go, unless a later appointment has made them void."""
         appointed = [root.number for root, _, _ in self._tenures.ahead if is_appointed(root)]
         for block in map(self._chain.require, self._directory.successions(self.block.number)):
             if appointed and block.number >= min(appointed):
                 return
             producer = rules_in_force(block.rules, self._genesis.rules).producer
-            key = producer and self._settings.keys.get(producer)
+            key = self._settings.keys.get(producer) if producer else None
             signature = self._chain.signature(block.number)
             if signature is None and key:
                 signature = BlockSignature.make(self._genesis, block, key)

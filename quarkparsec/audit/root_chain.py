@@ -1,7 +1,7 @@
 """Is the stored root chain whole, and does every block follow from the one before?
 
-`root.following.successor` checks each block against its parent. `bodies` checks what the shards reported, and the roots
-of transactions and receipts in a true block.
+`root.following.successor` checks each block against its parent. `bodies` checks what the shards reported, and the
+roots of transactions and receipts in a true block.
 
 Of a pruned chain, the oldest kept block and the landmarks before it can only be checked against their own headers.
 """

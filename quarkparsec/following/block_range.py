@@ -47,20 +47,20 @@ _Bodies = Annotated[list[bytes], Meta(max_length=SHARDS_MAX)]
 
 
 class BlockRange(msgspec.Struct, frozen=True, array_like=True):
-    """Nothing in it has been checked."""
+    """Root blocks, their bodies and a signature, as they travel. Nothing in it has been checked."""
 
     roots: Annotated[list[bytes], Meta(min_length=1, max_length=RANGE_UNSIGNED_MAX)]
     bodies: Annotated[list[_Bodies], Meta(max_length=RANGE_UNSIGNED_MAX)]
-    """By block and participant. Where only some blocks matter, those of the later ones are left out."""
+    """The bodies, by block and participant. Where only some blocks matter, those of the later ones are left out."""
     signature: bytes
 
     def pack(self) -> bytes:
-        """The bytes that travel."""
+        """The range as the bytes that travel."""
         return zlib.compress(msgspec.msgpack.encode(self), _FASTEST)
 
     @classmethod
     def unpack(cls, packed: bytes, bytes_max: int = FRAME_BYTES_MAX) -> BlockRange:
-        """Raises InvalidInput."""
+        """The range in bytes that have travelled. Raises InvalidInput."""
         with malformed_as(InvalidInput, "a malformed batch"):
             return msgspec.msgpack.decode(inflate(packed, bytes_max), type=cls)
 
@@ -90,7 +90,7 @@ def range_bytes_max(shard_count: int) -> int:
 
 
 def inflate(packed: bytes, bytes_max: int) -> bytes:
-    """Raises InvalidInput."""
+    """Decompress an answer to at most `bytes_max` bytes. Raises InvalidInput."""
     inflater = zlib.decompressobj()
     try:
         inflated = inflater.decompress(packed, bytes_max)

@@ -24,7 +24,7 @@ from quarkparsec.types import Recipient
 
 
 class Evidence(msgspec.Struct, frozen=True):
-    """The file. Bytes are in Base64."""
+    """A file of evidence. Bytes are in Base64."""
 
     kind: Literal["invalid block", "two histories"]
     chain: str
@@ -47,7 +47,7 @@ class Evidence(msgspec.Struct, frozen=True):
 
     @classmethod
     def decode(cls, text: bytes) -> Evidence:
-        """Raises InvalidInput."""
+        """The evidence in the text of a file. Raises InvalidInput."""
         with malformed_as(InvalidInput, "this is no file of evidence"):
             return read_typed_json(plain_json(text), cls)
 

@@ -58,7 +58,7 @@ class Follower:
         """By source, when tenures may be exchanged again."""
 
     def update(self, now_ms: int) -> bool:
-        """Follow a change of the role. Returns whether that or `urls` has changed, so that all requests are void."""
+        """Follow a change of the role. Returns whether it or `urls` has changed, so that all requests are void."""
         role = self._role
         urls = () if self.accusation else role.sources
         # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
@@ -87,7 +87,7 @@ class Follower:
         return self._sources.due_ms(url, has_room=self._has_room)
 
     def request(self, url: str) -> Request:
-        """What to ask it."""
+        """What to ask a source."""
         known = RootStore(self._reader).last_signature() if self._follows else None
         return self._sources.request(url, self.tip.number, known, has_room=self._has_room)
 
@@ -160,7 +160,10 @@ class Follower:
         return None
 
     def look(self, now_ms: int, clock_ms: int) -> None:
-        """Call this a few times a second. `clock_ms`: the wall clock."""
+        """Update the sync status, and leave a source that lags. Call this a few times a second.
+
+        `clock_ms`: the wall clock.
+        """
         head, is_idle = self._machine.head, not self._importer.batches
         self._sources.look(
             now_ms, head.number, clock_ms - head.header.timestamp * 1_000, is_idle=is_idle

@@ -67,7 +67,7 @@ class Producers:
         return succession
 
     def add(self, block: RootBlock) -> None:
-        """The same for a block that is known to be valid."""
+        """Follow a block that changes the producer or the owner, and that is known to be valid."""
         after = rules_after(self._genesis, block)
         if block.producer and is_appointed(block):
             self._since.append((block.number, block.producer))

@@ -21,10 +21,10 @@ RANGE_BODY_BYTES_MAX: Final = FRAME_BYTES_MAX
 
 
 class RangeReader(Protocol):
-    """What that needs of a cluster."""
+    """What a gateway needs of its cluster to assemble a block range."""
 
     async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
-        """Raises PrunedHistory, Unavailable."""
+        """Send a query to the leading master. Raises PrunedHistory, Unavailable."""
 
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         """Ask several shards at once."""

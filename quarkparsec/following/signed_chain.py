@@ -36,7 +36,8 @@ RANGE_GAS: Final = 60_000_000
 """A batch ends with the block that reaches this: 3,000 payments, or half a megabyte."""
 
 RANGE_ROOT_BYTES: Final = 2**22
-"""The same for the size of its root blocks, which may have many shards and long allow-lists."""
+"""A range ends with the root block that brings it to this size. Root blocks may have many shards and long
+allow-lists."""
 
 
 class SignedChain:

@@ -61,7 +61,7 @@ _Rows = Annotated[list[tuple[bytes, bytes]], Meta(max_length=STATE_PAGE_ROWS)]
 
 
 class Landmarks(msgspec.Struct, frozen=True, array_like=True):
-    """One page."""
+    """One page of the root blocks that snap sync needs."""
 
     pivot: int
     first: int
@@ -69,7 +69,7 @@ class Landmarks(msgspec.Struct, frozen=True, array_like=True):
     """Where the next page begins; after the pivot if this is the last one."""
     blocks: list[bytes]
     hashes: list[bytes]
-    """In the last page, those of the blocks before the pivot."""
+    """In the last page, the hashes of the blocks before the pivot."""
 
 
 # --- the source

@@ -81,7 +81,7 @@ class Request(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What it says."""
+    """What a source answers."""
 
     head: int
     hops: int | None

@@ -65,7 +65,7 @@ def highest_of(
 
 
 def pack_succession(succession: SignedBlock) -> bytes:
-    """The bytes that travel."""
+    """A succession as the bytes that travel."""
     return BlockRange.of([succession], with_bodies=0).pack()
 
 

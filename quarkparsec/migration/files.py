@@ -19,7 +19,7 @@ MASTER: Final = "master-0"
 """The name that the only master gets."""
 
 _GAS_LIMIT_MAX: Final = 100_000_000
-"""Format 2 had no such limit."""
+"""The highest gas limit today. Format 2 had no such limit."""
 
 _STATELESS: Final = frozenset(
     map(

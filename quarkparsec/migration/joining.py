@@ -32,7 +32,8 @@ _DEPOSITS: Final = bytes(32)
 _DEPOSITED: Final = keccak(b"Deposited(address,uint256)")
 _STAKE_LOCKED: Final = keccak(b"StakeLocked(address,uint256,uint256)")
 _STAKE_BITS: Final = (8, 112, 32, 48)
-"""From the lowest bit: whether it is locked, the amount, the delay, and when it can be withdrawn."""
+"""The widths of a stake's fields, from the lowest bit: whether it is locked, the amount, the delay, and when it can
+be withdrawn."""
 
 _ALLOWANCES: Final = (1).to_bytes(32, "big")
 """The position of Permit2's mapping: owner → token → spender → allowance."""
@@ -41,7 +42,7 @@ _PERMIT: Final = keccak(b"Permit(address,address,address,uint160,uint48,uint48)"
 _LOCKDOWN: Final = keccak(b"Lockdown(address,address,address)")
 _NONCE_INVALIDATION: Final = keccak(b"NonceInvalidation(address,address,address,uint48,uint48)")
 _ALLOWANCE_BITS: Final = (208, 48)
-"""From the lowest bit: the amount with its expiration, and the nonce."""
+"""The widths of an allowance's fields, from the lowest bit: the amount with its expiration, and the nonce."""
 
 Words = Mapping[ShardKey, int]
 """What one slot holds under each key that has used it."""

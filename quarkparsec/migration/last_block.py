@@ -91,7 +91,7 @@ class _BlockRun:
         header, root_hash = block.header, BlockStore(reader).root_hash
         context = open_block_again(rules, header.parent_hash, block, 1, root_hash).context
         self._draft: Final = BlockDraft(Journal(self.edits, _EVERYTHING), context)
-        """It only makes the receipts: each transaction has a journal of its own."""
+        """A draft that only makes the receipts: each transaction has a journal of its own."""
 
     def lanes(self) -> list[Receipt]:
         """Run all lanes, and return the receipts. Raises Rejected."""

@@ -127,7 +127,7 @@ class MigrationBlock:
             return left
         there = self._of_key(left.shard_key)
         contract = there.stored(recipient)
-        code = contract and contract.has_code and there.code(contract.code_hash)
+        code = there.code(contract.code_hash) if contract and contract.has_code else None
         if code:
             edits.codes[keccak(code)] = code
         code_hash = keccak(code) if code else EMPTY_HASH

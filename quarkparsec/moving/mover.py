@@ -88,7 +88,7 @@ class Mover:
         self._state: State = Resting()
         self._drain: Drain | None = None
         self._status: MoveStatus | None = None
-        """Of the current move."""
+        """The status of the current move."""
         self._past: Final[deque[MoveStatus]] = deque(maxlen=MOVES_REMEMBERED)
         self._deadline_ms = 0
         self._now_ms = 0
@@ -253,7 +253,7 @@ class Mover:
         return Resting()
 
     def _lose_slave(self, now: BeforeTheWrite, event: SlaveUp | SlaveDown) -> State:
-        """Its connection broke, or was replaced by a new one: it may have missed an order."""
+        """Handle a slave whose connection broke, or was replaced by a new one: it may have missed an order."""
         if event.name not in (now.move.source, now.move.target):
             return now
         return self._fail(now, f"the connection to {event.name} was lost")

@@ -74,7 +74,7 @@ class MoveStatus(NamedTuple):
     move: Underway
     stage: MoveStage
     words: str
-    """Why it failed, if it did."""
+    """Why the move failed, if it did."""
     rows: int
     size_bytes: int
     total_bytes: int
@@ -93,7 +93,7 @@ class Drain(NamedTuple):
     name: str
     is_over: bool
     words: str
-    """Why it stays, if it does."""
+    """Why the slave stays, if it does."""
 
 
 # --- events

@@ -45,7 +45,7 @@ class FellBehind(NamedTuple):
 
 
 class Follower:
-    """One follower."""
+    """The state machine of one backup replica."""
 
     def __init__(self, shard_id: ShardId, reader: Reader, term: int) -> None:
         """`term`: that of the present leader. Raises Corrupt."""

@@ -145,7 +145,7 @@ class Leader:
         return [*effects, *self._stream.take()]
 
     def _await(self, now_ms: int, number: int, event: Persisted | DatabaseSplit) -> list[Any]:
-        """This disk has the write. Tell the machine once a majority has it."""
+        """Note that this disk has a write, and tell the machine once a majority has it."""
         self._waiting.append(_Pending(number, event, now_ms))
         return self._go_on(now_ms)
 
@@ -170,7 +170,8 @@ class Leader:
             raise Unavailable(_ALONE)
 
     def _check_company(self, now_ms: int) -> None:
-        """Without followers, a round may fail before any write: their slaves have other shards (rule 2).
+        """Give up if too few backup replicas report. Without them, a round may fail before any write: their slaves
+        have other shards (rule 2).
 
         If this process was paused, the first event finds only old reports. So a later one confirms the silence.
         """

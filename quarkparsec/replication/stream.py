@@ -65,7 +65,7 @@ class Progress:
     """What is known of a follower."""
 
     confirmed: int
-    """It has written everything below this number."""
+    """The replica has written everything below this number."""
     sent: int
     """The number of the write to send next."""
     moved_ms: int
@@ -137,7 +137,7 @@ class WriteStream:
         return sum(progress.confirmed > number for progress in self.followers.values())
 
     def forget(self, slaves: frozenset[str]) -> None:
-        """Only these slaves have a replica now."""
+        """Forget the replicas on all slaves but these."""
         for slave in self.followers.keys() - slaves:
             del self.followers[slave]
 

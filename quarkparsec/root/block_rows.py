@@ -77,7 +77,7 @@ def decode_row(row: bytes, read: ReadRow) -> RootBlock:
 
 
 def header_in(row: bytes) -> bytes:
-    """Only the encoded header, which is much faster. Raises InvalidInput."""
+    """The encoded header in a row, which is much faster to get than the block. Raises InvalidInput."""
     start = unpack(row, _HEADER_BYTES_MAX)
     at = rlp.list_payload_offset(start) if start and start[0] >= 0xC0 else 0
     if (

@@ -52,14 +52,14 @@ class EpochPlan(NamedTuple):
     base_fee: Wei
     seed: Hash32
     participants: tuple[ShardId, ...]
-    """In ascending order."""
+    """The shards that take part, in ascending order."""
     tickets: Mapping[ShardId, wire.Tickets]
-    """Of each joined shard, whether it takes part or not."""
+    """The tickets of each joined shard, whether it takes part or not."""
     takes_heavy: frozenset[ShardId]
     """The shards that execute heavy transactions (root/schedule.py)."""
 
     rules: ChainRules | None = None
-    """Those of a true block."""
+    """The rules of the block, if it is a true block."""
 
     given: RootBlock | None = None
     """The producer's block, which a follower's epoch must give."""
@@ -88,7 +88,7 @@ class EpochPlan(NamedTuple):
         return self.given is not None and self.given.shard_count != parent.shard_count
 
     def enlist(self, shards: Iterable[ShardId]) -> EpochPlan:
-        """The same attempt with more participants."""
+        """A copy of this plan with more participants."""
         return self._replace(participants=tuple(sorted({*self.participants, *shards})))
 
 

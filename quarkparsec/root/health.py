@@ -63,7 +63,7 @@ class HealthTracker:
                     slave = self._present[ProcessId("slave", view.slave)]
                     slave.replicas[ShardId(shard_id)] = view
         self._awaited: Final = set(self._present)
-        """Those who haven't connected to this master yet."""
+        """The processes that haven't connected to this master yet."""
 
     def hear(
         self, process: ProcessId, *, leads: bool = False, lag: int = 0, release: str = ""

@@ -121,7 +121,8 @@ class LogFollower:
             self._database.write(self._directory.take(block), sync=False)
 
     def _check_follows(self, row: bytes, number: Epoch) -> None:
-        """After pruned blocks, nothing connects the two chains any more. The root log vouches for the new one."""
+        """Check that a block follows this copy's head. After pruned blocks, nothing connects the two chains any more.
+        The root log vouches for the new one."""
         try:
             header = Header.decode(header_in(row))
         except InvalidInput as error:

@@ -30,7 +30,8 @@ WORKING_TIMEOUT_MS: Final = 60_000
 machine."""
 
 DOUBLINGS_MAX: Final = 6
-"""Then a shard may be silent for five minutes, and work for an hour."""
+"""How often a shard's time limits are doubled at most. Then it may be silent for five minutes, and work for an
+hour."""
 
 CALM_LIMITS: Final = 10
 """The limit for a working shard is the usual one again after this many times its length without an overrun."""
@@ -44,7 +45,7 @@ class Hold(Enum):
 
     NONE = auto()
     WANTED = auto()
-    """It is taken out as soon as no epoch is open and it has applied the last one."""
+    """The shard is taken out as soon as no epoch is open and it has applied the last one."""
     TAKEN = auto()
     MOVED = auto()
     """The new topology is being written, so the shard can't be released any more."""
@@ -76,16 +77,16 @@ class Member:
     overruns: int = 0
     """How often it has been working for too long."""
     overrun_ms: int = 0
-    """When it last was."""
+    """When the shard last worked for too long."""
 
     @property
     def silence_ms_max(self) -> int:
-        """For how long it may be silent. One silence is usually a failure, so only the second one counts."""
+        """For how long the shard may be silent. One silence is usually a failure, so only the second one counts."""
         return RESPONSE_TIMEOUT_MS << min(max(0, self.silences - 1), DOUBLINGS_MAX)
 
     @property
     def working_ms_max(self) -> int:
-        """For how long it may work on one message."""
+        """For how long the shard may work on one message."""
         return max(WORKING_TIMEOUT_MS << min(self.overruns, DOUBLINGS_MAX), self.silence_ms_max)
 
     @property
@@ -111,28 +112,28 @@ class Member:
         return silent_ms >= self.silence_ms_max or waited_ms >= self.working_ms_max
 
     def back_off(self, now_ms: int) -> None:
-        """It is lost: give it more time when it is back."""
+        """Give a shard that is lost more time for when it is back."""
         if now_ms - self.working_ms < self.silence_ms_max:
             self.overruns, self.overrun_ms = self.overruns + 1, now_ms
         else:
             self.silences += 1
 
     def has_kept_up(self, now_ms: int, took_ms: int) -> None:
-        """It has taken part in an epoch that took this long."""
+        """Note that the shard has taken part in an epoch that took `took_ms`."""
         if self.silences and took_ms < self.silence_ms_max // 2:
             self.silences -= 1
         if now_ms - self.overrun_ms >= CALM_LIMITS * self.working_ms_max:
             self.overruns = 0
 
     def begin_join_attempt(self, join_attempt: wire.JoinAttempt) -> None:
-        """It has started over, so its earlier reports no longer count."""
+        """Note that the shard has started over, so its earlier reports no longer count."""
         self.join_attempt = join_attempt
         self.joined = False
         self.applied = None
         self.work = wire.Work.NONE
 
     def follow(self, epoch: Epoch, work: wire.Work) -> None:
-        """It has applied root block `epoch`. Late and repeated reports change nothing."""
+        """Note that the shard has applied root block `epoch`. Late and repeated reports change nothing."""
         if self.applied is None or epoch > self.applied:
             self.applied, self.work = epoch, work
         elif epoch == self.applied:

@@ -59,7 +59,7 @@ def commit_order(
     first_kept: int = 0,
     skipped: tuple[Hash32, ...] = (),
 ) -> wire.Commit:
-    """`head` is durable, and so are the `skipped` blocks before it."""
+    """The message that lets a shard commit. `head` is durable, and so are the `skipped` blocks before it."""
     return wire.Commit(
         shard_id,
         term,

@@ -16,12 +16,12 @@ class RecentHashes:
     """The end of the root chain. Older hashes are read once a shard lacks them, and kept for the other shards."""
 
     def __init__(self, chain: RootStore) -> None:
-        """Raises Corrupt."""
+        """Read the last hashes from the root chain. Raises Corrupt."""
         self._chain: Final = chain
         self._head = chain.head().number
         self._hashes: Final = deque(chain.last_hashes(BLOCK_HASH_WINDOW), HISTORY_WINDOW + 1)
         self.skipped: tuple[Hash32, ...] = ()
-        """Those of the blocks that were committed together with the head."""
+        """The hashes of the blocks that were committed together with the head."""
 
     def follow(self, head: RootBlock, skipped: tuple[Hash32, ...] = ()) -> None:
         """Add the next root block, and those that were committed together with it."""
@@ -29,7 +29,8 @@ class RecentHashes:
         self._hashes.extend((*skipped, head.hash))
 
     def since(self, wanted: Epoch | None) -> list[Hash32]:
-        """Those that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order. Raises Corrupt."""
+        """The hashes that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order. Raises
+        Corrupt."""
         usual = self._head + 1 - BLOCK_HASH_WINDOW
         first = max(
             0, self._head - HISTORY_WINDOW, usual if wanted is None else min(usual, wanted)

@@ -80,7 +80,7 @@ class Position(NamedTuple):
     number: int
     """The number of the last entry up to here."""
     digest: bytes
-    """Of that entry, and of the position before it."""
+    """The hash of the last entry, and of the position before it."""
 
     def encode(self) -> bytes:
         """Text that people can read, too."""
@@ -104,7 +104,7 @@ class Append(NamedTuple):
     """How to write an entry."""
 
     position: Position
-    """The last position after it."""
+    """The log's last position once the entry is written."""
     before: tuple[Puts, ...]
     """Parts to be written first, each in a transaction of its own."""
     puts: Puts
@@ -117,7 +117,7 @@ class _Stored(msgspec.Struct, frozen=True, array_like=True):
     """The value of an entry's key."""
 
     digest: bytes
-    """Of the position after this entry."""
+    """The digest of the position after this entry."""
     parts: int
     """How many parts come before the rest."""
     rest: bytes

@@ -66,10 +66,11 @@ BACKLOG_TRANSACTIONS_PER_MS: Final = 5
 that keep a limited number waiting aren't slowed to less than 5,000 a second."""
 
 BACKLOG_EPOCH_MS: Final = 250
-"""The longest time for that."""
+"""The longest time for which a backlog lets the next block collect."""
 
 WALLET_WAIT_MS: Final = 450
-"""That time and the making of its block must fit in here, even if that takes twice as long as for the last block."""
+"""The time for which a block collects and the making of its block must fit in here, even if that takes twice as long
+as for the last block."""
 
 SLOW_EPOCH_MS: Final = 1_000
 """The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a

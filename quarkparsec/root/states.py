@@ -61,7 +61,7 @@ class AwaitingSeals(NamedTuple):
     """The answers so far."""
 
     outlines: dict[ShardId, bytes]
-    """Those of the participants that have transactions in a true block."""
+    """The outlines of the participants that have transactions in a true block."""
 
     list_parts: dict[ShardId, bytes]
     """What each has answered with its summary."""
@@ -72,7 +72,7 @@ class AwaitingSeals(NamedTuple):
         return Wei(sum(self.fees.values()))
 
     def roots(self) -> ListRoots:
-        """Those of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
+        """The roots of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
         count = sum(each.transaction_count for each in self.summaries.values() if each.outline)
         return list_roots(count, self.list_parts.values())
 
@@ -203,7 +203,7 @@ class Refuted(NamedTuple):
     """A follower has found the block after its head invalid."""
 
     blocks: tuple[SignedBlock, ...]
-    """That block, and those after it up to the signature that vouches for it."""
+    """The invalid block, and those after it up to the signature that vouches for it."""
     words: str
     is_provable: bool
     """False if whoever has passed the block on may have changed it."""

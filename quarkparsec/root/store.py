@@ -16,7 +16,7 @@
     FORMAT         → the data format (versions.py)
     POSITION       → the position in the root log, if there are several masters
     DEVELOPMENT    → the settings and snapshots of a development chain
-    AMENDMENT      → its owner's changes of accounts (development/amendments.py)
+    AMENDMENT      → its user's changes of accounts (development/amendments.py)
     GAP     last   → the first block of one of its gaps, and their interval (gaps.py)
 
 A root block and HEAD are written in one synced batch: that write is the commit point of the epoch. If the block
@@ -125,7 +125,7 @@ class RootStore:
         return block
 
     def header(self, epoch: int) -> Header:
-        """Only the header of a block. Raises Corrupt if it is missing."""
+        """The header of a block, without the rest. Raises Corrupt if it is missing."""
         try:
             return Header.decode(block_rows.header_in(self._row(epoch) or b""))
         except InvalidInput as error:
@@ -144,7 +144,8 @@ class RootStore:
         return ((_decode(key[len(_BLOCK) :]), row) for key, row in found)
 
     def kept_rows(self, first: int) -> Iterator[tuple[Epoch, bytes]]:
-        """The same up to the head, without those that only wait for the pruner. Raises Corrupt."""
+        """The stored blocks from `first` up to the head, without those that only wait for the pruner. Raises
+        Corrupt."""
         oldest = self.oldest()
         base = self.base_of(oldest)
         for number, row in self.rows(first, self.head_number() + 1):
@@ -161,7 +162,7 @@ class RootStore:
             )
 
     def outside_gaps(self, numbers: range) -> Collection[int]:
-        """Those of some consecutive blocks that aren't in a gap."""
+        """The numbers in a range whose blocks aren't in a gap."""
         parts, first = [], numbers.start
         for gap in takewhile(lambda each: each.first < numbers.stop, self.gaps(first)):
             parts.append(range(first, gap.first))
@@ -254,7 +255,7 @@ class RootStore:
         return _signature_in(self._reader.get(_SIGNED + _encode(epoch)))
 
     def last_signature(self) -> BlockSignature | None:
-        """The last one that was stored. Raises Corrupt."""
+        """The last signature that was stored. Raises Corrupt."""
         return _signature_in(self._reader.get(_LAST_SIGNED))
 
     def tickets_bound(self) -> int:
@@ -390,7 +391,7 @@ def pruned_hashes(reader: Reader) -> dict[bytes, bytes]:
 
 
 def pruning_rows(rows: Mapping[bytes, bytes]) -> dict[bytes, bytes]:
-    """Those of some rows that say where a pruned chain begins."""
+    """The rows among these that say where a pruned chain begins."""
     return {key: value for key, value in rows.items() if key == KEPT_ROW or key.startswith(_HASH)}
 
 

@@ -52,27 +52,27 @@ class ShardGroup(Struct, frozen=True, array_like=True):
     """The slaves of all replicas. The first one leads if nothing speaks against it."""
 
     def led_by(self, slave: str) -> ShardGroup:
-        """With another leader."""
+        """This group with another leader."""
         return ShardGroup(self.term + 1, slave, self.replicas)
 
     def moved(self, old: str, new: str) -> ShardGroup:
-        """With a replica on another slave."""
+        """This group with a replica on another slave."""
         replicas = tuple(new if name == old else name for name in self.replicas)
         if self.leader == old:
             return ShardGroup(self.term + 1, new, replicas)
         return ShardGroup(self.term, self.leader, replicas)
 
     def grown(self, slave: str) -> ShardGroup:
-        """With one more replica."""
+        """This group with one more replica."""
         return ShardGroup(self.term, self.leader, (*self.replicas, slave))
 
     def preferring(self, slave: str) -> ShardGroup:
-        """With this replica as the one that should lead."""
+        """This group with the replica on `slave` as the one that should lead."""
         others = tuple(name for name in self.replicas if name != slave)
         return ShardGroup(self.term, self.leader, (slave, *others))
 
     def alone(self) -> ShardGroup:
-        """With the leader's replica only."""
+        """This group with the leader's replica only."""
         return ShardGroup(self.term, self.leader, (self.leader,))
 
 
@@ -116,11 +116,11 @@ class Topology(Struct, frozen=True, array_like=True):
         return tuple(shard_id for shard_id in self.held_by(name) if self.holder(shard_id) != name)
 
     def divided(self) -> Topology:
-        """After a split: both halves of each shard are in its old places."""
+        """This topology after a split: both halves of each shard are in its old places."""
         return self._next(groups=self.groups * 2)
 
     def led(self, shard_id: ShardId, slave: str) -> Topology:
-        """With another leader of a shard. Raises Rejected."""
+        """This topology with another leader of a shard. Raises Rejected."""
         group = self._group(shard_id)
         if slave not in group.replicas:
             raise Rejected(f"{slave} has no replica of shard {shard_id}")
@@ -129,18 +129,18 @@ class Topology(Struct, frozen=True, array_like=True):
         return self._with(shard_id, group.led_by(slave))
 
     def preferring(self, shard_id: ShardId, slave: str) -> Topology:
-        """With another replica as the one that should lead a shard. Raises Rejected."""
+        """This topology with another replica as the one that should lead a shard. Raises Rejected."""
         group = self._group(shard_id)
         if slave not in group.replicas:
             raise Rejected(f"{slave} has no replica of shard {shard_id}")
         return self._with(shard_id, group.preferring(slave))
 
     def alone(self, shard_id: ShardId) -> Topology:
-        """With the leader's replica of a shard only."""
+        """This topology with the leader's replica of a shard only."""
         return self._with(shard_id, self._group(shard_id).alone())
 
     def moved(self, move: Move) -> Topology:
-        """With a replica of a shard on another slave. Raises Rejected."""
+        """This topology with a replica of a shard on another slave. Raises Rejected."""
         if self.slave(move.slave) is None:
             raise Rejected(f"there is no slave {move.slave}")
         group = self._group(move.shard_id)
@@ -153,7 +153,7 @@ class Topology(Struct, frozen=True, array_like=True):
         return self._with(move.shard_id, changed)
 
     def joined(self, slave: SlavePlace) -> Topology:
-        """With one more slave, which holds no shards yet. Raises Rejected."""
+        """This topology with one more slave, which holds no shards yet. Raises Rejected."""
         if self.slave(slave.name) is not None:
             raise Rejected(f"there is already a slave {slave.name}")
         if any((each.host, each.port) == (slave.host, slave.port) for each in self.slaves):
@@ -161,7 +161,7 @@ class Topology(Struct, frozen=True, array_like=True):
         return self._next(slaves=(*self.slaves, slave))
 
     def readdressed(self, slave: SlavePlace) -> Topology:
-        """With another address of a slave. Raises Rejected.
+        """This topology with another address of a slave. Raises Rejected.
 
         Another slave may still be recorded there, because two that swap their addresses report one after the other.
         """
@@ -172,7 +172,7 @@ class Topology(Struct, frozen=True, array_like=True):
         )
 
     def left(self, name: str) -> Topology:
-        """Without a slave that holds no shards. Raises Rejected."""
+        """This topology without a slave that holds no shards. Raises Rejected."""
         if self.slave(name) is None:
             raise Rejected(f"there is no slave {name}")
         if self.held_by(name):

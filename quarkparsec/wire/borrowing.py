@@ -27,7 +27,7 @@ from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, Sl
 SLOT_KEY_BYTES: Final = RECIPIENT_BYTES + 32
 
 WHOLE_SHARD_KEY: Final = b"all entries of the shard"
-"""Its length is that of no other key."""
+"""The key that stands for the whole shard. Its length is that of no other key."""
 
 RecipientField = Annotated[Recipient, Meta(min_length=RECIPIENT_BYTES, max_length=RECIPIENT_BYTES)]
 SlotField = Annotated[Slot, Meta(min_length=32, max_length=32)]
@@ -54,12 +54,12 @@ class EntryCopy(Struct, frozen=True, array_like=True):
 
     recipient: RecipientField
     account: bytes
-    """As the state trie has it; b"" if there is no account."""
+    """The account as the state trie has it; b"" if there is no account."""
     is_reference: bool = False
     """The account lives elsewhere: a contract under the key in `account`, or if that is empty, a user at home."""
     slots: tuple[tuple[SlotField, WordField], ...] = ()
     code: bytes = b""
-    """Only if it was asked for, or is new."""
+    """The code, only if it was asked for, or is new."""
 
 
 class RowCredit(Struct, frozen=True, order=True, array_like=True):

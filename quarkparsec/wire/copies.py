@@ -55,7 +55,7 @@ class BlocksAfter(BusMessage, frozen=True):
     root_epoch: int
     """The last root block that the shard had applied then."""
     shard_count: int
-    """It was one of so many shards then."""
+    """The number of shards at `root_epoch`."""
 
 
 class ReadPool(AtShard, frozen=True):

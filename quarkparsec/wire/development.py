@@ -1,4 +1,4 @@
-"""What the owner of a development chain asks for. No other chain knows these messages.
+"""What the user of a development chain asks for. No other chain knows these messages.
 
 An order is answered when it is done. One that is answered with Rejected has changed nothing.
 """
@@ -34,7 +34,7 @@ class AccountChange(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NextBlock(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What the owner has chosen for the next block. The coinbase and the gas limit stay for later ones."""
+    """What the user has chosen for the next block. The coinbase and the gas limit stay for later ones."""
 
     base_fee: WordField | None = None
     seed: HashField | None = None
@@ -89,7 +89,7 @@ class Mine(BusMessage, frozen=True):
 
     count: int
     interval_s: int
-    """Between two of them."""
+    """The seconds between two of the blocks."""
 
 
 # --- ways back
@@ -195,7 +195,7 @@ class Settings(BusMessage, frozen=True):
     ahead_ms: int = 0
     """The chain's clock minus the one on the wall."""
     next_time: MomentField | None = None
-    """The time of the next block, if its owner has chosen it."""
+    """The time of the next block, if its user has chosen it."""
     impersonated: frozenset[bytes] = frozenset()
     """The accounts for which everybody may send transactions."""
     impersonates_all: bool = False

@@ -86,7 +86,7 @@ class Sealed(Struct, frozen=True, tag=True):
     round: Round
     summary: bytes
     list_parts: bytes = b""
-    """Its parts of the roots of a true block's transactions and receipts (chain/commitments.py)."""
+    """The shard's parts of the roots of a true block's transactions and receipts (chain/commitments.py)."""
 
 
 class Join(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
@@ -126,7 +126,7 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """Whether transactions have to wait because of the time limits."""
 
     outline: bytes = b""
-    """Of its part of a true block so far (chain/block_order.py)."""
+    """The outline of the shard's part of a true block so far (chain/block_order.py)."""
 
     coinbase_shard: ShardId | None = None
     """From the coinbase's home, in a true block: where the coinbase lives, if it is a contract in another shard."""
@@ -205,7 +205,7 @@ class Welcome(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     """The number of shards from the next epoch on: twice the shard's own number if it has been split since."""
 
     rules: bytes = b""
-    """Those of the next epoch, encoded; b"" before the first true block."""
+    """The rules of the next epoch, encoded; b"" before the first true block."""
 
 
 class Tickets(Struct, frozen=True, array_like=True):
@@ -223,7 +223,7 @@ class GivenBlock(Struct, frozen=True, array_like=True):
     entries: bytes
     fees: bytes
     legs: dict[ShardId, bytes]
-    """Those of all participants."""
+    """The legs of all participants."""
 
 
 class Open(Struct, frozen=True, tag=True):
@@ -248,7 +248,7 @@ class Open(Struct, frozen=True, tag=True):
     """Only release 0.2 sends any, on a development chain. The field keeps the places of the next ones."""
 
     rules: bytes = b""
-    """Those of a true block, encoded."""
+    """The rules of a true block, encoded."""
 
     given: GivenBlock | None = None
 
@@ -274,7 +274,7 @@ class Seal(Struct, frozen=True, tag=True):
     round: Round
     fees: AmountField
     outlines: dict[ShardId, bytes] = {}
-    """Those of all participants with transactions in a true block, if this shard is one of them."""
+    """The outlines of all participants with transactions in a true block, if this shard is one of them."""
 
 
 class Commit(Struct, frozen=True, tag=True):
@@ -292,7 +292,7 @@ class Commit(Struct, frozen=True, tag=True):
     """The number of shards from the next epoch on: twice the shard's own number if this block splits it."""
 
     rules: bytes = b""
-    """Those of the next epoch, encoded; b"" before the first true block."""
+    """The rules of the next epoch, encoded; b"" before the first true block."""
 
     first_kept: CountField = 0
     """Earlier blocks may be pruned. 0 says nothing."""

@@ -52,7 +52,7 @@ class Submitted(Struct, frozen=True, array_like=True):
     raw: bytes
     sender: RecipientField
     gas_limit: CountField
-    """So that a full block can refuse it unread."""
+    """The transaction's gas limit, so that a full block can refuse it unread."""
     frame_key: ShardKeyField
     needs: Needs
     """What it is known to need of other shards."""
@@ -62,7 +62,7 @@ class Submitted(Struct, frozen=True, array_like=True):
     """Only release 0.3.0 sets these three fields, and only that release reads them."""
     misses: CountField = 0
     fields: DecodedFields | None = None
-    """None from release 0.3.0."""
+    """The decoded fields of the transaction; None from release 0.3.0."""
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):
@@ -83,10 +83,10 @@ class Obstacle(IntEnum):
     """The lane has ended before it had its locks, or others have used up the block's time or gas."""
     INVALID = 3
     NEEDS_TURN = 4
-    """Its runs have lacked something too often, or it hasn't finished in its turn."""
+    """The transaction's runs have lacked something too often, or it hasn't finished in its turn."""
     SHARD_AWAY = 5
     ELSEWHERE = 6
-    """Its contract has another key."""
+    """The transaction's contract has another key."""
 
 
 class NotExecuted(Struct, frozen=True, array_like=True):
@@ -111,7 +111,7 @@ class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
 
     number: CountField
     gas_left: CountField
-    """In the block of the shard that has executed them."""
+    """The gas that is left in the block of the shard that has executed them."""
     refusals: tuple[NotExecuted, ...]
 
 
@@ -233,7 +233,7 @@ class Credits(Struct, frozen=True, tag=True, array_like=True):
     version: CountField
     credits: tuple[SentCredit, ...]
     row_credits: tuple[RowCredit, ...] = ()
-    """These are never refused."""
+    """Credits to rows, which are never refused."""
 
 
 class RefusedCredit(Struct, frozen=True, array_like=True):

@@ -29,9 +29,9 @@ class ReplicaStage(Enum):
     CATCHING_UP = "catching up"
     COPYING = "copying"
     STOPPED = "stopped"
-    """Its database can't be used."""
+    """The replica's database can't be used."""
     AWAY = "away"
-    """Its slave is."""
+    """The replica's slave is away."""
 
     @property
     def is_working(self) -> bool:
@@ -106,9 +106,9 @@ class ProcessView(Struct, frozen=True, array_like=True):
     lag: int
     """How many root blocks a standby master lacks."""
     away_since_s: int | None
-    """In seconds since 1970; None if it is there."""
+    """Since when the process has been away, in seconds since 1970; None if it is there."""
     release: str = ""
-    """Empty for a process that is away, and for etcd."""
+    """The process's release; empty for one that is away, and for etcd."""
 
 
 class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
@@ -130,7 +130,7 @@ class Measurement(Struct, frozen=True, array_like=True):
     metric: str
     labels: tuple[str, ...]
     value: float
-    """For a histogram, the sum."""
+    """The value; for a histogram, the sum."""
     buckets: tuple[int, ...] = ()
     """For a histogram, the count in each bucket."""
 

@@ -96,7 +96,7 @@ class CopyProgress(Struct, frozen=True, tag=True):
     rows: CountField
     """The number of rows that have arrived."""
     size_bytes: CountField
-    """Their size."""
+    """The size of the rows that have arrived."""
     total_bytes: CountField
     """The expected size of all rows."""
 

@@ -105,7 +105,8 @@ class Submission(msgspec.Struct, frozen=True, array_like=True, omit_defaults=Tru
     runs_code: bool
     """Whether it creates a contract or calls a known one. Otherwise it is treated as a transfer."""
     fields: DecodedFields | None = None
-    """None from a gateway of release 0.3.0, and in the snapshots of a development chain."""
+    """The decoded fields of the transaction; None from a gateway of release 0.3.0, and in the snapshots of a
+    development chain."""
 
 
 class Admit(BusMessage, frozen=True):
@@ -139,14 +140,14 @@ class Admitted(BusMessage, frozen=True):
 
     verdicts: list[str | None]
     acks: list[TransactionAck]
-    """One for each shard that has admitted any."""
+    """One acknowledgement for each shard that has admitted any."""
 
 
 class ReadArrivals(BusMessage, frozen=True):
     """Read which transactions a slave's pools have accepted after a number: ArrivalsResponse."""
 
     after: int | None
-    """None only asks for the last number."""
+    """The number after which transactions are wanted; None only asks for the last number."""
 
 
 class IncomingTransaction(msgspec.Struct, frozen=True, array_like=True):
@@ -163,7 +164,7 @@ class ArrivalsResponse(BusMessage, frozen=True, tag="ArrivalsAnswer"):
 
     arrivals: list[IncomingTransaction]
     last: int
-    """Ask for those after this number next time."""
+    """The last number. Ask for the transactions after it next time."""
     first: int = 0
     """The number at the slave's start. It has forgotten all earlier arrivals."""
 
@@ -304,10 +305,10 @@ class BlockEnvironment(msgspec.Struct, frozen=True, array_like=True):
     """The number of shards after this block; None if it is the present one."""
 
     rules: bytes = b""
-    """Those of the block, encoded; b"" for those of the genesis file."""
+    """The rules of the block, encoded; b"" for those of the genesis file."""
 
     gas_limit: int = 0
-    """That of the block's header; 0 if it is the limit of one shard."""
+    """The gas limit in the block's header; 0 if it is the limit of one shard."""
 
     is_next: bool = False
     """Whether the call runs in the block after `epoch`. Then the values above are those of that block, except the
@@ -357,7 +358,7 @@ class BatchCalls(AtKey, frozen=True, tag="QuickCalls", rename={"environment": "u
     """Run simple calls as long as there is time, each on the state after an epoch: Outputs."""
 
     calls: list[tuple[SimpleCall, ShardKey]]
-    """Each with the key of its frames."""
+    """The calls, each with the key of its frames."""
     environment: BlockEnvironment
     client: str
     """The client that asks. Clients take turns."""
@@ -419,7 +420,7 @@ class LogsResponse(BusMessage, frozen=True, tag="LogsAnswer"):
 
     logs: list[LogRow]
     size_bytes: int
-    """Their approximate size in JSON."""
+    """The approximate size of the logs in JSON."""
     next: tuple[int, int] | None
     """Epoch and position where the next page begins; None after the last page."""
 

@@ -33,16 +33,16 @@ class StreamId(Struct, frozen=True, order=True, array_like=True):
     term: CountField
     """The term of the leader in its group (root/topology.py)."""
     incarnation: CountField
-    """That of the shard on its leader. It tells apart the streams of a leader that restarts."""
+    """The incarnation of the shard on its leader. It tells apart the streams of a leader that restarts."""
 
 
 class Reached(Struct, frozen=True, array_like=True):
     """A follower's place in a stream."""
 
     stream: StreamId | None
-    """None before it is attached for the first time."""
+    """The stream that the replica follows; None before it is attached for the first time."""
     number: CountField
-    """It has written everything in the stream below this number."""
+    """The replica has written everything in the stream below this number."""
 
 
 class AppliedPosition(Struct, frozen=True, array_like=True):

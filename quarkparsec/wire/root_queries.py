@@ -56,7 +56,7 @@ def notification_bytes(log_data: bytes) -> int:
 
 
 class WentBack(BusMessage, frozen=True):
-    """The owner of a development chain has gone back. This is the last root block now; later ones are gone."""
+    """The user of a development chain has gone back. This is the last root block now; later ones are gone."""
 
     block: bytes
     removed: tuple[RemovedLogs, ...] = ()
@@ -130,7 +130,7 @@ class RootChain(BusMessage, frozen=True):
     """The position in the root log that belongs to them."""
 
     signatures: tuple[bytes, ...] = ()
-    """Those that a follower has stored with these blocks."""
+    """The signatures that a follower has stored with these blocks."""
 
 
 RootQueryMessage = (

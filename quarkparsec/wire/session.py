@@ -39,7 +39,7 @@ NONCE_BYTES: Final = 32
 SECRET_BYTES: Final = 32
 _FIXED: Final = struct.Struct(f">4sH32s{NONCE_BYTES}sBHH32s")
 _FIRST_RELEASE: Final = Versions("0.1.0", 5, 5, 5)
-"""Its hello has only the protocol."""
+"""The versions of the first release, whose hello has only the protocol."""
 _INITIATOR: Final = b"initiator"
 _RESPONDER: Final = b"responder"
 

@@ -15,9 +15,9 @@ class PlannedCall(msgspec.Struct, frozen=True, array_like=True):
 
     call: UnsignedCall
     nonce: int | None
-    """None takes the sender's next one."""
+    """The call's nonce; None takes the sender's next one."""
     gas_limit: int | None
-    """None takes what is left of the block."""
+    """The call's gas limit; None takes what is left of the block."""
 
 
 class PlannedBlock(msgspec.Struct, frozen=True, array_like=True):

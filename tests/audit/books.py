@@ -136,7 +136,8 @@ def _quiet_run() -> _Run:
 
 
 def _is_telling(made: Books) -> bool:
-    """It needs legs of every kind, pruned history, and a last epoch in which only one shard made a block."""
+    """Whether the books have legs of every kind, pruned history, and a last epoch in which only one shard made a
+    block."""
     head = RootStore(made.master).head()
     legs = [block.legs for store in made.shards.values() for block in blocks_of(store)]
     kinds = {type(leg) for each in legs for leg in each.tickets}

@@ -20,7 +20,7 @@ def test_unreadable_data_is_a_finding_and_ends_the_check(error: Exception) -> No
     ]
 
 
-def test_other_errors_are_raised() -> None:
+def test_an_error_that_is_no_finding_is_raised() -> None:
     with pytest.raises(Unavailable), Findings().at(Epoch(3), None, "block"):
         raise Unavailable("later")
 

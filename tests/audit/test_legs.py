@@ -27,7 +27,7 @@ ALICE = wallets(2, 1)[ZERO][0]
 BOB = wallets(2, 1)[ONE][0]
 KEY_0, KEY_1 = ShardKey(0), ShardKey(1)
 CONTRACT = Recipient(b"\x77" * 19 + b"\0")
-"""Its home is shard 0."""
+"""A contract whose home is shard 0."""
 
 Blocks = dict[ShardId, ShardBlock]
 

@@ -28,7 +28,8 @@ def _own(ports: range) -> Iterator[int]:
 
 _SINGLE: Final = _own(range(7_000, 8_500))
 _FOR_CLUSTERS: Final = _own(range(10_200, 18_500, 20))
-"""Their bus ports are neither the default ones, from 18545 on, nor those of the chains in tests/releases."""
+"""Ports for clusters. Their bus ports are neither the default ones, from 18545 on, nor those of the chains in
+tests/releases."""
 
 
 def free_port() -> int:

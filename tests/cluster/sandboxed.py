@@ -27,7 +27,7 @@ HOARDING = assemble("JUMPDEST 1 GAS TSTORE 0 JUMP")
 """Fills transient storage forever. The EVM's own memory wouldn't do: it is mapped before a call begins."""
 
 NO_LIMIT = 10**12
-"""So much gas that only the time limit can end a call, even on a fast machine."""
+"""A gas limit so high that only the time limit can end a call, even on a fast machine."""
 
 SENDER = next(
     sender

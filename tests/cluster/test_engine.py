@@ -68,7 +68,7 @@ def test_a_folder_of_others_is_neither_read_nor_written(folder, whose, monkeypat
     assert f"can't be kept in {folder} (others can write to it)" in caplog.text
 
 
-def test_it_works_without_a_folder(folder):
+def test_the_engine_works_without_a_cache_folder(folder):
     assert cached(next(folder.iterdir()) / "below a file", "name", lambda: b"new") == b"new"
 
 

@@ -25,5 +25,5 @@ def test_an_error_without_a_file_names_the_given_path() -> None:
     assert explain(full, PLACE).startswith("/somewhere: the disk is full; free some space")
 
 
-def test_other_errors_keep_the_systems_message() -> None:
+def test_errors_without_advice_keep_the_systems_message() -> None:
     assert explain(OSError(errno.EMFILE, "Too many open files"), PLACE) == "Too many open files"

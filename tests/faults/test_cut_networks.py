@@ -30,7 +30,7 @@ ETCD_PORTS = (2_379, 2_380)
 CLIENT_TIMEOUT_S: Final = 2.0
 """After this time, a client tries another gateway."""
 RECEIPTS: Final = 5
-"""So many transactions are committed during each cut."""
+"""Transactions that are committed during each cut."""
 
 
 class Fault(NamedTuple):
@@ -84,7 +84,7 @@ def two_slaves_lose_each_other(hosts: RunningHosts) -> Fault:
 
 
 def a_host_loses_the_masters(hosts: RunningHosts) -> Fault:
-    """Its slave and its gateway still reach the other slaves."""
+    """The host's slave and its gateway still reach the other slaves."""
     host = next(host for host in HOSTS if host != hosts.master())
     cuts = [hosts.network.cut_both_ways(host, port=MASTER_PORT)]
     return Fault("a slave and a gateway lose only the masters", [host], cuts)

@@ -102,7 +102,7 @@ def the_leading_master_is_killed(scene: Scene) -> None:
 
 
 def the_leading_master_hangs(scene: Scene) -> None:
-    """It wakes up when another one has long been leading."""
+    """The master wakes up when another one has long been leading."""
     old = leader(scene.cluster)
     log = scene.cluster.data_dir / "logs" / f"{old}.log"
     read = len(log.read_text())

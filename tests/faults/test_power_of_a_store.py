@@ -20,7 +20,7 @@ from tests.faults.disk_image import DiskImage, mounted_image
 from tests.simulation.disk import Disk
 
 SHARERS: Final = 64
-"""So many that the write buffer has its smallest size."""
+"""Databases that share the memory: so many that the write buffer has its smallest size."""
 WRITES_MAX: Final = 200
 
 

@@ -30,7 +30,7 @@ def cluster_in(folder, name, *flags, **options):
 
 
 def follower_of(source, folder, *flags, name="follower"):
-    """The same for one that follows `source`, with its genesis file."""
+    """A cluster that follows `source`, with its genesis file. It hasn't been started."""
     genesis = source.data_dir / "genesis.json"
     return cluster_in(folder, name, "--genesis", str(genesis), "--follow", source.url, *flags)
 

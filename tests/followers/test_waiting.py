@@ -40,7 +40,7 @@ def answering(*answers):
 
 
 @pytest.mark.parametrize(("path", "shards", "sync"), [(None, None, "full"), (DEVNET, 2, "snap")])
-def test_it_waits_and_says_why_once(capsys, path, shards, sync):
+def test_a_new_follower_waits_for_its_source_and_says_why_once(capsys, path, shards, sync):
     with answering(STARTING, STARTING, STARTING, up()) as url:
         _, genesis = followed_chain(path, shards, Joining((url,), sync=sync), untracked)
     assert genesis.shard_count == 2

@@ -30,7 +30,7 @@ TRANSACTIONS = 30
 HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
 UPCOMING = {"gasLimit": hex(25_000_000), "coinbase": "0x" + "c6" * 20}
 LISTS = {"codeSizeLimit": hex(30_000), "deployers": ["0x" + "de" * 20]}
-"""They hold for the last few transactions."""
+"""Rules that hold for the last few transactions."""
 BLOCKS_AHEAD = 30
 """More than the quick blocks that follow the last transaction, which are all that an idle chain makes here."""
 OF_A_TRANSACTION = (

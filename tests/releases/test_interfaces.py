@@ -12,7 +12,7 @@ RELEASES = ("505ee70", "b273210", "edd686b")
 
 @pytest.fixture(scope="module", autouse=True)
 def stored_ports():
-    """These tests open no stored chain, so they needn't wait for those that do."""
+    """Reserve no ports. These tests open no stored chain, so they needn't wait for those that do."""
 
 
 @pytest.fixture(scope="module")

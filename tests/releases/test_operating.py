@@ -28,7 +28,7 @@ def wait_until_well(data_dir):
     )
 
 
-def test_it_is_split_repaired_restored_and_replicated(tmp_path):
+def test_a_chain_of_a_release_is_split_repaired_restored_and_replicated(tmp_path):
     data_dir, backup = unpack("505ee70-killed", tmp_path), tmp_path / "chain.qpbackup"
     then = recorded(data_dir)
     with RunningCluster(data_dir) as cluster:

@@ -94,7 +94,7 @@ def test_the_head_is_the_last_applied_block() -> None:
 
 
 @given(EPOCHS)
-def test_it_can_be_rebuilt_from_the_root_chain(
+def test_the_directory_can_be_rebuilt_from_the_root_chain(
     epochs: list[tuple[list[Address], list[Address]]],
 ) -> None:
     store = MemoryStore()

@@ -74,7 +74,7 @@ def test_tickets_enlist_every_shard_and_lane_3_always_follows() -> None:
     assert {type(each) for each in driven.lane_ended(third[1])} == {wire.Seal}
 
 
-def test_an_enlisted_shard_may_request_lane_2_as_well() -> None:
+def test_an_enlisted_shard_may_request_lane_2() -> None:
     driven, (home,) = at_work(HOME)
     (other,) = driven.lane_ended(home, wants=(3,), reaches=(OTHER,))
     assert orders(driven.lane_ended(other, wants=(2,))) == [(HOME, 2), (OTHER, 2)]

@@ -56,7 +56,7 @@ def test_names_addresses_and_shards_are_checked() -> None:
         TWO.left("dan")
 
 
-def test_it_is_decoded_as_it_was_encoded() -> None:
+def test_a_topology_is_decoded_as_it_was_encoded() -> None:
     assert Topology.decode(TWO.encode()) == TWO
     with pytest.raises(Corrupt):
         Topology.decode(TWO.encode()[:-1])

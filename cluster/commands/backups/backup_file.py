@@ -71,7 +71,7 @@ class Description(msgspec.Struct, frozen=True):
     cluster: str
     """The mark of the cluster that it was taken from."""
     data_format: int
-    """Of its rows (quarkparsec/versions.py)."""
+    """The data format of the backup's rows (quarkparsec/versions.py)."""
 
     def __str__(self) -> str:
         return f"chain {self.chain_id} up to block {self.block} ({self.block_hash})"
@@ -163,7 +163,7 @@ class BackupReader:
         self._genesis_at: Final = file.tell()
         self.skip_databases(1)
         self.summary: Final = self._read_summary() if version == SUMMARY_VERSION else None
-        """That of a large genesis file."""
+        """The summary of the genesis file, if that is a large one."""
 
     def genesis_pieces(self) -> Iterator[bytes]:
         """The text of the genesis file. Nothing else may be read meanwhile."""
@@ -178,7 +178,7 @@ class BackupReader:
 
     @property
     def genesis(self) -> bytes:
-        """The same as a whole."""
+        """The whole genesis file, in one piece."""
         return b"".join(self.genesis_pieces())
 
     def next_database(self) -> Iterator[list[Row]]:
@@ -196,7 +196,7 @@ class BackupReader:
                 self._file.seek(length, os.SEEK_CUR)
 
     def check_is_over(self) -> None:
-        """Nothing but the checksum may be left."""
+        """Check that nothing but the checksum is left to read."""
         if self._file.tell() != self._end:
             raise self._damage("something follows the last shard")
 

@@ -131,7 +131,7 @@ def _fetch_snapshots(
     rows: Mapping[bytes, bytes] = {}
 
     def fetch(topology: Topology, snapshots: list[SnapshotClient]) -> None:
-        """One more piece of each, so that no snapshot is idle for long."""
+        """Fetch one more piece of each snapshot, so that none is idle for long."""
         for each in snapshots:
             if each.request is not None:
                 piece = client.request_leader(topology, each.request, Rows)

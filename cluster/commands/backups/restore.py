@@ -67,7 +67,7 @@ class WantedShape(NamedTuple):
 @click.option(
     "--replicas",
     type=click.Choice(["1", "3", "5"]),
-    callback=lambda _, __, value: value and int(value),
+    callback=lambda _, __, value: int(value) if value else None,
     help="How many processes have each piece of data.",
     show_default="1",
 )

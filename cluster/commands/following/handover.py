@@ -71,7 +71,7 @@ def main(
     is lost.
     """
     appoint |= bool(options["owner_key"] or options["signature"])
-    if bool(url) + appoint + resume != 1:
+    if [bool(url), appoint, resume].count(True) != 1:
         raise click.UsageError("name either the URL of a follower, --appoint or --resume")
     if not url and (options["address"] or options["at_block"]):
         raise click.UsageError("--address and --at-block belong to the URL of a follower")

@@ -70,7 +70,7 @@ class ProvenReceipt(NamedTuple):
 
 
 class LightClient:
-    """Asks one node. Its methods also raise RpcError and Unavailable."""
+    """A light client of one node. Its methods also raise RpcError and Unavailable."""
 
     def __init__(
         self, genesis: Genesis, producers: Producers, client: SourceClient, highest: Tenure
@@ -107,7 +107,7 @@ class LightClient:
         wanted = data(recipient), list(map(quantity, slots)), quantity(block.number)
         proof = await self._client.call(_Proof, "eth_getProof", *wanted)
         at_home = _entry(block, recipient, home_key(recipient), proof.home or proof)
-        account = at_home and _entry(block, recipient, at_home.shard_key, proof)
+        account = _entry(block, recipient, at_home.shard_key, proof) if at_home else None
         if at_home is None or account is None or account.shard_key != at_home.shard_key:
             return None, [0] * len(slots)
         if len(proof.storage_proof) != len(slots):

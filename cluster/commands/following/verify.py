@@ -97,9 +97,9 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     for url in options["url"]:
         check_url(url)
     slots = [_read("--slot", read_number, each) for each in options["slot"]]
-    wanted = options["receipt"] and Hash32(
-        _read("--receipt", lambda it: parse_data(it, size=32), options["receipt"])
-    )
+    wanted = None
+    if options["receipt"]:
+        wanted = Hash32(_read("--receipt", lambda it: parse_data(it, size=32), options["receipt"]))
     with progress_bars() as track:
         _, genesis = begun_chain(options["genesis"], options["shards"], track)
     producers = Producers(genesis, options["trust"])

@@ -15,7 +15,7 @@ CAP_OVER_BASE_FEE: Final = 1_000
 CAP_OVER_BASE_FEE_MIN: Final = 2
 """A fee cap is at least this many times the base fee, which may rise while the load waits."""
 TIP: Final = 10**9
-"""One gwei, the usual default of wallets."""
+"""The priority fee: one gwei, the usual default of wallets."""
 
 
 class Fees(NamedTuple):

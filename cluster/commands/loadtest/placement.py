@@ -33,7 +33,7 @@ class Funder(NamedTuple):
 
     wallet: Wallet
     balance: int
-    """In wei."""
+    """The funder's balance in wei."""
 
 
 async def ask_shard_count(client: RpcClient) -> int:
@@ -77,7 +77,9 @@ def choose_funders(
 def spread(count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
     """Spread `count` items over the shards as evenly as possible."""
     share, rest = divmod(count, len(shards))
-    return {shard_id: share + (index < rest) for index, shard_id in enumerate(shards)}
+    return {
+        shard_id: share + 1 if index < rest else share for index, shard_id in enumerate(shards)
+    }
 
 
 def settle(

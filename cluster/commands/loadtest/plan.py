@@ -31,7 +31,7 @@ class LoadPlan:
     backlog: int = 4_000
     """Sending pauses while so many transactions wait for a block."""
     sampled_receipts: int | None = None
-    """Only so many receipts are checked afterwards; None checks all."""
+    """How many receipts are checked afterwards; None checks all."""
     timeout_s: float = 120
     """Limit for the measured part."""
     cpu_times_s: Callable[[], Mapping[str, float]] = dict

@@ -118,7 +118,7 @@ class Load(NamedTuple):
     streams: list[Stream]
     idle_probes: list[Signed]
     loaded_probes: list[Stream]
-    """One for each shard, sent side by side."""
+    """The probes that are sent under load: one stream for each shard, side by side."""
 
 
 async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:

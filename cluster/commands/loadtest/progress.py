@@ -18,7 +18,7 @@ class Tally:
         self.total: Final = total
         self.accepted = 0
         self.skipped = 0
-        """Not sent, because an earlier transaction of the same sender was refused."""
+        """Transactions that weren't sent, because an earlier one of the same sender was refused."""
         self.errors: Final[Counter[str]] = Counter()
         self.waiting: Final[dict[str, float]] = {}
         """When each transaction was sent that is in no block yet, by hash."""

@@ -23,7 +23,7 @@ class Latency(NamedTuple):
 
 @dataclass(frozen=True)
 class LoadReport:
-    """One load test."""
+    """The results of one load test."""
 
     url: str
     client: str
@@ -33,7 +33,7 @@ class LoadReport:
     in_flight: int
     senders: int
     shards: list[ShardId]
-    """Those that took load."""
+    """The shards that took load."""
     shards_without_funds: list[int]
     transactions: int
     accepted: int
@@ -45,9 +45,9 @@ class LoadReport:
     errors: dict[str, int]
     blocks: int
     send_s: float
-    """From the first sent to the last accepted."""
+    """Seconds from the first transaction that was sent to the last that was accepted."""
     commit_s: float
-    """From the first sent to the last receipt."""
+    """Seconds from the first transaction that was sent to the last receipt."""
     idle: Latency | None
     """Single transactions while nothing else was going on."""
     loaded: Latency | None
@@ -119,7 +119,7 @@ def render(report: LoadReport) -> RenderableType:
 
 
 def _latency(latency: Latency | None) -> str:
-    """In words."""
+    """A latency as text."""
     if latency is None:
         return "not measured"
     return f"p50 {latency.p50_ms:,.1f} ms, p99 {latency.p99_ms:,.1f} ms, {latency.samples} samples"

@@ -143,7 +143,7 @@ async def _report(
 
 
 def _seconds(start: float, end: float) -> float:
-    """From start to end; 0 if the end never came."""
+    """The seconds from start to end; 0 if the end never came."""
     return round(max(0.0, end - start), 4)
 
 

@@ -24,7 +24,7 @@ CREATION: Final = b""
 """The `to` of a transaction that creates a contract."""
 
 SIGNED_BY_ONE_PROCESS_MAX: Final = 4_000
-"""0.3 s of work, about as long as it takes to start the processes."""
+"""Signatures that need no further processes: 0.3 s of work, about as long as it takes to start those."""
 
 
 class DynamicFeeTransaction(NamedTuple):

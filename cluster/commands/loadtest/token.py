@@ -24,7 +24,7 @@ TRANSFER_GAS: Final = 60_000
 
 MINT_GAS_PER_HOLDER: Final = 30_000
 MINT_GAS: Final = 80_000
-"""For minting to nobody; each holder is on top."""
+"""The gas for minting to nobody; each holder is on top."""
 
 _TRANSFER: Final = keccak(b"transfer(address,uint256)")[:4]
 _MINT: Final = keccak(b"mint(address[],uint256)")[:4]

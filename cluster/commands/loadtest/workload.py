@@ -80,7 +80,7 @@ class Workload(ABC):
     """One kind of load. By default it has senders on all shards, needs two shards, and has no contracts."""
 
     gas_limit = TRANSFER_GAS
-    """Of its most expensive transaction."""
+    """The gas limit of the workload's most expensive transaction."""
     set_up_calls = 0
     """The transactions that `set_up` sends from each sender. The load's nonces follow theirs."""
 

@@ -16,9 +16,7 @@ from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes,
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.admin_port import admin_client
-from cluster.options import Account
-from cluster.options import ValueType
-from cluster.options import data_dir_option
+from cluster.options import Account, ValueType, data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data
@@ -165,8 +163,8 @@ def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) ->
         "transactionGasLimit": options["transaction_gas_limit"],
         "coinbase": None if coinbase is None else data(coinbase.recipient),
         "codeSizeLimit": options["code_size_limit"],
-        "producer": options["producer"] and data(options["producer"]),
-        "owner": options["owner"] and data(options["owner"]),
+        "producer": data(options["producer"]) if options["producer"] else None,
+        "owner": data(options["owner"]) if options["owner"] else None,
         "spreadContracts": options["spread_contracts"],
         "atBlock": at_block,
     }

@@ -27,7 +27,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
 
 CERTIFICATE_DAYS: Final = 36_500
-"""Nothing would warn of its end, and only these hosts trust it."""
+"""How long the certificate is valid. Nothing would warn of its end, and only these hosts trust it."""
 
 
 @click.command(cls=Command)

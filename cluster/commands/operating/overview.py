@@ -38,7 +38,7 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
     title = Text.assemble(
         ("block ", "dim"),
         (f"{int(view['epoch'], 16):,}", "bold"),
-        f"   {len(view['shards'])} shards, {replicas} replica{'s' * (replicas > 1)} of each",
+        f"   {len(view['shards'])} shards, {replicas} replica{'s' if replicas > 1 else ''} of each",
     )
     verdict = [Text("Everything works.", "green")] if not problems else []
     return Group(
@@ -128,7 +128,9 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
     if network is None or not (network["producer"] or network["sources"]):
         return
     followers = int(network["followers"], 16)
-    role = f"{network['role']}, {followers} follower{'s' * (followers != 1)} at this gateway"
+    role = (
+        f"{network['role']}, {followers} follower{'' if followers == 1 else 's'} at this gateway"
+    )
     is_mute = network["role"] == "producer" and network["trouble"]
     yield "network", f"{role}; {network['trouble']}" if is_mute else role
     if (tenure := network.get("tenure")) and tenure["number"] != "0.0":

@@ -27,7 +27,7 @@ class Destination(NamedTuple):
 
 
 class Amount(ValueType[int]):
-    """5, 5wei, 2gwei, 1.5ether → wei."""
+    """An amount such as 5, 5wei, 2gwei or 1.5ether, converted to wei."""
 
     name = "amount"
 
@@ -60,7 +60,7 @@ class Key(ValueType[ShardKey]):
 
 
 class Data(ValueType[bytes]):
-    """0x… → bytes."""
+    """Hexadecimal data such as 0x12ab, converted to bytes."""
 
     name = "hex"
 
@@ -74,7 +74,7 @@ class Data(ValueType[bytes]):
 
 
 class AddressOrRecipient(ValueType[Destination]):
-    """0x and 40 digits, or 48 with the shard key."""
+    """An address: 0x and 40 digits, or 48 with the shard key."""
 
     name = "address"
 

@@ -27,7 +27,7 @@ class Order(NamedTuple):
     """What the user asked for; None where the node decides."""
 
     to: Destination | None
-    """None creates a contract."""
+    """Where the transaction goes; None creates a contract."""
     value: int
     data: bytes
     from_key: ShardKey | None

@@ -35,13 +35,13 @@ PERIOD_MS: Final = 24 * 3_600_000
 """The time for which a gift counts."""
 
 CLIENT_GIFTS_MAX: Final = 30
-"""For one client in a period: a class behind one router. An address gets one."""
+"""Gifts for one client in a period: a class behind one router. An address gets one."""
 
 GIFTS_MAX: Final = 100_000
-"""For everybody in a period. They take some 20 MB to remember."""
+"""Gifts for everybody in a period. They take some 20 MB to remember."""
 
 _GAS_LIMIT: Final = 100_000
-"""Enough for a wallet that is a contract."""
+"""The gas limit of a gift: enough for a wallet that is a contract."""
 
 
 def faucet_key_beside(genesis: Path) -> Path:
@@ -106,7 +106,7 @@ class GiftLimiter:
 
 
 def faucet_method(cluster: Node, key: bytes) -> Method:
-    """page_requestFunds. It pays on the whole cluster's network, whatever the URL is."""
+    """The method page_requestFunds. It pays on the whole cluster's network, whatever the URL is."""
     limiter, turn, payer = GiftLimiter(), asyncio.Lock(), recipient_of(key)
 
     async def request_funds(

@@ -56,7 +56,9 @@ class PageFiles:
                 {"address": data(recipient_of(key)), "key": data(key)}
                 for key in funded_test_keys(identity)
             ],
-            "faucet": faucet and {"address": data(recipient_of(faucet)), "wei": hex(GIFT_WEI)},
+            "faucet": {"address": data(recipient_of(faucet)), "wei": hex(GIFT_WEI)}
+            if faucet
+            else None,
             "reshardCommand": as_typed("scripts/reshard.py"),
             "splitUrl": split_url,
             "splitToken": token if identity.genesis.development else None,

@@ -38,7 +38,7 @@ from quarkparsec.queries.accounts import ReadCode
 from quarkparsec.types import Recipient
 
 SOURCES_FOLDER: Final = "sources"
-"""In the data directory. The gateways of one host share it."""
+"""The folder of contracts' sources, in the data directory. The gateways of one host share it."""
 
 
 class SourceShelf:

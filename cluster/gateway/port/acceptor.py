@@ -21,7 +21,8 @@ ACCEPT_PATIENCE_MS: Final = 100
 """Longer than a busy process takes for one turn of its event loop."""
 
 ACCEPTS_AT_ONCE: Final = 16
-"""Then the event loop gets a turn, so that a flood of connections doesn't hold up requests."""
+"""Connections that are accepted before the event loop gets a turn, so that a flood of them doesn't hold up
+requests."""
 
 _POLL_S: Final = 0.001
 _IDLE_LOOK_S: Final = 1.0

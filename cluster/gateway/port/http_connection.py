@@ -42,7 +42,8 @@ from quarkparsec.wire.connection_limiter import network_of
 TIMED_OUT: Final = "request timed out"
 
 _IDLE_TURNS: Final = 8
-"""aiohttp doesn't tell whether it has a request in its queue. It begins one within three turns of the event loop."""
+"""Turns of the event loop after which a connection counts as idle. aiohttp doesn't tell whether it has a request in
+its queue. It begins one within three turns of the event loop."""
 
 
 def http_date() -> bytes:
@@ -102,7 +103,7 @@ class HttpConnection(asyncio.BufferedProtocol):
         self._is_sending = False
         self._received: Final = bytearray()
         self._head: PlainHead | None = None
-        """That of the request whose body or answer is awaited."""
+        """The head of the request whose body or answer is awaited."""
         self._work: asyncio.Task[None] | None = None
         self._has_read: Final = asyncio.Event()
         """Set while the client has read nearly everything."""

@@ -55,7 +55,7 @@ class Scoreboard:
         self.looks_ms: Final = looks
         """When each process has last looked for new connections; 0 while it takes none."""
         self._followers: Final = numbers[_SINGLE_ROWS * processes :]
-        """The hashes of their names; 0 is nobody."""
+        """The hashes of the followers' names; 0 is nobody."""
         self._ledgers: Final = memoryview(memory)[end_of_rows:].cast("d")
 
     @property

@@ -38,7 +38,7 @@ class SharedPort:
         self.descriptors: Final = (listener.fileno(), memory)
         """What a gateway process must inherit."""
         self.environment: Final = {_VARIABLE: ",".join(map(str, self.descriptors))}
-        """Tells it so."""
+        """The environment that names those descriptors to a gateway process."""
 
     def close(self) -> None:
         """The port closes once no gateway process has it either."""

@@ -17,7 +17,7 @@ POLL_S: Final = 0.25
 
 
 class SyncProgress:
-    """One stage."""
+    """The progress of one stage of catching up."""
 
     def __init__(self, console: Console, stage: str) -> None:
         self._console: Final = console
@@ -27,7 +27,7 @@ class SyncProgress:
         """When the last line was due, and how much was done then."""
 
     def show(self, done: int, total: int) -> None:
-        """So much is done."""
+        """Show that `done` of `total` steps are done."""
         self._bars.show(StageProgress(self._stage, done, total))
         now_s = time.monotonic()
         then_s, before = self._last = self._last or (now_s, done)

@@ -45,7 +45,7 @@ PIVOTS_MAX: Final = 3
 SHARDS_AT_ONCE: Final = 4
 
 _STEPS: Final = 1_000
-"""Of one shard, for the bar."""
+"""The steps that one shard has in the progress bar."""
 
 
 class _Page(msgspec.Struct):
@@ -85,7 +85,7 @@ def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
 
 
 class _Download:
-    """One attempt, with one pivot."""
+    """One attempt at snap sync, with one pivot."""
 
     def __init__(self, console: Console, identity: Identity, folder: Path) -> None:
         self._console, self._folder, self._genesis = console, folder, identity.genesis
@@ -93,7 +93,7 @@ class _Download:
         self._sources: Final = [SourceClient(url) for url in identity.config.follow or ()]
 
     async def run(self) -> int:
-        """Returns the pivot."""
+        """Download the databases, and return the pivot."""
         with ExitStack() as opened:
             root = opened.enter_context(closing(LevelDBStore(self._folder / ROOT_FOLDER)))
             try:

@@ -14,7 +14,7 @@ from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig
 from cluster.local.shape import SLAVES
 
 SLAVES_MAX: Final = 64
-"""For a new cluster on one machine. Each slave has a connection to every other one."""
+"""The slaves of a new cluster on one machine. Each slave has a connection to every other one."""
 
 SMALL_MACHINE_CORES: Final = 2
 """With so many cores or fewer, a cluster has the smallest layout: two slaves, and a gateway inside the master."""

@@ -62,7 +62,8 @@ def _unescaped(path: str) -> str:
 
 
 def _quota(folder: Path) -> int | None:
-    """None if a cgroup has no quota: version 2 then says "max", and version 1 says -1."""
+    """The cores that a cgroup's quota allows. None if it has no quota: version 2 then says "max", and version 1 says
+    -1."""
     for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
         try:
             words = [word for name in names for word in (folder / name).read_text().split()]

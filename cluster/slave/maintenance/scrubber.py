@@ -23,7 +23,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.store import Reader
 
 SCRUB_PAUSE_MS: Final = 24 * 3_600_000
-"""Each replica reads its whole database after it was opened, and once a day."""
+"""The pause between two scrubs. Each replica reads its whole database after it was opened, and once a day."""
 
 SCRUB_ROWS: Final = 500
 """Rows that are read at once, in about a millisecond."""

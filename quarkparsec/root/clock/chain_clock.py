@@ -119,7 +119,7 @@ class ChainClock:
         return (clock_ms + self._stored.lead_ms + DRIFT_MS_MAX) // 1_000
 
     def status(self, now_ms: int) -> ClockStatus:
-        """Both times, and what is wrong with them."""
+        """The wall clock's time and the chain's, and what is wrong with them."""
         wall_ms = self._wall_ms(now_ms)
         is_unsure = self._trusted is None and self._follows and wall_ms > self._head_ms
         chain_ms = wall_ms if is_unsure else max(self.time_ms(now_ms), self._head_ms)
@@ -128,7 +128,7 @@ class ChainClock:
         return ClockStatus(max(0, wall_ms), chain_ms, self._warning(wall_ms - chain_ms))
 
     def _warning(self, ahead_ms: int) -> str:
-        """`ahead_ms`: the wall clock's time minus the chain's."""
+        """The warning about the clock, if any. `ahead_ms`: the wall clock's time minus the chain's."""
         if self._importer.early is not None:
             return warnings.FOLLOWER_WAITS
         if self._trusted is not None and self._trusted != self._wall:

@@ -61,7 +61,7 @@ class CopyChain(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Nothing can be done here."""
+    """The step of a master that can do nothing yet."""
 
     words: str
 

@@ -39,7 +39,7 @@ from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets
 
 QUEUED_RANGES_MAX: Final = 2
-"""One is executed while the next one arrives."""
+"""Block ranges that may wait: one is executed while the next one arrives."""
 
 _NO_TICKETS: Final = Tickets(0, 0, 0)
 
@@ -153,7 +153,8 @@ class Importer:
         """The blocks up to `head` are durable."""
         self.failure, self.early = "", None
         while self._queue and self._queue[0].root.number <= head.number:
-            self._batches -= self._queue.popleft().signature is not None
+            if self._queue.popleft().signature is not None:
+                self._batches -= 1
 
 
 def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:

@@ -64,16 +64,16 @@ ALONE: Final = NetworkSettings((), {})
 
 
 class StoredRole(msgspec.Struct, frozen=True):
-    """The row."""
+    """The row of the root chain that holds the role."""
 
     follows: bool | None = None
-    """None: it does if it has sources."""
+    """Whether the cluster follows. None: it does if it has sources."""
     sources: tuple[str, ...] = ()
-    """Those that a handover has named."""
+    """The URLs that a handover has named."""
     since_s: int = 0
     """Since when this database has followed, by the wall clock; 0 if it never has."""
     doubt: str = ""
-    """Why it signs nothing."""
+    """Why the cluster signs nothing; "" if it may sign."""
     left: tuple[str, ...] = ()
     """The configured sources when it last took over. An operator who names another one wants it to follow."""
 
@@ -83,7 +83,7 @@ class StoredRole(msgspec.Struct, frozen=True):
         return bool(settings.sources) if self.follows is None else self.follows or is_told
 
     def batch(self) -> WriteBatch:
-        """The write that stores it."""
+        """The write batch that stores this role."""
         return {ROLE_ROW: msgspec.json.encode(self)}
 
     @classmethod

@@ -63,7 +63,7 @@ class Tenure(NamedTuple):
     last_hash: Hash32
     """The hash of the last succession, or else of the genesis file. Clusters compare their tenures by it."""
     last: Epoch = Epoch(0)
-    """The number of that block."""
+    """The number of the block with `last_hash`."""
     since: Epoch = Epoch(0)
     """The producer's first block."""
     appointment: Appointment = Appointment()

@@ -26,7 +26,8 @@ HEARTBEAT_S_MAX: Final = 60
 """A slower heartbeat explains no more than this, or a jump could pass for it."""
 
 ROUNDING_S: Final = 2
-"""Both timestamps are rounded, and a block is stored a moment after it got its time."""
+"""The slack in the age of a block. Both timestamps are rounded, and a block is stored a moment after it got its
+time."""
 
 SEARCH_STEPS: Final = 100
 """The search finds the leaps that are longer than this part of the window. It reads some thousand headers."""
@@ -36,7 +37,7 @@ LEAPS_MAX: Final = 256
 
 
 class Leap(NamedTuple):
-    """So many seconds before the block with this timestamp."""
+    """A leap of the chain's time: `seconds` before the block with the timestamp `until_s`."""
 
     until_s: int
     seconds: int
@@ -46,7 +47,7 @@ class Leaps:
     """The leaps within a window of some seconds, as one leading master knows them."""
 
     def __init__(self, window_s: int, heartbeat_ms: int, chain: RootStore, now_ms: int) -> None:
-        """Raises Corrupt."""
+        """Find the window's place on the root chain. Raises Corrupt."""
         self._window_s: Final = window_s
         self._usual_s: Final = min(HEARTBEAT_S_MAX, heartbeat_ms // 1_000)
         self._leaps: Final[deque[Leap]] = deque()

@@ -41,7 +41,7 @@ def parameters(*names_and_types: str, **more: Any) -> list[dict[str, Any]]:
     return [{"name": name, "type": kind, **more} for kind, name in pairs]
 
 
-def test_it_prints_the_abi_as_solidity_does_and_the_init_code(tmp_path: Path) -> None:
+def test_the_command_prints_the_abi_as_solidity_does_and_the_init_code(tmp_path: Path) -> None:
     (tmp_path / "payer.lua").write_text(SOURCE)
     done = compile_lua(tmp_path / "payer.lua")
     assert (done.returncode, done.stderr) == (0, "")
@@ -91,7 +91,7 @@ def test_it_prints_the_abi_as_solidity_does_and_the_init_code(tmp_path: Path) ->
         (None, "no such file"),
     ],
 )
-def test_it_says_what_is_wrong(tmp_path: Path, source: str | None, words: str) -> None:
+def test_the_command_says_what_is_wrong(tmp_path: Path, source: str | None, words: str) -> None:
     path = tmp_path / "payer.lua"
     if source is not None:
         path.write_text(source)
@@ -111,7 +111,7 @@ def test_it_says_what_is_wrong(tmp_path: Path, source: str | None, words: str) -
         ("--example coin", "'payroll', 'token'"),
     ],
 )
-def test_it_takes_one_file_or_one_example(arguments: str, words: str) -> None:
+def test_the_command_takes_one_file_or_one_example(arguments: str, words: str) -> None:
     done = CliRunner().invoke(main, arguments)
     assert done.exit_code == 2
     assert words in done.output

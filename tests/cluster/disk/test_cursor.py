@@ -27,7 +27,7 @@ from tests.processes.running_cluster import ROOT
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
 FEW_KEYS: Final = [b"1", b"11", b"12", b"2", b"3"]
-"""Of no table whose rows are shortened: those can't have any value."""
+"""Keys outside the tables whose rows are shortened, since those can't have any value."""
 BATCHES: Final = st.dictionaries(st.sampled_from(FEW_KEYS), st.none() | st.binary(max_size=3))
 
 

@@ -15,7 +15,7 @@ def test_a_development_chain_is_not_offered_to_other_machines(host: str) -> None
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "127.9.9.9", "::1", "localhost"])
-def test_it_listens_on_this_machine(host: str) -> None:
+def test_a_gateway_listens_on_this_machine(host: str) -> None:
     check_private(host)
 
 

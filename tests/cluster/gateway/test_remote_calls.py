@@ -108,7 +108,7 @@ def test_a_sender_spends_the_balance_under_the_key_that_it_names(tmp_path: Path)
     play(tmp_path, {PLACED: contract(ASKS_FOR_MONEY), user: away}, scene)
 
 
-def test_estimates_cross_shards_too(tmp_path: Path) -> None:
+def test_an_estimate_crosses_shards(tmp_path: Path) -> None:
     async def scene(calls: RemoteCalls) -> None:
         fees: dict[str, Any] = {"max_fee_per_gas": Wei(2 * GWEI), "value": Wei(ETHER)}
         for sender, to in ((ALICE_AT, CAROL_AT), (CAROL_AT, ALICE_AT)):
@@ -136,7 +136,7 @@ def test_a_call_assumes_what_it_is_told_on_any_shard(tmp_path: Path) -> None:
     play(tmp_path, {PLACED: contract(ASKS_FOR_MONEY)}, scene)
 
 
-def test_access_lists_and_simulations_run_in_sandboxes_too(tmp_path: Path) -> None:
+def test_access_lists_and_simulations_run_in_sandboxes(tmp_path: Path) -> None:
     def simulation(*calls: CallMessage) -> Simulation:
         planned = tuple(SimulationCall(call, None, None) for call in calls)
         return Simulation((SimulationBlock(NO_OVERRIDES, planned),), False, False, "")

@@ -131,7 +131,7 @@ def test_a_request_waits_for_the_block_that_another_process_of_the_port_has_hear
     asyncio.run(run())
 
 
-def test_a_process_that_misses_such_a_block_calls_none_the_latest_and_waits_only_once(
+def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and_waits_only_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def run() -> None:

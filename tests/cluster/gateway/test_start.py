@@ -54,7 +54,7 @@ class Starting:
         await settled()
 
     def ask(self, method: str, *params: object) -> asyncio.Task[Any]:
-        """Its result, or the message of its error."""
+        """A task with the result of a call, or the message of its error."""
 
         async def asking() -> Any:
             request = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}

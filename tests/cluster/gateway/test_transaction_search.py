@@ -113,7 +113,7 @@ def find(
 def find_status(
     folder: Path, *slaves: Recorder | None, remembered: bool = False
 ) -> FoundStatus | None:
-    """The same for its status."""
+    """Search the slaves for a transaction's status."""
     look = TransactionSearch.find_status
     return asyncio.run(_search(look, folder, *slaves, remembered=remembered))
 

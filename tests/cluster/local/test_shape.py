@@ -96,7 +96,7 @@ def test_the_usual_number_of_slaves_fits_the_shards(
 
 
 def test_clusters_that_start_together_share_no_port(reserved: PortReservations) -> None:
-    """Their searches begin at the same port, and no process listens yet."""
+    """The clusters' searches begin at the same port, and no process listens yet."""
     asked = rpc_ports()
     with PortReservations() as others:
         first, second = (new_config(GENESIS, 3, None, asked, each) for each in (reserved, others))

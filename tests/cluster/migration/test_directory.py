@@ -74,7 +74,7 @@ def killed_at(data_dir, step):
     return status != 0
 
 
-def test_it_happens_once_and_says_what_it_did(old):
+def test_a_migration_happens_once_and_says_what_it_did(old):
     original = files_of(old)
     assert "wei 3,000, slots used under several keys 1" in run(old)[-1]
     check_is_migrated(old, original)
@@ -82,7 +82,7 @@ def test_it_happens_once_and_says_what_it_did(old):
 
 
 @pytest.mark.processes
-def test_it_can_be_killed_at_any_step(tmp_path):
+def test_a_migration_can_be_killed_at_any_step(tmp_path):
     for step in range(100):
         data_dir = unpack("505ee70", tmp_path / str(step))
         original = files_of(data_dir)
@@ -187,7 +187,7 @@ def test_the_audit_finds_a_changed_first_state(old):
     assert (finding.shard_id, finding.check) == (2, "replay")
 
 
-def test_other_commands_say_what_to_do(old):
+def test_commands_that_cannot_migrate_say_what_to_do(old):
     with pytest.raises(Incompatible, match="Start the cluster once, which migrates it"):
         DataDirectory(old).check_is_there()
     (old / "cluster.json").unlink()

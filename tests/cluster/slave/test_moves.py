@@ -88,7 +88,7 @@ def test_payments_and_reads_continue_while_a_shard_moves_there_and_back(tmp_path
     asyncio.run(scene())
 
 
-def test_the_transactions_in_the_pool_move_too(tmp_path: Path) -> None:
+def test_the_transactions_in_the_pool_move_with_their_shard(tmp_path: Path) -> None:
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:
             first = await balance(cluster)

@@ -153,7 +153,7 @@ def test_an_admitted_transaction_has_a_status(
 def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is opened again, because from now on it copies its writes."""
+    """The shard is opened again, because from now on it copies its writes."""
     raw, shard_id = transfer(ALICE, CAROL, 0), ShardId(2)
 
     async def scene() -> None:

@@ -82,7 +82,7 @@ async def gone(pid: int) -> None:
             await asyncio.sleep(0.01)
 
 
-def test_it_answers_one_query_after_the_other() -> None:
+def test_a_sandbox_answers_one_query_after_the_other() -> None:
     async def scene(sandbox: Sandbox, _: int) -> None:
         for _ in range(3):
             assert await ask(sandbox, SEVEN) == 7

@@ -52,7 +52,7 @@ class Taken(NamedTuple):
     receipts: list[Any]
     """From before and after that block."""
     data_dir: Path
-    """Of the cluster, which was killed afterwards."""
+    """The data directory of the cluster, which was killed afterwards."""
 
 
 def run(command: click.Command, *arguments: object, status: int = 0) -> str:

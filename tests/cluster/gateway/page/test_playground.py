@@ -13,7 +13,7 @@ from cluster.local.layout import DataDirectory, Options
 from tests.calls.cluster_in_memory import genesis_with
 
 
-def test_other_chains_and_gateways_have_no_token(tmp_path: Path) -> None:
+def test_chains_and_gateways_that_are_no_playground_have_no_token(tmp_path: Path) -> None:
     directory = DataDirectory(tmp_path)
     (gateway,) = directory.prepare(Options(None, None, None, 8545, 8546, None)).gateways
     devnet = load_identity(directory.config)

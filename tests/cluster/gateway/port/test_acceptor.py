@@ -25,7 +25,7 @@ BUDGET = 1_000
 
 @pytest.fixture(autouse=True)
 def _endless_patience(monkeypatch):
-    """Otherwise a busy machine would decide who accepts."""
+    """Let no acceptor lose patience. Otherwise a busy machine would decide who accepts."""
     monkeypatch.setattr(acceptor, "ACCEPT_PATIENCE_MS", 10**9)
 
 
