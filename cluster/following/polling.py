@@ -65,7 +65,8 @@ class SourcePoller:
         self.status = NetworkStatus(follows=machine.role.follows)
 
     def look(self) -> None:
-        """Update and report the follower's status. Call this a few times a second, and after an operator's request."""
+        """Update and report the follower's status. Call this a few times a second, and after an operator's
+        request."""
         self._follower.accusation = self._unsaved or self._files.accusation()
         self._follower.look(now_ms(), now_ms() + clock_ahead_ms())
         self.committed()

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 
-from cluster.gateway.root_follower import RootFollower
+from cluster.gateway.root_tracker import RootTracker
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.root.topology import Topology
 from quarkparsec.wire.envelope import Message
@@ -26,7 +26,7 @@ class LocalCluster(Protocol):
         """What the process with this name answers. Raises its errors."""
 
 
-class LocalRoot(RootFollower):
+class LocalRoot(RootTracker):
     """Follows a master that is never away."""
 
     def attach(self, cluster: LocalCluster, master: str) -> None:

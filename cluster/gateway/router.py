@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 from cluster.bus.connection import Credentials
 from cluster.bus.links import SlaveLinks
 from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
-from cluster.gateway.root_follower import RootFollower
+from cluster.gateway.root_tracker import RootTracker
 from cluster.gateway.slaves import Slaves
 from cluster.gateway.start import Start
 from cluster.identity import Identity
@@ -63,7 +63,7 @@ class Router:
     ) -> None:
         """`local`: the master and the slaves, if they are in this process."""
         masters = identity.config.masters
-        self.root: Final = (LocalRoot if local else RootFollower)(
+        self.root: Final = (LocalRoot if local else RootTracker)(
             masters, credentials, self._take_block, self._rearrange, self._return, self._go_back
         )
         self.start: Final = Start()

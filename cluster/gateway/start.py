@@ -12,7 +12,7 @@ import contextlib
 from collections.abc import Callable, Collection
 from typing import Final
 
-from cluster.gateway.root_follower import RootFollower
+from cluster.gateway.root_tracker import RootTracker
 from cluster.limits import START_TIMEOUT_MS, START_WAIT_MS
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -34,7 +34,7 @@ class Start:
 
     def begin(
         self,
-        root: RootFollower,
+        root: RootTracker,
         topology: Callable[[], Topology],
         is_connected: Callable[[str], bool],
     ) -> asyncio.Task[None]:
@@ -69,7 +69,7 @@ class Start:
 
     async def _keep_looking(
         self,
-        root: RootFollower,
+        root: RootTracker,
         topology: Callable[[], Topology],
         is_connected: Callable[[str], bool],
     ) -> None:
@@ -82,7 +82,7 @@ class Start:
 
     def _look(
         self,
-        root: RootFollower,
+        root: RootTracker,
         topology: Topology,
         is_connected: Callable[[str], bool],
     ) -> None:

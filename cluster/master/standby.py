@@ -3,7 +3,7 @@
 It applies the entries of the root log as they come, and keeps the directory up to date, so that it can lead within a
 fraction of a second. If it lacks more than etcd keeps, it copies the root chain from the leading master. What it may
 do at each moment is decided by `quarkparsec/root/failover/master_failover.py`, and done by
-`quarkparsec/root/log_follower.py`.
+`quarkparsec/root/log_replayer.py`.
 
 A master whose disk is nearly full would have to refuse new work. So it waits for a while before it takes over, and
 another one may be faster.
@@ -36,7 +36,7 @@ from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.root.failover.master_failover import CopyChain, Wait
 from quarkparsec.root.health import NOBODY
-from quarkparsec.root.log_follower import LogFollower
+from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import Position
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import (
@@ -76,7 +76,7 @@ class Standby:
         self._etcd: Final = Etcd(access)
         self._log: Final = EtcdLog(self._etcd, identity.genesis.hash)
         is_first = identity.config.masters[0].name == name
-        self._copy: Final = LogFollower(
+        self._copy: Final = LogReplayer(
             identity.genesis, name, database, self._log, is_first=is_first
         )
         self._thread: Final = ThreadPoolExecutor(1, "standby")

@@ -1,7 +1,7 @@
 """What a slave counts, once for each committed block of a shard that it leads.
 
-Followers count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't counted
-either, because the process that built it may have done so. The counts stay here when a shard moves away.
+Backup replicas count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't
+counted either, because the process that built it may have done so. The counts stay here when a shard moves away.
 
 Prometheus sees no increase in the first value of a series. So the totals have no label for the shard: they exist from
 the start, and lose nothing when shards are split or moved.

@@ -45,7 +45,7 @@ class Calls:
         """Load the EVM before the first call arrives."""
         fork_server().start()
 
-    async def handle(self, host: OpenShard, query: SandboxQuery) -> Message:
+    async def handle(self, shard: OpenShard, query: SandboxQuery) -> Message:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
         if isinstance(query, ReadLogs):
             last, client, time_ms = query.last, SEARCHES, REQUEST_TIMEOUT_MS
@@ -53,11 +53,11 @@ class Calls:
             last, client = query.environment.epoch, query.client
             is_trace = isinstance(query, TraceQuery)
             time_ms = (TRACE_WAIT_MS_MAX if is_trace else CALL_WAIT_MS_MAX) + CALL_GRACE_MS
-        await host.reached(last)
+        await shard.reached(last)
         is_long = False
         while True:
             async with self._turn(client, is_long=is_long) as turn:
-                answer = await self._run(turn, host, query, _now_ms() + time_ms)
+                answer = await self._run(turn, shard, query, _now_ms() + time_ms)
             if not isinstance(answer, Stopped):
                 return raise_failure(answer)
             is_long = True
@@ -90,14 +90,14 @@ class Calls:
                 self._start_next()
 
     async def _run(
-        self, turn: Turn, host: OpenShard, query: SandboxQuery, end_ms: float
+        self, turn: Turn, shard: OpenShard, query: SandboxQuery, end_ms: float
     ) -> SandboxResponse | Stopped:
         """Run a call in its turn. If it starves, it starts over at once, in another sandbox."""
         may_go_on = partial(self._may_go_on, turn)
         has_priority = partial(self._queue.has_priority, turn)
         while True:
             with self._sandbox(is_long=self._queue.is_long(turn)) as sandbox:
-                snapshot, time_ms = host.store.snapshot(), end_ms - _now_ms()
+                snapshot, time_ms = shard.store.snapshot(), end_ms - _now_ms()
                 answer = await sandbox.handle(query, snapshot, time_ms, may_go_on, has_priority)
             if answer is not Stopped.STARVING:
                 return answer

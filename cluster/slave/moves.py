@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Final
 
 from cluster.slave.lane_links import LaneLinks
+from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.shard_copy import SendRequest, ShardCopy
-from cluster.slave.shard_host import ShardHost
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.chain.genesis import Genesis
@@ -102,14 +102,14 @@ class SlaveMoves:
     def fill_pools(self) -> None:
         """Put the waiting transactions of newly arrived shards into their pools, now that these are open."""
         for shard_id, pool in self._pools.items():
-            host = self._registry.hosts.get(shard_id)
-            if host is not None:
-                host.take_over(pool)
+            shard = self._registry.led.get(shard_id)
+            if shard is not None:
+                shard.take_over(pool)
         self._pools.clear()
 
-    async def handle(self, host: ShardHost, query: CopyQuery) -> Message:
+    async def handle(self, shard: LeaderShard, query: CopyQuery) -> Message:
         """Answer a slave that copies one of the shards here. Raises Unavailable."""
-        return await self._snapshots.handle(host, query)
+        return await self._snapshots.handle(shard, query)
 
     def close(self) -> None:
         """Stop all copies."""
@@ -209,16 +209,16 @@ class SlaveMoves:
     # --- a shard leaves
 
     def _shut(self, effect: going.Shut) -> None:
-        host = self._registry.hosts.get(effect.shard_id)
-        if host is None or not host.shut(effect.block_hash):
+        shard = self._registry.led.get(effect.shard_id)
+        if shard is None or not shard.shut(effect.block_hash):
             self._depart(HasFailed(effect.move, "the shard isn't idle at the expected block"))
         else:
             self._depart(IsClosed(effect.move))
 
     def _reopen(self, shard_id: ShardId) -> None:
-        host = self._registry.hosts.get(shard_id)
-        if host is not None:
-            host.reopen()
+        shard = self._registry.led.get(shard_id)
+        if shard is not None:
+            shard.reopen()
 
     # --- tasks
 

@@ -30,11 +30,11 @@ from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.slave.calls import Calls
 from cluster.slave.lane_links import LaneLinks
+from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.maintenance.pruner import keep_pruning
 from cluster.slave.maintenance.scrubber import Scrubber
 from cluster.slave.moves import SlaveMoves
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.shard_host import ShardHost
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
@@ -58,7 +58,7 @@ from quarkparsec.wire.member_status import (
 )
 from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import MakeReady
-from quarkparsec.wire.replication import FollowerReport, FromLeader, PoolPassedOn, ReadReplica
+from quarkparsec.wire.replication import FromLeader, PoolPassedOn, ReadReplica, StreamReport
 from quarkparsec.wire.root_queries import TopologyChanged
 from quarkparsec.wire.session import Peer, Role
 
@@ -150,8 +150,8 @@ class Slave:
         self._check_belongs(peer)
         if isinstance(message, LaneMessages):
             self.lanes.take(peer, message)
-        elif isinstance(message, FollowerReport) and peer.role is Role.SLAVE:
-            self.registry.hear_follower(peer.name, message)
+        elif isinstance(message, StreamReport) and peer.role is Role.SLAVE:
+            self.registry.hear_replica(peer.name, message)
         elif isinstance(message, PoolPassedOn) and peer.role is Role.SLAVE:
             self.registry.take_pool(message)
         elif isinstance(message, FromLeader) and peer.role is Role.SLAVE:
@@ -216,12 +216,12 @@ class Slave:
         if peer.role is Role.SLAVE and not isinstance(message, CopyQuery | queries.QueryRequest):
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
-    async def _host(self, query: queries.AtShard) -> OpenShard:
+    async def _shard_for(self, query: queries.AtShard) -> OpenShard:
         """A replica of the shard that a query is about. Raises Elsewhere, Unavailable."""
-        host = await self.registry.reader(ShardId(query.shard_id))
+        shard = await self.registry.reader(ShardId(query.shard_id))
         if isinstance(query, queries.AtKey):
-            await host.split_into(query.shard_count)
-        return host
+            await shard.split_into(query.shard_count)
+        return shard
 
     def _request_handlers(self) -> Mapping[type, Callable[[Any], Message | Awaitable[Message]]]:
         """What answers each request that isn't about one shard."""
@@ -244,16 +244,16 @@ class Slave:
         return queries.Nothing()
 
     async def _handle_for_shard(self, message: queries.AtShard) -> Message:
-        host = await self._host(message)
-        with host.in_use():
+        shard = await self._shard_for(message)
+        with shard.in_use():
             if isinstance(message, queries.QueryRequest):
-                return await host.handle(message)
+                return await shard.handle(message)
             if isinstance(message, SandboxQuery):
-                return await self._calls.handle(host, message)
-            if isinstance(message, CopyQuery) and isinstance(host, ShardHost):
-                return await self.moves.handle(host, message)
+                return await self._calls.handle(shard, message)
+            if isinstance(message, CopyQuery) and isinstance(shard, LeaderShard):
+                return await self.moves.handle(shard, message)
             if isinstance(message, ReadReplica):
-                return host.has()
+                return shard.has()
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
     async def _ask_for_call(self, query: PassedOn) -> Message:
@@ -271,40 +271,40 @@ class Slave:
         submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
         for position, submission in enumerate(submissions):
             by_shard[submission.shard_id].append(position)
-        hosts = [await self._host_of_some(shard, message.shard_count) for shard in by_shard]
+        shards = [await self._shard_for_some(each, message.shard_count) for each in by_shard]
         verdicts: list[str | None] = [None] * len(submissions)
         acks, ahead_ms = [], clock_ahead_ms()
-        for host, positions in zip(hosts, by_shard.values(), strict=True):
-            if host is None or not self._is_here(host):
+        for shard, positions in zip(shards, by_shard.values(), strict=True):
+            if shard is None or not self._is_here(shard):
                 continue
             candidates = candidates_of([submissions[each] for each in positions], self._chain_id)
-            refusals, hashes = host.admit(candidates), []
+            refusals, hashes = shard.admit(candidates), []
             for position, candidate, refusal in zip(positions, candidates, refusals, strict=True):
                 verdicts[position] = refusal
                 if not refusal:
                     hashes.append(candidate.transaction.hash)
             if hashes:
-                acks.append(acknowledge(host.machine, tuple(hashes), ahead_ms))
+                acks.append(acknowledge(shard.machine, tuple(hashes), ahead_ms))
         pairs = zip(submissions, verdicts, strict=True)
         self._arrivals.note(_wall_clock_ms(), [each for each, verdict in pairs if verdict == ""])
         return queries.Admitted(verdicts, acks)
 
-    async def _host_of_some(self, shard_id: ShardId, shard_count: int) -> ShardHost | None:
+    async def _shard_for_some(self, shard_id: ShardId, shard_count: int) -> LeaderShard | None:
         """The shard, if there are still `shard_count` shards and it is still here. Otherwise None."""
         with contextlib.suppress(Elsewhere):
-            host = await self.registry.host(shard_id)
-            await host.split_into(shard_count)
-            await host.takes_transactions()
-            return host
+            shard = await self.registry.led_shard(shard_id)
+            await shard.split_into(shard_count)
+            await shard.takes_transactions()
+            return shard
         return None
 
-    def _is_here(self, host: ShardHost) -> bool:
-        return self.registry.hosts.get(host.shard_id) is host and not host.is_shut
+    def _is_here(self, shard: LeaderShard) -> bool:
+        return self.registry.led.get(shard.shard_id) is shard and not shard.is_shut
 
     def _step(self, message: FromMaster | LaneMessages) -> None:
-        host = self.registry.hosts.get(message.shard_id)
-        if host is not None:
-            host.driver.step(message)
+        shard = self.registry.led.get(message.shard_id)
+        if shard is not None:
+            shard.driver.step(message)
         elif not isinstance(message, LaneMessages):
             self.registry.report_if_down(message.shard_id)
 

@@ -24,14 +24,14 @@ from typing import Final
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
 from cluster.limits import DISK_LOOK_MS
-from cluster.slave.follower_host import FollowerHost
+from cluster.slave.backup_shard import BackupShard
 from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Incompatible, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.types import ShardId
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
-from quarkparsec.wire.replication import FollowerReport
+from quarkparsec.wire.replication import StreamReport
 
 REPLICA_RETRY_MS: Final = 1_000
 """A replica that can't catch up, because its leader or the master is away, tries again after this time."""
@@ -50,13 +50,13 @@ class Replica:
         folders: ShardFolders,
         request_leader: SendRequest,
         request_master: SendRequest,
-        tell_leader: Callable[[FollowerReport], None],
+        tell_leader: Callable[[StreamReport], None],
         half_created: Callable[[ShardId], None],
         copied: Callable[[], None],
     ) -> None:
         """`term`: that of the leader. `copied` is called after each copy."""
         self.term: Final = term
-        self.host: FollowerHost | None = None
+        self.shard: BackupShard | None = None
         """The open database; None while it is being copied or catches up."""
         self._stage = ReplicaStage.OPENING
         self._waits_for = ""
@@ -73,9 +73,9 @@ class Replica:
 
     def report(self) -> ReplicaReport:
         """What this replica does."""
-        if self.host is None:
+        if self.shard is None:
             return ReplicaReport(self._shard_id, self._stage, 0, self._waits_for)
-        return ReplicaReport(self._shard_id, ReplicaStage.FOLLOWING, self.host.epoch)
+        return ReplicaReport(self._shard_id, ReplicaStage.FOLLOWING, self.shard.epoch)
 
     async def end(self) -> None:
         """Close the database. It stays on the disk."""
@@ -142,7 +142,7 @@ class Replica:
         store = await asyncio.to_thread(open_database, path, self._shard_id)
         with contextlib.ExitStack() as on_failure:
             on_failure.callback(store.close)
-            host = FollowerHost(
+            shard = BackupShard(
                 self._genesis,
                 self._shard_id,
                 store,
@@ -153,12 +153,12 @@ class Replica:
             on_failure.pop_all()
         folder = path.stat().st_ino
         try:
-            host.driver.start()
-            self.host, self._waits_for = host, ""
-            while not host.fell_behind.is_set():
-                await asyncio.wait((host.driver.failed,), timeout=DISK_LOOK_MS / 1000)
-                if host.driver.failed.done():
-                    host.driver.failed.result()
+            shard.driver.start()
+            self.shard, self._waits_for = shard, ""
+            while not shard.fell_behind.is_set():
+                await asyncio.wait((shard.driver.failed,), timeout=DISK_LOOK_MS / 1000)
+                if shard.driver.failed.done():
+                    shard.driver.failed.result()
                 if self._folders.inode(self._shard_id) != folder:
                     log.warning(
                         "the folder of shard %d was moved or deleted; it is copied anew by itself",
@@ -167,9 +167,9 @@ class Replica:
                     return False
             return True
         finally:
-            self.host = None
+            self.shard = None
             await asyncio.shield(
-                host.retire(Unavailable(f"shard {self._shard_id} is being closed"))
+                shard.retire(Unavailable(f"shard {self._shard_id} is being closed"))
             )
 
     async def _catch_up(self) -> None:

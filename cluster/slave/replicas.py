@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, Final, Protocol
 
 from cluster.disk.shard_folders import ShardFolders
-from cluster.slave.follower_host import FollowerHost
+from cluster.slave.backup_shard import BackupShard
 from cluster.slave.replica import Replica
 from cluster.slave.shard_copy import SendRequest
 from quarkparsec.chain.genesis import Genesis
@@ -61,14 +61,14 @@ class Replicas:
         opening = ReplicaReport(shard_id, ReplicaStage.OPENING, 0)
         return opening if replica is None else replica.report()
 
-    def host(self, shard_id: ShardId) -> FollowerHost | None:
+    def shard(self, shard_id: ShardId) -> BackupShard | None:
         """The open database of a replica. None if there is none, or it is catching up."""
         replica = self._replicas.get(shard_id)
-        return None if replica is None else replica.host
+        return None if replica is None else replica.shard
 
-    def open(self) -> list[FollowerHost]:
+    def open(self) -> list[BackupShard]:
         """The open databases."""
-        return [each.host for each in self._replicas.values() if each.host is not None]
+        return [each.shard for each in self._replicas.values() if each.shard is not None]
 
     def keep(self, shard_id: ShardId, group: ShardGroup) -> None:
         """Follow the leader of a group, unless that is under way."""
@@ -87,9 +87,9 @@ class Replicas:
 
     def hear(self, message: FromLeader) -> None:
         """Take a leader's message."""
-        host = self.host(message.shard_id)
-        if host is not None:
-            host.driver.step(message)
+        shard = self.shard(message.shard_id)
+        if shard is not None:
+            shard.driver.step(message)
 
     def end(self, shard_id: ShardId) -> Coroutine[Any, Any, None]:
         """Close a replica. Its database stays on the disk."""

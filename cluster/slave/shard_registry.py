@@ -28,15 +28,15 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topolo
 from cluster.identity import Identity
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.down_shards import DownShards
+from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.pooled import to_candidates, to_pooled
 from cluster.slave.replicas import Peers, Replicas
 from cluster.slave.shard_copy import SendRequest
-from cluster.slave.shard_host import ShardHost
 from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.replication.leader import FollowerSaid
-from quarkparsec.replication.stream import ToFollower
+from quarkparsec.replication.leader import ReplicaSaid
+from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import HandOver
@@ -48,7 +48,7 @@ from quarkparsec.wire.member_status import (
     ReplicaReport,
     ReplicaStage,
 )
-from quarkparsec.wire.replication import FollowerReport, PoolPassedOn
+from quarkparsec.wire.replication import PoolPassedOn, StreamReport
 
 POOL_PART_TRANSACTIONS: Final = 200
 """Transactions in one message from a former leader to the new one: at most 25 MB, usually 30 kB."""
@@ -67,7 +67,7 @@ class ShardRegistry:
         peers: Peers,
         request_master: SendRequest,
     ) -> None:
-        self.hosts: Final[dict[ShardId, ShardHost]] = {}
+        self.led: Final[dict[ShardId, LeaderShard]] = {}
         """The open shards that this slave leads."""
         self._identity: Final = identity
         self._name: Final = name
@@ -166,21 +166,21 @@ class ShardRegistry:
                 self._bring_up(shard_id, partial(self._open, shard_id))
             elif not self._is_being_created(shard_id):
                 self._set_back(shard_id, self._missing(shard_id))
-        for host in self.hosts.values():
-            host.state.share_memory(len(self.shards))
+        for shard in self.led.values():
+            shard.state.share_memory(len(self.shards))
 
     def _close_former(self, led: set[ShardId], followed: set[ShardId]) -> None:
         """Close the shards that this slave no longer leads, and those whose leader has changed."""
         groups = self._known.groups
-        for shard_id, host in list(self.hosts.items()):
-            if shard_id not in led or not host.regroup(groups[shard_id]):
+        for shard_id, shard in list(self.led.items()):
+            if shard_id not in led or not shard.regroup(groups[shard_id]):
                 if shard_id in followed:
-                    self._pass_on_pool(host, groups[shard_id].leader)
+                    self._pass_on_pool(shard, groups[shard_id].leader)
                 elif shard_id in led:
-                    waiting = [item.candidate for item in host.machine.pool.waiting()]
+                    waiting = [item.candidate for item in shard.machine.pool.waiting()]
                     self._handed_over[shard_id] = waiting
                 self._down_shards.forget(shard_id)
-                self._start_retiring(shard_id, self._retire(self.hosts.pop(shard_id)))
+                self._start_retiring(shard_id, self._retire(self.led.pop(shard_id)))
         for shard_id in self._down_shards.shards - led:
             self._down_shards.forget(shard_id)
         for shard_id, term in self.replicas.terms().items():
@@ -203,38 +203,38 @@ class ShardRegistry:
     async def reader(self, shard_id: ShardId) -> OpenShard:
         """Any open replica that is here. Raises Elsewhere, Unavailable."""
         if shard_id not in self.replicas.terms():
-            return await self.host(shard_id)
-        follower = self.replicas.host(shard_id)
-        if follower is None:
+            return await self.led_shard(shard_id)
+        backup = self.replicas.shard(shard_id)
+        if backup is None:
             raise Unavailable(f"{self._name} is still copying shard {shard_id}")
-        return follower
+        return backup
 
     def open_shards(self) -> list[OpenShard]:
         """The shards whose databases are open."""
-        return [*self.hosts.values(), *self.replicas.open()]
+        return [*self.led.values(), *self.replicas.open()]
 
     def replicated(self) -> list[OpenShard]:
         """The open shards that have other replicas."""
-        led = [host for host in self.hosts.values() if host.leader is not None]
+        led = [shard for shard in self.led.values() if shard.leader is not None]
         return [*led, *self.replicas.open()]
 
-    async def host(self, shard_id: ShardId) -> ShardHost:
+    async def led_shard(self, shard_id: ShardId) -> LeaderShard:
         """An open shard that this slave leads. Waits for one that is about to open. Raises Elsewhere, Unavailable."""
-        if shard_id in self.hosts:
-            return self.hosts[shard_id]
+        if shard_id in self.led:
+            return self.led[shard_id]
         try:
             async with asyncio.timeout(CATCH_UP_TIMEOUT_MS / 1000):
-                while shard_id not in self.hosts:
+                while shard_id not in self.led:
                     self._check_will_open(shard_id)
                     await self._opened.wait()
         except TimeoutError as error:
             raise Unavailable(f"shard {shard_id} is not open yet") from error
-        return self.hosts[shard_id]
+        return self.led[shard_id]
 
     async def make_ready(self) -> None:
         """Write the databases' logs to tables. Then a split can copy them quickly."""
-        for host in list(self.hosts.values()):
-            await host.in_thread(host.store.flush)
+        for shard in list(self.led.values()):
+            await shard.in_thread(shard.store.flush)
 
     def report(self) -> list[ReplicaReport]:
         """What all replicas here do."""
@@ -243,10 +243,10 @@ class ShardRegistry:
 
     def measure(self) -> Measurements:
         """The metrics of this slave."""
-        replicas: list[OpenShard] = [*self.hosts.values(), *self.replicas.open()]
+        replicas: list[OpenShard] = [*self.led.values(), *self.replicas.open()]
         sizes_bytes = {each.shard_id: each.store.size_bytes() for each in replicas}
-        pools = {shard_id: host.machine.pool for shard_id, host in self.hosts.items()}
-        waits_ms = {shard_id: host.starvation.longest_ms for shard_id, host in self.hosts.items()}
+        pools = {shard_id: shard.machine.pool for shard_id, shard in self.led.items()}
+        waits_ms = {shard_id: shard.starvation.longest_ms for shard_id, shard in self.led.items()}
         return Measurements(list(self._meter.measure(sizes_bytes, pools, waits_ms)))
 
     def report_if_down(self, shard_id: ShardId) -> None:
@@ -260,8 +260,8 @@ class ShardRegistry:
         self._is_closed = True
         self._down_shards.close()
         self.replicas.close()
-        for host in self.hosts.values():
-            host.close()
+        for shard in self.led.values():
+            shard.close()
 
     # --- splits
 
@@ -276,38 +276,38 @@ class ShardRegistry:
         elif not self._is_up(shard_id):
             self._open_in_thread(shard_id)
 
-    def _pass_on_pool(self, host: ShardHost, leader: str) -> None:
+    def _pass_on_pool(self, shard: LeaderShard, leader: str) -> None:
         """Send the waiting transactions to the new leader."""
-        waiting = [to_pooled(item.candidate) for item in host.machine.pool.waiting()]
+        waiting = [to_pooled(item.candidate) for item in shard.machine.pool.waiting()]
         for start in range(0, len(waiting), POOL_PART_TRANSACTIONS):
             part = waiting[start : start + POOL_PART_TRANSACTIONS]
-            self._peers.tell(leader, PoolPassedOn(host.shard_id, part))
+            self._peers.tell(leader, PoolPassedOn(shard.shard_id, part))
 
     def take_pool(self, message: PoolPassedOn) -> None:
         """Take the transactions that were waiting in the pool of the last leader."""
-        host = self.hosts.get(message.shard_id)
+        shard = self.led.get(message.shard_id)
         candidates = to_candidates(message.transactions, self._identity.genesis.chain_id)
-        if host is not None:
-            host.take_over(candidates)
+        if shard is not None:
+            shard.take_over(candidates)
         elif message.shard_id in self._known.shards_of(self._name):
             before = self._handed_over.get(message.shard_id, ())
             self._handed_over[message.shard_id] = [*before, *candidates]
 
-    def tell_follower(self, order: ToFollower) -> None:
+    def tell_replica(self, order: ToReplica) -> None:
         self._peers.tell(order.slave, order.message)
 
-    def hear_follower(self, slave: str, report: FollowerReport) -> None:
-        """A follower reports to the leader here."""
-        host = self.hosts.get(report.shard_id)
-        if host is not None and host.leader is not None:
-            host.driver.step(FollowerSaid(slave, report))
+    def hear_replica(self, slave: str, report: StreamReport) -> None:
+        """A backup replica reports to the leader here."""
+        shard = self.led.get(report.shard_id)
+        if shard is not None and shard.leader is not None:
+            shard.driver.step(ReplicaSaid(slave, report))
 
     def hand_over(self, effect: HandOver) -> None:
-        host = self.hosts.get(effect.shard_id)
-        if host is None:
+        shard = self.led.get(effect.shard_id)
+        if shard is None:
             self._handed_over[effect.shard_id] = effect.candidates
         else:
-            host.take_over(effect.candidates)
+            shard.take_over(effect.candidates)
 
     # --- within
 
@@ -331,15 +331,15 @@ class ShardRegistry:
         if not self._is_closed:
             self.reconcile()
 
-    async def _retire(self, host: ShardHost) -> None:
-        await host.retire(Elsewhere(f"shard {host.shard_id} has moved"))
+    async def _retire(self, shard: LeaderShard) -> None:
+        await shard.retire(Elsewhere(f"shard {shard.shard_id} has moved"))
 
     async def _delete(self, shard_id: ShardId) -> None:
         log.info("shard %d has moved away; deleting its database", shard_id)
         await asyncio.to_thread(self.folders.discard, shard_id)
 
     def _is_up(self, shard_id: ShardId) -> bool:
-        return shard_id in self.hosts or shard_id in self._opening
+        return shard_id in self.led or shard_id in self._opening
 
     def _open(self, shard_id: ShardId) -> LevelDBStore:
         return open_database(self.folders.shard(shard_id), shard_id, len(self.shards))
@@ -361,51 +361,51 @@ class ShardRegistry:
 
     def _bring_up(self, shard_id: ShardId, open_store: Callable[[], LevelDBStore]) -> None:
         try:
-            host = self._host_of(shard_id, open_store())
+            shard = self._leader_shard(shard_id, open_store())
         except Exception as error:  # noqa: BLE001 - the other shards must continue
             self._set_back(shard_id, error)
         else:
-            self.hosts[shard_id] = host
+            self.led[shard_id] = shard
             self._down_shards.note_open(shard_id)
-            host.state.share_memory(len(self.shards))
-            host.driver.failed.add_done_callback(partial(self._note_failure, host))
+            shard.state.share_memory(len(self.shards))
+            shard.driver.failed.add_done_callback(partial(self._note_failure, shard))
             with contextlib.suppress(
                 Unavailable
             ):  # it has already stopped; `failed` has the reason
-                host.driver.start()
-            host.take_over(self._handed_over.pop(shard_id, ()))
+                shard.driver.start()
+            shard.take_over(self._handed_over.pop(shard_id, ()))
         self._opened.set()
         self._opened = asyncio.Event()
 
-    def _host_of(self, shard_id: ShardId, store: LevelDBStore) -> ShardHost:
+    def _leader_shard(self, shard_id: ShardId, store: LevelDBStore) -> LeaderShard:
         """Start a shard from its open database. If that fails, close the database, so that it can be reopened."""
         with contextlib.ExitStack() as on_failure:
             on_failure.callback(store.close)
             group = self._known.groups[shard_id]
-            host = ShardHost(
+            shard = LeaderShard(
                 self._identity.genesis, shard_id, store, group, self._send, self, self._meter
             )
             on_failure.pop_all()
-        return host
+        return shard
 
     def _report(self, shard_id: ShardId) -> ReplicaReport:
-        host, words = self.hosts.get(shard_id), self._down_shards.words(shard_id)
-        if host is not None:
-            return host.report()
+        shard, words = self.led.get(shard_id), self._down_shards.words(shard_id)
+        if shard is not None:
+            return shard.report()
         if words:
             return ReplicaReport(shard_id, ReplicaStage.STOPPED, 0, words)
         return self.replicas.report(shard_id)
 
     # --- shards that are down
 
-    def _note_failure(self, host: ShardHost, failed: asyncio.Future[None]) -> None:
+    def _note_failure(self, shard: LeaderShard, failed: asyncio.Future[None]) -> None:
         """A shard has stopped. Close it, and continue with the others."""
-        if failed.cancelled() or self.hosts.get(host.shard_id) is not host:
+        if failed.cancelled() or self.led.get(shard.shard_id) is not shard:
             return
-        del self.hosts[host.shard_id]
+        del self.led[shard.shard_id]
         error = failed.exception() or Unavailable("it was stopped")
-        self._set_back(host.shard_id, error)
-        self._start_retiring(host.shard_id, host.retire(self._down_error(host.shard_id)))
+        self._set_back(shard.shard_id, error)
+        self._start_retiring(shard.shard_id, shard.retire(self._down_error(shard.shard_id)))
 
     def _set_back(self, shard_id: ShardId, error: BaseException) -> None:
         groups = self._known.groups
@@ -416,8 +416,8 @@ class ShardRegistry:
 
     def _stop_missing(self, shard_id: ShardId) -> None:
         """Stop an open shard whose folder was moved or deleted, because everything it writes now would be lost."""
-        if shard_id in self.hosts:
-            self.hosts[shard_id].driver.fail(self._missing(shard_id))
+        if shard_id in self.led:
+            self.led[shard_id].driver.fail(self._missing(shard_id))
 
     def _missing(self, shard_id: ShardId) -> Corrupt:
         return Corrupt(f"{self.folders.shard(shard_id)} is missing")
@@ -446,7 +446,7 @@ class ShardRegistry:
         if shard_id < self._identity.genesis.shard_count or self.folders.shard(shard_id).exists():
             return False
         whole_id = ShardId(shard_id % (self._known.shard_count // 2))
-        whole = self.hosts.get(whole_id) or self.replicas.host(whole_id)
+        whole = self.led.get(whole_id) or self.replicas.shard(whole_id)
         if whole is None:
             return whole_id in self._opening or whole_id in self._down_shards
         return whole.shard_count <= shard_id

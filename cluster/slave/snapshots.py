@@ -14,8 +14,8 @@ from typing import Final, NamedTuple, TypeVar
 
 from cluster.disk.leveldb import LevelDBReader
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX, COPIED_ROWS_BYTES, SNAPSHOTS_MAX
+from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.pooled import to_pooled
-from cluster.slave.shard_host import ShardHost
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.types import Epoch, ShardId
@@ -55,17 +55,17 @@ class Snapshots:
         self._thread: Final = ThreadPoolExecutor(1, "snapshot")
         self._snapshots: Final[dict[tuple[ShardId, MoveId], _Snapshot]] = {}
 
-    async def handle(self, host: ShardHost, query: CopyQuery) -> Rows | BlocksAfter | PoolPart:
+    async def handle(self, shard: LeaderShard, query: CopyQuery) -> Rows | BlocksAfter | PoolPart:
         """Answer one query about a shard. Raises Unavailable."""
         match query:
             case ReadRows():
-                return await self._rows(host, query)
+                return await self._rows(shard, query)
             case ReadBlocksAfter():
-                blocks, shard_count = host.blocks(), host.shard_count
+                blocks, shard_count = shard.blocks(), shard.shard_count
                 epoch = Epoch(query.epoch)
                 return await self._in_thread(lambda: _blocks_after(blocks, epoch, shard_count))
             case ReadPool():
-                return _pool_part(host, query)
+                return _pool_part(shard, query)
 
     def drop(self, shard_id: ShardId, move: MoveId) -> None:
         """Release the snapshot of a copy."""
@@ -79,16 +79,16 @@ class Snapshots:
             self.drop(shard_id, move)
         self._thread.shutdown(wait=True, cancel_futures=True)
 
-    async def _rows(self, host: ShardHost, query: ReadRows) -> Rows:
-        copy = host.shard_id, query.move
+    async def _rows(self, shard: LeaderShard, query: ReadRows) -> Rows:
+        copy = shard.shard_id, query.move
         if not query.after:
-            await host.joined()
+            await shard.joined()
             self._make_room()
-            self._keep(copy, host.store.snapshot(), host.store.size_bytes())
+            self._keep(copy, shard.store.snapshot(), shard.store.size_bytes())
         snapshot = self._snapshots.get(copy)
         if snapshot is None:
             raise Unavailable(
-                f"the snapshot of shard {host.shard_id} was released; start the copy again"
+                f"the snapshot of shard {shard.shard_id} was released; start the copy again"
             )
         snapshot.timer.cancel()
         self._keep(copy, snapshot.reader, snapshot.total_bytes)
@@ -137,12 +137,12 @@ def _blocks_after(blocks: BlockStore, epoch: Epoch, shard_count: int) -> BlocksA
     return BlocksAfter(encoded, True, root_epoch, shard_count)
 
 
-def _pool_part(host: ShardHost, query: ReadPool) -> PoolPart:
-    if not host.is_shut:
-        raise Unavailable(f"the pool of shard {host.shard_id} isn't closed")
+def _pool_part(shard: LeaderShard, query: ReadPool) -> PoolPart:
+    if not shard.is_shut:
+        raise Unavailable(f"the pool of shard {shard.shard_id} isn't closed")
     transactions: list[PooledTransaction] = []
     size_bytes = 0
-    waiting = host.machine.pool.waiting()[query.position :]
+    waiting = shard.machine.pool.waiting()[query.position :]
     for pooled in waiting:
         if size_bytes >= COPIED_BLOCKS_BYTES_MAX:
             return PoolPart(transactions, are_all=False)

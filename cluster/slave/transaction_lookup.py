@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
 from typing import Final
 
-from cluster.slave.shard_host import ShardHost
+from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.errors import Elsewhere, Unavailable
 from quarkparsec.gateway.search import HOW_FAR, WHERE, SearchKind, Sought
@@ -46,11 +46,11 @@ class TransactionLookup:
         """The best result, the lowest and the highest head of the shards that were searched, and their version."""
         epoch, version, heads = Epoch(request.epoch), self._registry.version, list[Epoch]()
         found: Sought | None = None
-        async with aclosing(self._ready(epoch)) as hosts:
-            async for host in hosts:
-                with host.in_use():
-                    here = look(host.machine, host.blocks(), Hash32(request.hash))
-                heads.append(host.machine.root_head.epoch)
+        async with aclosing(self._ready(epoch)) as shards:
+            async for shard in shards:
+                with shard.in_use():
+                    here = look(shard.machine, shard.blocks(), Hash32(request.hash))
+                heads.append(shard.machine.root_head.epoch)
                 found = kind.best((found, here))
                 if found is not None and kind.is_final(found):
                     break
@@ -60,7 +60,7 @@ class TransactionLookup:
             )  # and perhaps the transaction with them
         return found, min(heads, default=epoch), max(heads, default=epoch), version
 
-    async def _ready(self, epoch: Epoch) -> AsyncGenerator[ShardHost, None]:
+    async def _ready(self, epoch: Epoch) -> AsyncGenerator[LeaderShard, None]:
         """The shards, each as soon as it can see everything that it holds and has applied `epoch`.
 
         When a shard is split, its new half gets some of the transactions in its pool. The new half has the greater
@@ -74,14 +74,14 @@ class TransactionLookup:
             shard_id = min(remaining)
             seen.add(shard_id)
             try:
-                host = await self._registry.host(shard_id)
+                shard = await self._registry.led_shard(shard_id)
             except Unavailable as error:
                 away = error
                 continue
-            with host.in_use():
-                await host.caught_up()
-                await host.reached(epoch)
-                yield host
+            with shard.in_use():
+                await shard.caught_up()
+                await shard.reached(epoch)
+                yield shard
         if away is not None:
             raise away
 

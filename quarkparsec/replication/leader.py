@@ -1,4 +1,4 @@
-"""Runs a shard's machine, and copies its writes to the followers: step(now, event) → effects.
+"""Runs a shard's machine, and copies its writes to the backup replicas: step(now, event) → effects.
 
 To the machine, the replicas are one disk. It asks for a write, and a synced write counts as done once a majority of
 the replicas has it, this one included. So what the machine promises survives the loss of any minority: a sealed block
@@ -27,10 +27,10 @@ from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Seal
-from quarkparsec.wire.replication import AppliedPosition, FollowerReport, StreamId
+from quarkparsec.wire.replication import AppliedPosition, StreamId, StreamReport
 
-FOLLOWER_ABSENT_MS: Final = 1_500
-"""A follower that has missed three reports may be cut off."""
+REPLICA_ABSENT_MS: Final = 1_500
+"""A backup replica that has missed three reports may be cut off."""
 
 MAJORITY_TIMEOUT_MS: Final = 2_000
 """A leader that can't make its block durable on a majority for this long stops, and another replica can lead."""
@@ -38,11 +38,11 @@ MAJORITY_TIMEOUT_MS: Final = 2_000
 _ALONE: Final = "it can't reach a majority of its replicas"
 
 
-class FollowerSaid(NamedTuple):
-    """A follower has reported what it has."""
+class ReplicaSaid(NamedTuple):
+    """A backup replica has reported what it has."""
 
     slave: str
-    report: FollowerReport
+    report: StreamReport
 
 
 class Regrouped(NamedTuple):
@@ -83,7 +83,7 @@ class Leader:
         """The number of a split that this disk hasn't finished."""
         self._waiting: Final[list[_Pending]] = []
         self._heard_ms: Final[dict[str, int]] = {}
-        """When each follower last reported."""
+        """When each backup replica last reported."""
         self._alone_since_ms: int | None = None
         """Since when a majority has been silent, if it hasn't always been."""
 
@@ -93,9 +93,9 @@ class Leader:
         return self._stream.applied_position
 
     @property
-    def followers(self) -> dict[str, Progress]:
-        """The attached followers, by slave."""
-        return self._stream.followers
+    def backups(self) -> dict[str, Progress]:
+        """The attached backup replicas, by slave."""
+        return self._stream.backups
 
     @property
     def next(self) -> int:
@@ -112,9 +112,9 @@ class Leader:
         return self._follow(now_ms, [first._replace(batch=self._sealed | first.batch), *others])
 
     def step(self, now_ms: int, event: Any) -> list[Any]:
-        """Handle an event of the machine, of a follower, or of the topology. Raises Unavailable (rule 2)."""
+        """Handle an event of the machine, of a backup replica, or of the topology. Raises Unavailable (rule 2)."""
         match event:
-            case FollowerSaid():
+            case ReplicaSaid():
                 if event.slave in self._replicas:
                     self._heard_ms[event.slave] = now_ms
                     self._stream.hear(now_ms, event.slave, event.report)
@@ -153,9 +153,9 @@ class Leader:
         effects: list[Any] = list(self._stream.take())
         while self._waiting and self._is_safe(self._waiting[0].number):
             number, event, _ = self._waiting.pop(0)
-            copies = 1 + sum(each.confirmed > number for each in self.followers.values())
+            copies = 1 + sum(each.confirmed > number for each in self.backups.values())
             invariant(
-                2 * copies > len(self._replicas) and self.followers.keys() <= self._replicas,
+                2 * copies > len(self._replicas) and self.backups.keys() <= self._replicas,
                 "replication rule 4: a synced write is done once a quorum has it",
             )
             effects += self._follow(now_ms, self._machine.step(now_ms, event))
@@ -177,12 +177,12 @@ class Leader:
         """
         heard = [self._heard_ms[slave] for slave in self._replicas if slave in self._heard_ms]
         others = len(self._replicas) // 2
-        is_alone = sum(now_ms - at_ms < FOLLOWER_ABSENT_MS for at_ms in heard) < others
+        is_alone = sum(now_ms - at_ms < REPLICA_ABSENT_MS for at_ms in heard) < others
         if not is_alone or len(heard) < others:
             self._alone_since_ms = None
         elif self._alone_since_ms is None:
             self._alone_since_ms = now_ms
-        elif now_ms - self._alone_since_ms >= MAJORITY_TIMEOUT_MS - FOLLOWER_ABSENT_MS:
+        elif now_ms - self._alone_since_ms >= MAJORITY_TIMEOUT_MS - REPLICA_ABSENT_MS:
             raise Unavailable(_ALONE)
 
 

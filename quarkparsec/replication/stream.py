@@ -1,11 +1,11 @@
-"""The leader's writes in order, and how many of them each follower has.
+"""The leader's writes in order, and how many of them each backup replica has.
 
-Each write has a number. The last ones are kept, so a follower that was away for a moment continues where it stopped.
-A follower that has been away for longer is told that it is *behind*: it catches up by blocks or by a copy, and then
-attaches at its new applied position.
+Each write has a number. The last ones are kept, so a backup replica that was away for a moment continues where it
+stopped. A backup replica that has been away for longer is told that it is *behind*: it catches up by blocks or by a
+copy, and then attaches at its new applied position.
 
-Writes are sent as soon as they are made. A follower that doesn't keep up gets no more than it has room for. Whatever
-was lost on the way is sent again when the follower's report shows that it got nowhere.
+Writes are sent as soon as they are made. A backup replica that doesn't keep up gets no more than it has room for.
+Whatever was lost on the way is sent again when the backup replica's report shows that it got nowhere.
 """
 
 from __future__ import annotations
@@ -24,31 +24,31 @@ from quarkparsec.wire.replication import (
     AppliedPosition,
     Attached,
     Behind,
-    FollowerReport,
     FromLeader,
     SplitWrite,
     StreamId,
+    StreamReport,
     Write,
     pack_batch,
 )
 
-FOLLOWER_SILENCE_MS: Final = 5_000
-"""A follower that is silent for this long gets no more writes until it reports again."""
+REPLICA_SILENCE_MS: Final = 5_000
+"""A backup replica that is silent for this long gets no more writes until it reports again."""
 
 KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
-"""A leader keeps its last writes for followers that were away for a moment: some seconds at full speed."""
+"""A leader keeps its last writes for backup replicas that were away for a moment: some seconds at full speed."""
 
 KEPT_WRITES_MAX: Final = 4_096
-"""Writes that a leader keeps for its followers. An epoch has two."""
+"""Writes that a leader keeps for its backup replicas. An epoch has two."""
 
 UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
-"""A follower that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
+"""A backup replica that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
 
 WRITE_PART_BYTES: Final = 2**20
 """Larger writes are sent in parts, so that other messages on the connection don't wait for long."""
 
 
-class ToFollower(NamedTuple):
+class ToReplica(NamedTuple):
     """Send a message to the replica on this slave."""
 
     slave: str
@@ -62,7 +62,7 @@ class _Kept(NamedTuple):
 
 @dataclass(slots=True)
 class Progress:
-    """What is known of a follower."""
+    """What is known of a backup replica."""
 
     confirmed: int
     """The replica has written everything below this number."""
@@ -79,8 +79,8 @@ class WriteStream:
     def __init__(
         self, shard_id: ShardId, stream: StreamId, applied_position: AppliedPosition
     ) -> None:
-        self.followers: Final[dict[str, Progress]] = {}
-        """The attached followers, by slave."""
+        self.backups: Final[dict[str, Progress]] = {}
+        """The attached backup replicas, by slave."""
         self._shard_id: Final = shard_id
         self._id: Final = stream
         self._applied_position = applied_position
@@ -90,7 +90,7 @@ class WriteStream:
         """The number of the oldest write that is kept."""
         self._applied_positions: Final[dict[AppliedPosition, int]] = {applied_position: 0}
         """The number of the next write at each applied position since then."""
-        self._outbox: list[ToFollower] = []
+        self._outbox: list[ToReplica] = []
 
     @property
     def next(self) -> int:
@@ -118,9 +118,9 @@ class WriteStream:
         self._keep(now_ms, (SplitWrite(self._shard_id, self._id, number, child, born),))
         return number
 
-    def hear(self, now_ms: int, slave: str, report: FollowerReport) -> None:
-        """A follower reports what it has."""
-        progress = self.followers.get(slave)
+    def hear(self, now_ms: int, slave: str, report: StreamReport) -> None:
+        """A backup replica reports what it has."""
+        progress = self.backups.get(slave)
         if report.reached.stream != self._id:
             self._attach(now_ms, slave, report.applied_position)
         elif progress is None:  # it was silent for long, and is still attached
@@ -133,28 +133,28 @@ class WriteStream:
             self._push(now_ms, slave, progress)
 
     def confirmed(self, number: int) -> int:
-        """How many followers have written this."""
-        return sum(progress.confirmed > number for progress in self.followers.values())
+        """How many backup replicas have written this."""
+        return sum(progress.confirmed > number for progress in self.backups.values())
 
     def forget(self, slaves: frozenset[str]) -> None:
         """Forget the replicas on all slaves but these."""
-        for slave in self.followers.keys() - slaves:
-            del self.followers[slave]
+        for slave in self.backups.keys() - slaves:
+            del self.backups[slave]
 
-    def take(self) -> list[ToFollower]:
+    def take(self) -> list[ToReplica]:
         """The messages to send now."""
         taken, self._outbox = self._outbox, []
         return taken
 
-    # --- followers
+    # --- backup replicas
 
     def _attach(self, now_ms: int, slave: str, applied_position: AppliedPosition) -> None:
-        """A follower comes from another stream, or from a restart."""
-        self.followers.pop(slave, None)
+        """A backup replica comes from another stream, or from a restart."""
+        self.backups.pop(slave, None)
         number = self._applied_positions.get(applied_position)
         if number is not None:
             self._outbox.append(
-                ToFollower(slave, Attached(self._shard_id, self._id, number, applied_position))
+                ToReplica(slave, Attached(self._shard_id, self._id, number, applied_position))
             )
             self._follow(now_ms, slave, number)
         elif (
@@ -162,14 +162,14 @@ class WriteStream:
             and applied_position.shard_count <= self._applied_position.shard_count
         ):
             self._turn_away(slave, applied_position)
-        # Otherwise the follower is ahead: a power cut has cost this replica its last writes. It will make them again.
+        # Otherwise the backup is ahead: a power cut has cost the leader its last writes. It will make them again.
 
     def _follow(self, now_ms: int, slave: str, number: int) -> None:
-        progress = self.followers[slave] = Progress(number, number, now_ms, now_ms)
+        progress = self.backups[slave] = Progress(number, number, now_ms, now_ms)
         self._push(now_ms, slave, progress)
 
     def _turn_away(self, slave: str, applied_position: AppliedPosition) -> None:
-        self._outbox.append(ToFollower(slave, Behind(self._shard_id, self._id, applied_position)))
+        self._outbox.append(ToReplica(slave, Behind(self._shard_id, self._id, applied_position)))
 
     def _hear_of_progress(self, now_ms: int, progress: Progress, number: int) -> None:
         progress.heard_ms = now_ms
@@ -182,13 +182,13 @@ class WriteStream:
             progress.confirmed = progress.sent = number
 
     def _push(self, now_ms: int, slave: str, progress: Progress) -> None:
-        """Send what the follower lacks, as far as it has room."""
+        """Send what the backup replica lacks, as far as it has room."""
         if progress.confirmed < self._first:
-            del self.followers[slave]  # its next report tells where it stands
+            del self.backups[slave]  # its next report tells where it stands
             return
         invariant(
             progress.confirmed <= progress.sent <= self.next,
-            "a follower confirms only writes that it was sent",
+            "a backup replica confirms only writes that it was sent",
         )
         on_the_way = sum(
             self._kept[number - self._first].size_bytes
@@ -198,7 +198,7 @@ class WriteStream:
             progress.moved_ms = now_ms
         while progress.sent < self.next and on_the_way < UNCONFIRMED_BYTES_MAX:
             kept = self._kept[progress.sent - self._first]
-            self._outbox += [ToFollower(slave, message) for message in kept.messages]
+            self._outbox += [ToReplica(slave, message) for message in kept.messages]
             on_the_way += kept.size_bytes
             progress.sent += 1
 
@@ -215,9 +215,9 @@ class WriteStream:
             if number >= self._first:
                 break
             del self._applied_positions[applied_position]
-        for slave, progress in list(self.followers.items()):
-            if now_ms - progress.heard_ms > FOLLOWER_SILENCE_MS:
-                del self.followers[slave]
+        for slave, progress in list(self.backups.items()):
+            if now_ms - progress.heard_ms > REPLICA_SILENCE_MS:
+                del self.backups[slave]
             else:
                 self._push(now_ms, slave, progress)
 

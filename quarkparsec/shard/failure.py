@@ -7,7 +7,7 @@ the error:
     Corrupt        repair: the database contradicts itself or the root chain, and would do so again. The shard is
                    reopened only when its database has been replaced
     Incompatible   a restart with the release that wrote the database, which stays as it is
-    Unavailable    time: the shard depends on others, such as its followers. It is reopened after the first delay
+    Unavailable    time: the shard depends on others, such as its replicas. It is reopened after the first delay
     anything else  time: a bug may not show again, and neither may an ExecutionFault. The shard is reopened from its
                    database after a delay, as after a crash. The delay doubles each time; after several failures in
                    a row, the shard stays down

@@ -1,15 +1,15 @@
 """The messages between the replicas of a shard. One of them leads, and the others follow.
 
-    follower                                leader
-      │ ─── FollowerReport ───────────────▶ │   twice a second, and after each write: "I have this much"
+    backup replica                          leader
+      │ ─── StreamReport ─────────────────▶ │   twice a second, and after each write: "I have this much"
       │ ◀── Attached ────────────────────── │   "at your position, the next write has this number"
       │ ◀── Behind ──────────────────────── │   "I don't keep the writes since then: catch up another way"
       │ ◀── Write ───────────────────────── │   a batch, in one part or several
       │ ◀── SplitWrite ────────────────────── │   a split: divide the database, as the leader does
 
 A leader numbers its writes from 0 in a *stream*. A later leadership has a greater stream. Messages may be lost,
-repeated and delayed: a follower only takes the write that comes next, and its reports tell the leader what to send
-again.
+repeated and delayed: a backup replica only takes the write that comes next, and its reports tell the leader what to
+send again.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class StreamId(Struct, frozen=True, order=True, array_like=True):
 
 
 class Reached(Struct, frozen=True, array_like=True):
-    """A follower's place in a stream."""
+    """A backup replica's place in a stream."""
 
     stream: StreamId | None
     """The stream that the replica follows; None before it is attached for the first time."""
@@ -55,8 +55,10 @@ class AppliedPosition(Struct, frozen=True, array_like=True):
     shard_count: CountField
 
 
-class FollowerReport(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
-    """To the leader: what a follower has."""
+class StreamReport(
+    Struct, frozen=True, tag="FollowerReport", rename={"applied_position": "standing"}
+):
+    """To the leader: what a backup replica has."""
 
     shard_id: ShardId
     reached: Reached
@@ -64,7 +66,7 @@ class FollowerReport(Struct, frozen=True, tag=True, rename={"applied_position": 
 
 
 class Attached(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
-    """To a follower: from this applied position, the stream continues with this number."""
+    """To a backup replica: from this applied position, the stream continues with this number."""
 
     shard_id: ShardId
     stream: StreamId
@@ -73,7 +75,7 @@ class Attached(Struct, frozen=True, tag=True, rename={"applied_position": "stand
 
 
 class Behind(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
-    """To a follower: the stream doesn't reach back to this applied position."""
+    """To a backup replica: the stream doesn't reach back to this applied position."""
 
     shard_id: ShardId
     stream: StreamId
@@ -81,7 +83,7 @@ class Behind(Struct, frozen=True, tag=True, rename={"applied_position": "standin
 
 
 class Write(Struct, frozen=True, tag=True):
-    """To a follower: apply a batch. Large ones come in several parts."""
+    """To a backup replica: apply a batch. Large ones come in several parts."""
 
     shard_id: ShardId
     stream: StreamId
@@ -93,7 +95,7 @@ class Write(Struct, frozen=True, tag=True):
 
 
 class SplitWrite(Struct, frozen=True, tag="Division"):
-    """To a follower: make the database of the new half, which begins after root block `born`."""
+    """To a backup replica: make the database of the new half, which begins after root block `born`."""
 
     shard_id: ShardId
     stream: StreamId
@@ -125,7 +127,7 @@ class ReplicaState(BusMessage, frozen=True):
 
 
 FromLeader = Attached | Behind | Write | SplitWrite
-ReplicationMessage = FollowerReport | FromLeader | PoolPassedOn | ReadReplica | ReplicaState
+ReplicationMessage = StreamReport | FromLeader | PoolPassedOn | ReadReplica | ReplicaState
 
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(WriteBatch)
@@ -144,11 +146,11 @@ def unpack_batch(packed: bytes) -> WriteBatch:
 
 
 def encode_reached(reached: Reached) -> bytes:
-    """The form in which a follower stores its place in a stream."""
+    """The form in which a backup replica stores its place in a stream."""
     return _encoder.encode(reached)
 
 
 def decode_reached(encoded: bytes) -> Reached:
     """The inverse of `encode_reached`. Raises Corrupt."""
-    with malformed_as(Corrupt, "a follower's place is malformed"):
+    with malformed_as(Corrupt, "a backup replica's place is malformed"):
         return _reached_decoder.decode(encoded)

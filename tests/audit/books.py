@@ -48,7 +48,7 @@ class Books:
         self.genesis = genesis
         self.master = master
         self.shards = shards
-        self.followers: dict[ShardId, dict[str, MemoryStore]] = {}
+        self.backups: dict[ShardId, dict[str, MemoryStore]] = {}
         """Further replicas, by slave."""
 
     def copy(self) -> Books:
@@ -80,7 +80,7 @@ class Books:
     ) -> Auditor:
         """Audit the head, or the given epochs."""
         replicas = {
-            shard_id: {"leader": store, **self.followers.get(shard_id, {})}
+            shard_id: {"leader": store, **self.backups.get(shard_id, {})}
             for shard_id, store in self.shards.items()
         }
         databases = Databases(

@@ -9,15 +9,15 @@ from typing import Any, Final
 from quarkparsec.effects import Persist, Persisted, Send, Tick, WakeAt
 from quarkparsec.errors import Unavailable
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.follower import FellBehind, Follower
-from quarkparsec.replication.leader import FollowerSaid, Leader
-from quarkparsec.replication.stream import ToFollower
+from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
+from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.stream import ToReplica
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
-from quarkparsec.wire.replication import FollowerReport, StreamId
+from quarkparsec.wire.replication import StreamId, StreamReport
 from tests.replication.scribe import (
     CommitNumber,
     Ready,
@@ -44,7 +44,7 @@ class Replica:
     def __init__(self, name: str) -> None:
         self.name: Final = name
         self.disk = Disk(MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()}))
-        self.machine: Leader | Follower | None = None
+        self.machine: Leader | BackupReplica | None = None
         self.scribe: Scribe | None = None
         """The machine of a leader."""
         self.term, self.leader = 1, "ann"
@@ -111,7 +111,7 @@ class Group:
         applied_positions = {
             read_applied_position(replica.disk) for replica in self.replicas.values()
         }
-        require(len(applied_positions) == 1, "a follower is left behind")
+        require(len(applied_positions) == 1, "a backup replica is left behind")
 
     def _take_steps(self) -> None:
         for _ in range(STEPS):
@@ -202,7 +202,7 @@ class Group:
                 replica.scribe, SHARD, stream, applied_position, kept, frozenset(NAMES)
             )
         else:
-            replica.machine, replica.scribe = Follower(SHARD, replica.disk, self.term), None
+            replica.machine, replica.scribe = BackupReplica(SHARD, replica.disk, self.term), None
         self.carry_out(replica, replica.machine.start(self.now_ms))
 
     def crash(self, name: str) -> None:
@@ -228,7 +228,7 @@ class Group:
             match effect:
                 case Persist():
                     replica.writes.append((replica.life, effect))
-                case ToFollower():
+                case ToReplica():
                     self.post.append((effect.slave, effect.message, replica.name))
                 case Send():
                     self.post.append((replica.leader, effect.message, replica.name))
@@ -276,8 +276,8 @@ class Group:
         if not self.is_calm and self.random.random() < 0.05:
             return
         machine = self.replicas[receiver].machine
-        if isinstance(message, FollowerReport):
+        if isinstance(message, StreamReport):
             if isinstance(machine, Leader):
-                self.feed(receiver, FollowerSaid(sender, message))
-        elif isinstance(machine, Follower):
+                self.feed(receiver, ReplicaSaid(sender, message))
+        elif isinstance(machine, BackupReplica):
             self.feed(receiver, message)

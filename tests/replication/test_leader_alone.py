@@ -1,4 +1,4 @@
-"""A leader that is cut off from its followers gives way, and one that was only paused goes on."""
+"""A leader that is cut off from its backup replicas gives way, and one that was only paused goes on."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ import pytest
 from quarkparsec.effects import Tick
 from quarkparsec.errors import Unavailable
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.leader import MAJORITY_TIMEOUT_MS, FollowerSaid, Leader
+from quarkparsec.replication.leader import MAJORITY_TIMEOUT_MS, Leader, ReplicaSaid
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
 from quarkparsec.store import MemoryStore
-from quarkparsec.wire.replication import FollowerReport, Reached, StreamId
+from quarkparsec.wire.replication import Reached, StreamId, StreamReport
 from tests.replication.group import NAMES, SHARD
 from tests.replication.scribe import Scribe
 
 STORE = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
-REPORT = FollowerReport(SHARD, Reached(None, 0), read_applied_position(STORE))
+REPORT = StreamReport(SHARD, Reached(None, 0), read_applied_position(STORE))
 POLL_MS = 100
 
 
@@ -33,13 +33,13 @@ def leader() -> Leader:
 
 
 def look(leader: Leader, first_ms: int, last_ms: int) -> None:
-    """Let time pass without a follower."""
+    """Let time pass without a backup replica."""
     for now_ms in range(first_ms, last_ms, POLL_MS):
         leader.step(now_ms, Tick())
 
 
 def goes_on(leader: Leader, first_ms: int, last_ms: int) -> bool:
-    """Whether the leader is still running after this time without a follower."""
+    """Whether the leader is still running after this time without a backup replica."""
     try:
         look(leader, first_ms, last_ms)
     except Unavailable:
@@ -47,30 +47,30 @@ def goes_on(leader: Leader, first_ms: int, last_ms: int) -> bool:
     return True
 
 
-def test_a_leader_stops_when_all_followers_fall_silent(leader: Leader) -> None:
-    leader.step(0, FollowerSaid("bob", REPORT))
+def test_a_leader_stops_when_all_backup_replicas_fall_silent(leader: Leader) -> None:
+    leader.step(0, ReplicaSaid("bob", REPORT))
     look(leader, 0, MAJORITY_TIMEOUT_MS)
     with pytest.raises(Unavailable, match="can't reach a majority"):
         look(leader, MAJORITY_TIMEOUT_MS, MAJORITY_TIMEOUT_MS + 2 * POLL_MS)
 
 
-def test_one_of_two_followers_is_enough(leader: Leader) -> None:
-    leader.step(0, FollowerSaid("cat", REPORT))
+def test_one_of_two_backup_replicas_is_enough(leader: Leader) -> None:
+    leader.step(0, ReplicaSaid("cat", REPORT))
     for now_ms in range(0, 10 * MAJORITY_TIMEOUT_MS, POLL_MS):
-        leader.step(now_ms, FollowerSaid("bob", REPORT))
+        leader.step(now_ms, ReplicaSaid("bob", REPORT))
         assert goes_on(leader, now_ms, now_ms + POLL_MS)
     assert not goes_on(leader, 10 * MAJORITY_TIMEOUT_MS, 12 * MAJORITY_TIMEOUT_MS)
 
 
 def test_a_leader_that_was_paused_listens_before_it_stops(leader: Leader) -> None:
-    leader.step(0, FollowerSaid("bob", REPORT))
+    leader.step(0, ReplicaSaid("bob", REPORT))
     awake_ms = 100 * MAJORITY_TIMEOUT_MS
     assert goes_on(leader, awake_ms, awake_ms + 3 * POLL_MS)
-    leader.step(awake_ms + 3 * POLL_MS, FollowerSaid("bob", REPORT))
+    leader.step(awake_ms + 3 * POLL_MS, ReplicaSaid("bob", REPORT))
     later_ms = awake_ms + MAJORITY_TIMEOUT_MS // 2
     assert goes_on(leader, awake_ms + 3 * POLL_MS, later_ms)
     assert not goes_on(leader, later_ms, later_ms + 2 * MAJORITY_TIMEOUT_MS)
 
 
-def test_a_leader_that_never_had_followers_waits_for_them(leader: Leader) -> None:
+def test_a_leader_that_never_had_backup_replicas_waits_for_them(leader: Leader) -> None:
     assert goes_on(leader, 0, 10 * MAJORITY_TIMEOUT_MS)

@@ -6,11 +6,11 @@ from typing import Any
 
 from quarkparsec.effects import Effects, Tick
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.leader import FollowerSaid, Leader
+from quarkparsec.replication.leader import Leader, ReplicaSaid
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.replication import FollowerReport, Reached, StreamId
+from quarkparsec.wire.replication import Reached, StreamId, StreamReport
 from tests.replication.group import NAMES, SHARD
 from tests.replication.test_leader_alone import STORE
 
@@ -37,10 +37,10 @@ class Splitting:
         return self._effects.take()
 
 
-def report(number: int) -> FollowerSaid:
-    """A follower has written everything below this number."""
-    return FollowerSaid(
-        "bob", FollowerReport(SHARD, Reached(STREAM, number), read_applied_position(STORE))
+def report(number: int) -> ReplicaSaid:
+    """A backup replica has written everything below this number."""
+    return ReplicaSaid(
+        "bob", StreamReport(SHARD, Reached(STREAM, number), read_applied_position(STORE))
     )
 
 

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from quarkparsec.errors import InvariantBroken
-from quarkparsec.replication import follower, leader
-from quarkparsec.replication.follower import Follower
+from quarkparsec.replication import backup_replica, leader
+from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
 from quarkparsec.store import WriteBatch
-from quarkparsec.wire.replication import FollowerReport, Reached
+from quarkparsec.wire.replication import Reached, StreamReport
 from tests.plants import Symptom, expect
 from tests.replication.group import Group
 
@@ -35,26 +35,26 @@ def a_new_leader_keeps_its_sealed_record_to_itself(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(Leader, "__init__", forgetful)
 
 
-def a_follower_attaches_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
+def a_backup_replica_attaches_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
     def attach(self: WriteStream, now_ms: int, slave: str, applied_position: object) -> None:
         self._follow(now_ms, slave, self.next)
 
     monkeypatch.setattr(WriteStream, "_attach", attach)
 
 
-def a_follower_confirms_what_it_has_not_written(monkeypatch: pytest.MonkeyPatch) -> None:
-    def report(self: Follower) -> None:
+def a_backup_replica_confirms_what_it_has_not_written(monkeypatch: pytest.MonkeyPatch) -> None:
+    def report(self: BackupReplica) -> None:
         self._effects.send(
-            FollowerReport(
+            StreamReport(
                 self._shard_id, Reached(self._written.stream, self._next), self._applied_position
             )
         )
 
-    monkeypatch.setattr(Follower, "_report", report)
+    monkeypatch.setattr(BackupReplica, "_report", report)
 
 
-def a_follower_begins_the_stream_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(follower, "read_reached", lambda _: Reached(None, 0))
+def a_backup_replica_begins_the_stream_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(backup_replica, "read_reached", lambda _: Reached(None, 0))
 
 
 def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -66,9 +66,9 @@ def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
 SYMPTOMS = {
     a_write_is_safe_on_one_disk: NO_MAJORITY,
     a_new_leader_keeps_its_sealed_record_to_itself: NO_MAJORITY,
-    a_follower_attaches_anywhere: NO_MAJORITY,
-    a_follower_confirms_what_it_has_not_written: NO_MAJORITY,
-    a_follower_begins_the_stream_again: NO_MAJORITY,
+    a_backup_replica_attaches_anywhere: NO_MAJORITY,
+    a_backup_replica_confirms_what_it_has_not_written: NO_MAJORITY,
+    a_backup_replica_begins_the_stream_again: NO_MAJORITY,
     anybody_leads: Symptom("the leader has lost a committed number"),
 }
 

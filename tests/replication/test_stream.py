@@ -1,17 +1,17 @@
-"""What a leader tells and sends a follower."""
+"""What a leader tells and sends a backup replica."""
 
 from __future__ import annotations
 
 from quarkparsec.replication.applied_position import ZERO_HASH
-from quarkparsec.replication.stream import ToFollower, WriteStream
+from quarkparsec.replication.stream import ToReplica, WriteStream
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,
     Attached,
     Behind,
-    FollowerReport,
     Reached,
     StreamId,
+    StreamReport,
     Write,
 )
 
@@ -21,41 +21,41 @@ ROOT = Hash32(b"r" * 32)
 LEADER = AppliedPosition(Epoch(4), ROOT, 2)
 
 
-def answer(leader: AppliedPosition, follower: AppliedPosition) -> type | None:
-    """The first message that a new follower gets."""
+def answer(leader: AppliedPosition, backup: AppliedPosition) -> type | None:
+    """The first message that a new backup replica gets."""
     stream = WriteStream(SHARD, STREAM, leader)
-    stream.hear(0, "ann", FollowerReport(SHARD, Reached(None, 0), follower))
-    found: list[ToFollower] = stream.take()
+    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), backup))
+    found: list[ToReplica] = stream.take()
     return type(found[0].message) if found else None
 
 
-def test_a_follower_attaches_where_it_stands() -> None:
+def test_a_backup_replica_attaches_where_it_stands() -> None:
     assert answer(LEADER, LEADER) is Attached
 
 
-def test_a_follower_that_missed_a_block_or_a_split_is_behind() -> None:
+def test_a_backup_replica_that_missed_a_block_or_a_split_is_behind() -> None:
     assert answer(LEADER, AppliedPosition(Epoch(3), ROOT, 2)) is Behind
     assert answer(LEADER, AppliedPosition(Epoch(4), ROOT, 1)) is Behind
 
 
-def test_a_follower_that_was_never_on_the_root_chain_is_behind_a_leader_at_block_0() -> None:
+def test_a_backup_replica_that_was_never_on_the_root_chain_is_behind_a_leader_at_block_0() -> None:
     assert (
         answer(AppliedPosition(Epoch(0), ROOT, 2), AppliedPosition(Epoch(0), ZERO_HASH, 2))
         is Behind
     )
 
 
-def test_a_leader_waits_until_it_has_what_a_follower_has() -> None:
+def test_a_leader_waits_until_it_has_what_a_backup_replica_has() -> None:
     assert answer(LEADER, AppliedPosition(Epoch(5), ROOT, 2)) is None
 
 
-def test_a_follower_gets_a_write_again_that_a_power_cut_has_cost_it() -> None:
+def test_a_backup_replica_gets_a_write_again_that_a_power_cut_has_cost_it() -> None:
     stream = WriteStream(SHARD, STREAM, LEADER)
-    stream.hear(0, "ann", FollowerReport(SHARD, Reached(None, 0), LEADER))
+    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
     stream.write(0, {b"row": b"value"}, sync=False)
-    stream.hear(1, "ann", FollowerReport(SHARD, Reached(STREAM, 1), LEADER))
+    stream.hear(1, "ann", StreamReport(SHARD, Reached(STREAM, 1), LEADER))
     stream.take()
-    stream.hear(2, "ann", FollowerReport(SHARD, Reached(STREAM, 0), LEADER))
+    stream.hear(2, "ann", StreamReport(SHARD, Reached(STREAM, 0), LEADER))
     assert [each.message.number for each in stream.take() if isinstance(each.message, Write)] == [
         0
     ]

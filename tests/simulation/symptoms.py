@@ -139,10 +139,12 @@ REPLICA_SYMPTOMS: Final = {
     "a master begins the log again": Symptom("etcd has an older log than this master", Corrupt),
     "a replica without the last block is appointed": LOST_BLOCK,
     "a leader counts itself only": Symptom("a committed block is on a minority of disks"),
-    "a follower attaches to a leader of an older topology": Symptom(
+    "a backup replica attaches to a leader of an older topology": Symptom(
         "a replica turns to a former leader again"
     ),
-    "a follower forgets its place": Symptom("a follower applies the same writes again"),
+    "a backup replica forgets its place": Symptom(
+        "a backup replica applies the same writes again"
+    ),
     "a leader that has lost its disk begins its old stream again": Symptom(
         "a committed block is on a minority of disks"
     ),

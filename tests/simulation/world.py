@@ -95,7 +95,7 @@ class World:
     has_lookups = True
     """Whether clients look up transactions."""
     has_waits = True
-    """Whether every waiting payment must soon be executed. One in the pool of a follower never is."""
+    """Whether every waiting payment must soon be executed. One in the pool of a backup replica never is."""
     sends_every_ms = (30, 300)
     """How often a client may send what has no receipt yet."""
     liveness_ms = LIVENESS_MS

@@ -5,7 +5,7 @@ numbers of eight bytes at a time, and reads all columns.
 
 | row | what it is for |
 |---|---|
-| heads | no process answers from an older block than another one has shown (cluster/gateway/root_follower.py) |
+| heads | no process answers from an older block than another one has shown (cluster/gateway/root_tracker.py) |
 | connections, looks | whose turn it is to accept a connection (cluster/gateway/port/acceptor.py) |
 | followers | a follower counts once, whichever processes it asks |
 | a ledger for each client | one rate limit for all processes (quarkparsec/jsonrpc/quotas.py) |

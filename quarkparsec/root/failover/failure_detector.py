@@ -1,8 +1,8 @@
 """Failure detector: how long shards have been away, and when one of them needs another leader.
 
 A connection that broke is usually back at once, so a leader that is away has some time to return. If it doesn't join
-for long, it counts as stuck: perhaps it can't reach its followers. When the master starts, all slaves have to connect
-first, which takes longer.
+for long, it counts as stuck: perhaps it can't reach its backup replicas. When the master starts, all slaves have to
+connect first, which takes longer.
 """
 
 from __future__ import annotations

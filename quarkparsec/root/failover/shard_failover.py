@@ -5,7 +5,7 @@ has it, because otherwise the root chain wouldn't name it. Of those replicas, on
 leads: it has the most unsynced writes, which the others would have to make again.
 
 The present leader stays if it is as good as any other, even if it hasn't joined yet. It may just have restarted. But
-if it doesn't join for long, another one gets its turn: perhaps the leader can't reach its followers.
+if it doesn't join for long, another one gets its turn: perhaps the leader can't reach its backup replicas.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
     BORN                    → the epoch after which this shard's own blocks begin
-    FOLLOWED                → in a follower's database: its place in the leader's stream (replication/follower.py)
+    FOLLOWED                → in a backup replica: its place in the leader's stream (replication/backup_replica.py)
 
 Each transaction has its own row, so a receipt can be read without decoding the rest of its block. Epochs and
 positions are big-endian, so scans return them in order. A log search reads only BLOOM rows until one matches.

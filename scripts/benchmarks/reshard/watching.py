@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from cluster.gateway.root_follower import RootFollower
+from cluster.gateway.root_tracker import RootTracker
 from cluster.identity import Identity
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.errors import Unavailable
@@ -32,7 +32,7 @@ class Watch:
         self.heard: Final[list[Heard]] = []
         self._holders: tuple[str, ...] = ()
         credentials = identity.credentials(Role.GATEWAY, "watch")
-        self._root: Final = RootFollower(
+        self._root: Final = RootTracker(
             identity.config.masters, credentials, self._take, self._look, lambda _: None
         )
 

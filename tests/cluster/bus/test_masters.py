@@ -55,7 +55,7 @@ class Master:
             connection.close()
 
 
-class Follower:
+class Listener:
     """Records what it hears, and from whom."""
 
     def __init__(self) -> None:
@@ -82,22 +82,22 @@ class Follower:
 
 def test_the_highest_term_counts_however_often_others_are_found() -> None:
     async def scene() -> None:
-        old, new, follower = Master("old"), Master("new"), Follower()
-        masters = LeadingMaster(follower).follow((old.config, new.config), credentials(SLAVE))
+        old, new, listener = Master("old"), Master("new"), Listener()
+        masters = LeadingMaster(listener).follow((old.config, new.config), credentials(SLAVE))
         following = asyncio.create_task(masters)
         async with old.leading(3):
-            await follower.until("met old", "old")
+            await listener.until("met old", "old")
             async with new.leading(4):
-                await follower.until("lost old", "met new", "new")
+                await listener.until("lost old", "met new", "new")
                 async with asyncio.timeout(PATIENCE_S):
                     while old.visits < 3:  # noqa: ASYNC110 - nobody tells
                         await asyncio.sleep(0.01)
-                assert follower.heard[-1] == "new"
+                assert listener.heard[-1] == "new"
                 (connection,) = new.connections
                 assert await connection.request(MakeReady()) == Nothing()
-            await follower.until("lost new")
+            await listener.until("lost new")
         async with old.leading(5):
-            await follower.until("met old", "old")
+            await listener.until("met old", "old")
         following.cancel()
         await asyncio.gather(following, return_exceptions=True)
 

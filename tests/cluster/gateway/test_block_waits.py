@@ -10,7 +10,7 @@ import pytest
 
 from cluster.gateway import block_waits
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.gateway.root_follower import RootFollower
+from cluster.gateway.root_tracker import RootTracker
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX, NAMED_BLOCK_WAITS_MAX
 from quarkparsec.types import Hash32
@@ -74,7 +74,7 @@ NEXT, LATER = root_block(1, summary(0)), root_block(2, summary(0))
 
 
 def with_still_chain(
-    folder: Path, scene: Callable[[ClusterNode, RootFollower], Awaitable[None]], *, follows: bool
+    folder: Path, scene: Callable[[ClusterNode, RootTracker], Awaitable[None]], *, follows: bool
 ) -> None:
     """Run a scene at block 0. The gateway is told its role, and a follower's blocks come from the scene."""
 
@@ -94,7 +94,7 @@ def _endless_waits(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("_endless_waits")
 def test_a_follower_waits_for_a_block_that_is_named_by_number_or_by_hash(tmp_path: Path) -> None:
-    async def scene(node: ClusterNode, root: RootFollower) -> None:
+    async def scene(node: ClusterNode, root: RootTracker) -> None:
         async def head_after(number: int, *hashes: Hash32) -> int:
             await node.until_blocks(number, hashes, HOME)
             return node.head().number
@@ -115,7 +115,7 @@ def test_a_follower_gives_up_on_a_block_that_never_comes(
 ) -> None:
     monkeypatch.setattr(block_waits, "NAMED_BLOCK_WAIT_MS", 20)
 
-    async def scene(node: ClusterNode, _: RootFollower) -> None:
+    async def scene(node: ClusterNode, _: RootTracker) -> None:
         await node.until_blocks(1, [NEXT.hash], HOME)
         assert node.head().number == 0
 
@@ -124,7 +124,7 @@ def test_a_follower_gives_up_on_a_block_that_never_comes(
 
 @pytest.mark.usefixtures("_endless_waits")
 def test_a_producer_does_not_wait_for_a_block_that_it_has_not_made(tmp_path: Path) -> None:
-    async def scene(node: ClusterNode, _: RootFollower) -> None:
+    async def scene(node: ClusterNode, _: RootTracker) -> None:
         await node.until_blocks(1, [NEXT.hash], HOME)
         assert node.head().number == 0
 
@@ -133,7 +133,7 @@ def test_a_producer_does_not_wait_for_a_block_that_it_has_not_made(tmp_path: Pat
 
 @pytest.mark.usefixtures("_endless_waits")
 def test_a_producers_gateway_waits_for_a_notice_that_is_on_its_way(tmp_path: Path) -> None:
-    async def scene(node: ClusterNode, root: RootFollower) -> None:
+    async def scene(node: ClusterNode, root: RootTracker) -> None:
         asyncio.get_running_loop().call_soon(root.hear, RootCommitted(NEXT.encode()))
         await node.until_blocks(1, [], HOME)
         assert node.head().number == 1
@@ -143,7 +143,7 @@ def test_a_producers_gateway_waits_for_a_notice_that_is_on_its_way(tmp_path: Pat
 
 @pytest.mark.usefixtures("_endless_waits")
 def test_one_client_takes_at_most_half_of_the_places_for_named_blocks(tmp_path: Path) -> None:
-    async def scene(node: ClusterNode, root: RootFollower) -> None:
+    async def scene(node: ClusterNode, root: RootTracker) -> None:
         clients = [HOME] * (NAMED_BLOCK_WAITS_MAX // 2) + [OTHER]
         waiting = [asyncio.create_task(node.until_blocks(1, [], each)) for each in clients]
         await root.refresh()

@@ -38,7 +38,7 @@ FAR = Recipient(b"\x66" * 16 + b"\0\0\0\x01")
 READS_FAR = assemble(f"0x{FAR.hex()} BALANCE {returning(1)}")
 
 
-class Host:
+class FakeShard:
     """The parts of a shard that calls use."""
 
     def __init__(self) -> None:
@@ -52,10 +52,10 @@ def play(
     scene: Callable[[Calls, Any], Awaitable[None]], ask_shard: AskCluster = no_other_shard
 ) -> None:
     async def on_stage() -> None:
-        calls, host = Calls(GENESIS, ask_shard), Host()
-        assert await number(calls, host, "warming up") == 7
+        calls, shard = Calls(GENESIS, ask_shard), FakeShard()
+        assert await number(calls, shard, "warming up") == 7
         try:
-            await scene(calls, host)
+            await scene(calls, shard)
         finally:
             calls.close()
             await settled()
@@ -63,18 +63,18 @@ def play(
     asyncio.run(on_stage())
 
 
-async def number(calls: Calls, host: Any, client: str) -> int:
-    answer = await calls.handle(host, creation(SEVEN, client))
+async def number(calls: Calls, shard: Any, client: str) -> int:
+    answer = await calls.handle(shard, creation(SEVEN, client))
     assert isinstance(answer, CallResponse)
     return int.from_bytes(answer.output, "big")
 
 
 def endless(
-    calls: Calls, host: Any, count: int, client: str = "greedy"
+    calls: Calls, shard: Any, count: int, client: str = "greedy"
 ) -> list[asyncio.Task[Any]]:
     """Calls of one client that never end."""
     return [
-        asyncio.create_task(calls.handle(host, creation(ENDLESS, client))) for _ in range(count)
+        asyncio.create_task(calls.handle(shard, creation(ENDLESS, client))) for _ in range(count)
     ]
 
 
@@ -95,15 +95,15 @@ def test_clients_with_calls_that_never_end_do_not_keep_others_out(
     async def silent_shard(_query: object) -> Message:
         return await asyncio.Future()
 
-    async def scene(calls: Calls, host: Any) -> None:
+    async def scene(calls: Calls, shard: Any) -> None:
         greedy = [
-            asyncio.create_task(calls.handle(host, creation(READS_FAR, f"greedy {client}")))
+            asyncio.create_task(calls.handle(shard, creation(READS_FAR, f"greedy {client}")))
             for client in range(clients)
             for _ in range(calls_each)
         ]
         await asyncio.sleep(0)
         for _ in range(5):
-            assert await number(calls, host, "honest") == 7
+            assert await number(calls, shard, "honest") == 7
         assert not any(task.done() for task in greedy)
         await cancel(greedy)
 
@@ -111,8 +111,8 @@ def test_clients_with_calls_that_never_end_do_not_keep_others_out(
 
 
 def test_a_long_call_that_had_to_stop_for_others_is_answered_later() -> None:
-    async def scene(calls: Calls, host: Any) -> None:
-        long = [task for client in "abcde" for task in endless(calls, host, 1, client)]
+    async def scene(calls: Calls, shard: Any) -> None:
+        long = [task for client in "abcde" for task in endless(calls, shard, 1, client)]
         for task in long:
             with pytest.raises((Rejected, Unavailable), match=r"timeout = 2s|the cores are busy"):
                 await task
@@ -126,7 +126,7 @@ def test_a_starving_call_starts_over_when_it_gets_the_priority(
     monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", 0)
     monkeypatch.setattr(sandbox_module, "STARVING_MS", 60_000)
 
-    async def scene(calls: Calls, host: Any) -> None:
+    async def scene(calls: Calls, shard: Any) -> None:
         def lowered() -> list[bool]:
             return sorted(each._is_lowered for each in calls._sandboxes if not each.is_free)
 
@@ -135,7 +135,7 @@ def test_a_starving_call_starts_over_when_it_gets_the_priority(
                 while lowered() != wanted:  # noqa: ASYNC110 - no event says when
                     await asyncio.sleep(0.01)
 
-        first, second = endless(calls, host, 2)
+        first, second = endless(calls, shard, 2)
         await until([False, True])
         await cancel([first])
         await until([False])
@@ -146,24 +146,24 @@ def test_a_starving_call_starts_over_when_it_gets_the_priority(
 
 
 def test_a_call_makes_room_at_once_when_its_caller_disconnects() -> None:
-    async def scene(calls: Calls, host: Any) -> None:
+    async def scene(calls: Calls, shard: Any) -> None:
         for _ in range(3):
             callers = [client for client in "abc" for _ in range(3)]
-            gone = [task for client in callers for task in endless(calls, host, 1, client)]
+            gone = [task for client in callers for task in endless(calls, shard, 1, client)]
             await asyncio.sleep(0.05)
             assert len(calls._sandboxes) == SANDBOXES_MAX
             await cancel(gone)
             assert not calls._sandboxes
-        assert await number(calls, host, "honest") == 7
+        assert await number(calls, shard, "honest") == 7
 
     play(scene)
 
 
 def test_a_sandbox_is_reused_after_a_call_with_an_error() -> None:
-    async def scene(calls: Calls, host: Any) -> None:
+    async def scene(calls: Calls, shard: Any) -> None:
         before = set(calls._sandboxes)
         with pytest.raises(Rejected, match="intrinsic gas too low"):
-            await calls.handle(host, creation(SEVEN, gas_limit=1))
+            await calls.handle(shard, creation(SEVEN, gas_limit=1))
         assert calls._sandboxes == before
 
     play(scene)
@@ -186,17 +186,17 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
             raise answer
         return answer
 
-    async def scene(calls: Calls, host: Any) -> None:
+    async def scene(calls: Calls, shard: Any) -> None:
         before = set(calls._sandboxes)
         with pytest.raises(Unavailable, match="shard 1 didn't answer in time"):
-            await calls.handle(host, looks)
+            await calls.handle(shard, looks)
         answers.append(Elsewhere("shard 1 was split"))
         with pytest.raises(Elsewhere, match="was split"):
-            await calls.handle(host, looks)
+            await calls.handle(shard, looks)
         account = new_account(home_key(FAR), Wei(42)).encode()
         answers.append(Response(msgspec.msgpack.encode(EntryCopy(FAR, account))))
         for _ in range(2):  # the second time from the sandbox's cache
-            answer = await calls.handle(host, looks)
+            answer = await calls.handle(shard, looks)
             assert isinstance(answer, CallResponse)
             assert int.from_bytes(answer.output, "big") == 42
         assert calls._sandboxes == before
@@ -207,12 +207,12 @@ def test_other_shards_are_asked_and_their_errors_are_passed_on(
 def test_calls_are_refused_when_the_queue_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fair_queue, "CALLS_WAITING_MAX", 4)
 
-    async def scene(calls: Calls, host: Any) -> None:
-        greedy = endless(calls, host, 4 + SANDBOXES_MAX - 1)
+    async def scene(calls: Calls, shard: Any) -> None:
+        greedy = endless(calls, shard, 4 + SANDBOXES_MAX - 1)
         await asyncio.sleep(0)
         with pytest.raises(Unavailable, match="too many calls"):
-            await number(calls, host, "greedy")
-        assert await number(calls, host, "honest") == 7
+            await number(calls, shard, "greedy")
+        assert await number(calls, shard, "honest") == 7
         await cancel(greedy)
 
     play(scene)

@@ -63,8 +63,8 @@ async def listening_slave(
             heard.append(event)
 
     slave.follow(first_topology(identity.config.places(), identity.genesis.shard_count))
-    for host in slave.registry.hosts.values():
-        patch.setattr(host.driver, "step", hear)
+    for shard in slave.registry.led.values():
+        patch.setattr(shard.driver, "step", hear)
     credentials = identity.credentials(Role.SLAVE, name)
     server = await listen(config.host, config.port, credentials, slave)
     try:

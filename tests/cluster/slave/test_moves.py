@@ -10,7 +10,7 @@ import pytest
 
 from cluster.identity import Identity
 from cluster.slave import shard_copy
-from cluster.slave.shard_host import ShardHost
+from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
@@ -121,7 +121,7 @@ def test_a_move_that_fails_leaves_everything_as_it_was(
     if step == "_rows":
         monkeypatch.setattr(Snapshots, "_rows", no_rows)
     else:
-        monkeypatch.setattr(ShardHost, "shut", lambda *_: False)
+        monkeypatch.setattr(LeaderShard, "shut", lambda *_: False)
 
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:

@@ -72,14 +72,14 @@ def test_a_slave_opens_the_shards_of_the_saved_topology_while_the_master_is_away
         identity = make_identity(tmp_path)
         slave = Slave(identity, "slave-0")
         slave.start()
-        assert slave.registry.hosts == {}
+        assert slave.registry.led == {}
         with pytest.raises(Unavailable, match="slave-0 doesn't know its shards yet"):
             await search(slave, NOWHERE, 0)
         slave.close()
         open_slave(identity).close()
         again = Slave(identity, "slave-0")
         again.start()
-        assert list(again.registry.hosts) == [0, 2]
+        assert list(again.registry.led) == [0, 2]
         again.close()
 
     asyncio.run(scene())
@@ -94,8 +94,8 @@ def test_a_transaction_is_not_reported_as_unknown_while_a_corrupt_shard_is_down(
         damaged.write({FORMAT_ROW: FORMAT_MARK}, sync=True)
         damaged.close()
         slave = open_slave(identity)
-        assert list(slave.registry.hosts) == [2]
-        monkeypatch.setattr(slave.registry.hosts[ShardId(2)].machine, "_state", Idle())
+        assert list(slave.registry.led) == [2]
+        monkeypatch.setattr(slave.registry.led[ShardId(2)].machine, "_state", Idle())
         for ask in (FindTransaction, FindStatus):
             with pytest.raises(Unavailable, match="shard 0 is down"):
                 await slave.handle(GATEWAY, ask(NOWHERE, 0))
@@ -111,10 +111,10 @@ def test_a_search_returns_the_epochs_of_the_shards_and_waits_for_the_requested_o
 
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        for host, epoch in zip(slave.registry.hosts.values(), (5, 3), strict=True):
-            head = host.machine.root_head._replace(epoch=Epoch(epoch))
-            monkeypatch.setattr(host.machine._chain, "root_head", head)
-            monkeypatch.setattr(host.machine, "_state", Idle())
+        for shard, epoch in zip(slave.registry.led.values(), (5, 3), strict=True):
+            head = shard.machine.root_head._replace(epoch=Epoch(epoch))
+            monkeypatch.setattr(shard.machine._chain, "root_head", head)
+            monkeypatch.setattr(shard.machine, "_state", Idle())
         for epoch in (0, 3):
             assert await search(slave, NOWHERE, epoch) == TransactionResponse(
                 None, lowest=3, highest=5, topology=1
@@ -135,8 +135,8 @@ def test_an_admitted_transaction_has_a_status(
 
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        for host in slave.registry.hosts.values():
-            monkeypatch.setattr(host.machine, "_state", Idle())
+        for shard in slave.registry.led.values():
+            monkeypatch.setattr(shard.machine, "_state", Idle())
         admitted = await slave.handle(GATEWAY, Admit(4, submissions))
         first, later, _ = map(keccak, raws)
         ack = TransactionAck((first, later), Epoch(1), 0, 2, Stage.ADMITTED)
@@ -158,15 +158,15 @@ def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
 
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
-        before = slave.registry.hosts[shard_id]
+        before = slave.registry.led[shard_id]
         monkeypatch.setattr(before.machine, "_state", Idle())
         await slave.handle(
             GATEWAY, Admit(4, [Submission(shard_id, raw, recipient_of(ALICE), 0, False)])
         )
         known = first_topology(make_identity(tmp_path).config.places(), 4)
         slave.follow(known.moved(Move(shard_id, "slave-1", is_more=True)))
-        await until(lambda: slave.registry.hosts.get(shard_id, before) is not before)
-        after = slave.registry.hosts[shard_id]
+        await until(lambda: slave.registry.led.get(shard_id, before) is not before)
+        after = slave.registry.led[shard_id]
         waiting = [item.candidate.transaction.hash for item in after.machine.pool.waiting()]
         assert waiting == [keccak(raw)]
         slave.close()
@@ -201,7 +201,7 @@ def test_messages_of_a_slave_that_is_not_in_the_topology_are_rejected(
     async def scene() -> None:
         slave = open_slave(make_identity(tmp_path))
         heard: list[object] = []
-        monkeypatch.setattr(slave.registry.hosts[ShardId(0)].driver, "step", heard.append)
+        monkeypatch.setattr(slave.registry.led[ShardId(0)].driver, "step", heard.append)
         slave.notice(FELLOW, LANE)
         assert heard == [LANE]
         words = "slave-7 is not a member of this cluster"

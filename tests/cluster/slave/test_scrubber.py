@@ -9,23 +9,23 @@ from pathlib import Path
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.slave.follower_host import FollowerHost
+from cluster.slave.backup_shard import BackupShard
 from cluster.slave.maintenance.scrubber import SCRUB_ROWS, Scrubber, read_on
 from quarkparsec.errors import Corrupt
-from tests.cluster.slave.test_shard_host import GENESIS, SHARD
+from tests.cluster.slave.test_leader_shard import GENESIS, SHARD
 from tests.faults.test_damage import flip
 from tests.patience import PATIENCE_S
 
 ROWS = {b"x%06d" % number: bytes(100) for number in range(3 * SCRUB_ROWS)}
 
 
-def follower(path: Path) -> FollowerHost:
+def backup(path: Path) -> BackupShard:
     """A replica whose latest rows are in tables."""
     LevelDBStore(path).close()
     store = LevelDBStore(path)
     store.write(ROWS, sync=True)
     store.flush()
-    return FollowerHost(GENESIS, SHARD, store, 1, lambda _: None, lambda _: None)
+    return BackupShard(GENESIS, SHARD, store, 1, lambda _: None, lambda _: None)
 
 
 def test_every_row_is_read_once(tmp_path: Path) -> None:
@@ -42,7 +42,7 @@ def test_every_row_is_read_once(tmp_path: Path) -> None:
 @pytest.mark.parametrize("is_damaged", [False, True])
 def test_a_damaged_replica_stops_and_a_whole_one_goes_on(tmp_path: Path, is_damaged: bool) -> None:
     async def scene() -> None:
-        whole, other = follower(tmp_path / "whole"), follower(tmp_path / "other")
+        whole, other = backup(tmp_path / "whole"), backup(tmp_path / "other")
         if is_damaged:
             for table in (tmp_path / "other").glob("*.ldb"):
                 flip(table, [table.stat().st_size // 2])
@@ -54,8 +54,8 @@ def test_a_damaged_replica_stops_and_a_whole_one_goes_on(tmp_path: Path, is_dama
             with pytest.raises(Corrupt):
                 other.driver.failed.result()
         scrubber.close()
-        for host in (whole, other):
-            host.close()
+        for shard in (whole, other):
+            shard.close()
 
     asyncio.run(scene())
 

@@ -35,10 +35,10 @@ class Scene:
         return [each.words for each in self.said if isinstance(each, Down)]
 
     def is_up(self, shard_id: ShardId = UNLUCKY) -> bool:
-        return shard_id in self.slave.registry.hosts
+        return shard_id in self.slave.registry.led
 
     def fail(self, error: Exception) -> None:
-        self.slave.registry.hosts[UNLUCKY].driver.fail(error)
+        self.slave.registry.led[UNLUCKY].driver.fail(error)
 
 
 def play(folder: Path, scene: Callable[[Scene], object]) -> None:
@@ -62,7 +62,7 @@ def test_only_the_shard_with_a_damaged_database_stops_and_it_reports_why(tmp_pat
         (words,) = one.downs()
         assert "a checksum; repair it with scripts/repair.py --shard 2" in words
         with pytest.raises(Unavailable, match="shard 2 is down: "):
-            await one.slave.registry.host(UNLUCKY)
+            await one.slave.registry.led_shard(UNLUCKY)
         await asyncio.sleep(0.1)
         assert not one.is_up()
         one.slave._step(Invite(UNLUCKY, 1, JoinAttempt(0, 0)))
@@ -93,11 +93,11 @@ def test_a_shard_is_reopened_when_its_damaged_folder_has_been_replaced(
 
 def test_a_shard_that_failed_because_of_a_bug_is_reopened(tmp_path: Path) -> None:
     async def scene(one: Scene) -> None:
-        before = one.slave.registry.hosts[UNLUCKY]
+        before = one.slave.registry.led[UNLUCKY]
         one.fail(InvariantBroken("a fact"))
         await until(lambda: not one.is_up())
         await until(one.is_up)
-        assert one.slave.registry.hosts[UNLUCKY] is not before
+        assert one.slave.registry.led[UNLUCKY] is not before
 
     play(tmp_path, scene)
 
@@ -116,8 +116,8 @@ def test_a_shard_that_failed_because_of_a_full_disk_is_reopened_when_there_is_ro
             write(self, batch, sync=sync)
 
         monkeypatch.setattr(LevelDBStore, "write", fail)
-        one.slave.registry.hosts[UNLUCKY].driver.do(
-            lambda: one.slave.registry.hosts[UNLUCKY].store.write({}, sync=True), lambda _: None
+        one.slave.registry.led[UNLUCKY].driver.do(
+            lambda: one.slave.registry.led[UNLUCKY].store.write({}, sync=True), lambda _: None
         )
         await until(lambda: not one.is_up())
         await asyncio.sleep(0.1)
@@ -165,11 +165,11 @@ def test_an_open_shard_whose_folder_was_replaced_is_reopened_from_the_new_one(
 ) -> None:
     async def scene(one: Scene) -> None:
         folder = one.slave.registry.folders.shard(UNLUCKY)
-        before = one.slave.registry.hosts[UNLUCKY]
+        before = one.slave.registry.led[UNLUCKY]
         replacement = tmp_path / "replacement"
         shutil.copytree(folder, replacement)
         folder.rename(tmp_path / "aside")
         replacement.rename(folder)
-        await until(lambda: one.slave.registry.hosts.get(UNLUCKY) not in (None, before))
+        await until(lambda: one.slave.registry.led.get(UNLUCKY) not in (None, before))
 
     play(tmp_path, scene)

@@ -45,7 +45,7 @@ def test_a_slave_with_a_damaged_topology_waits_for_the_masters(tmp_path: Path) -
         path = tmp_path / "slave-0" / "topology"
         path.write_bytes(path.read_bytes()[:-3])
         slave = open_slave(identity)
-        assert set(slave.registry.hosts) == set(slave.registry.shards)
+        assert set(slave.registry.led) == set(slave.registry.shards)
         slave.close()
 
     asyncio.run(scene())

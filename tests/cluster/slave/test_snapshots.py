@@ -17,7 +17,7 @@ from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
 from quarkparsec.wire.moves import MoveId
-from tests.cluster.slave.test_shard_host import GENESIS, SHARD, join_of, open_host
+from tests.cluster.slave.test_leader_shard import GENESIS, SHARD, join_of, open_leader_shard
 from tests.patience import PATIENCE_S
 
 
@@ -31,19 +31,19 @@ def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:
     """Until then, its database doesn't say which root block it has applied, so the copy couldn't follow."""
 
     async def scene() -> Rows:
-        host, said = open_host(tmp_path)
-        join = await join_of(host, said)
+        shard, said = open_leader_shard(tmp_path)
+        join = await join_of(shard, said)
         snapshots = Snapshots()
         query = ReadRows(SHARD, MoveId(1, 1), b"")
-        answering = asyncio.create_task(snapshots.handle(host, query))
+        answering = asyncio.create_task(snapshots.handle(shard, query))
         await asyncio.sleep(0.05)
         assert not answering.done()
-        host.driver.step(welcome(join))
+        shard.driver.step(welcome(join))
         rows = await asyncio.wait_for(answering, PATIENCE_S)
         with pytest.raises(Unavailable, match="was released"):  # with its last rows
-            await snapshots.handle(host, ReadRows(SHARD, query.move, b"a"))
+            await snapshots.handle(shard, ReadRows(SHARD, query.move, b"a"))
         snapshots.close()
-        host.close()
+        shard.close()
         assert isinstance(rows, Rows)
         return rows
 

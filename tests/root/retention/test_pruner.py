@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.root import store as rows
-from quarkparsec.root.log_follower import LogFollower, chain_after
+from quarkparsec.root.log_replayer import LogReplayer, chain_after
 from quarkparsec.root.retention import pruner
 from quarkparsec.root.retention.pruner import RootPruner
 from quarkparsec.root.store import RootStore, kept_batch
@@ -52,8 +52,8 @@ def test_a_standby_copies_a_pruned_chain_in_parts(known, has_deleted):
     made.store.write(kept_batch(61), sync=False)
     if has_deleted:
         prune(made.store, RootPruner(made.store))
-    follower = LogFollower(made.genesis, "standby", standby.store, None, is_first=False)
-    while follower.take(chain_after(made.store, follower.epoch, 500)):
+    replayer = LogReplayer(made.genesis, "standby", standby.store, None, is_first=False)
+    while replayer.take(chain_after(made.store, replayer.epoch, 500)):
         pass
     chain = RootStore(standby.store)
     assert [chain.block(number) for number in range(60, 101)] == made.blocks[60:]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quarkparsec.chain.block import SWEEP_BEGINS
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.replication.applied_position import read_applied_position, read_replica
-from quarkparsec.replication.follower import read_reached
+from quarkparsec.replication.backup_replica import read_reached
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.log_search import LogPlace, find_logs
 from quarkparsec.shard.blocks.splitting import child_batch, half_batch

@@ -25,7 +25,7 @@ from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.failure_detector import FailureDetector
 from quarkparsec.root.failover.master_failover import CopyChain, Wait
 from quarkparsec.root.failover.shard_failover import is_close, misplaced, next_leader
-from quarkparsec.root.log_follower import LogFollower, chain_after
+from quarkparsec.root.log_replayer import LogReplayer, chain_after
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp, Starting
 from quarkparsec.root.topology import Topology
@@ -82,7 +82,7 @@ class Master(BusyProcess):
 
     def _stand_by(self) -> Activity:
         world = self._world
-        copy = LogFollower(
+        copy = LogReplayer(
             world.genesis, self.name, self.disk, self._log, is_first=self is world.masters[0]
         )
         pause_ms, last = STANDBY_POLL_MS, None
@@ -100,14 +100,14 @@ class Master(BusyProcess):
             except Unavailable:
                 continue
 
-    def _copy_from(self, copy: LogFollower, leader: str) -> None:
+    def _copy_from(self, copy: LogReplayer, leader: str) -> None:
         source = next((each for each in self._world.masters if each.name == leader), None)
         if source is None or not source.leads:
             return
         while copy.take(chain_after(source.disk.snapshot(), copy.epoch, COPIED_BLOCKS_BYTES_MAX)):
             pass
 
-    def _take_over(self, copy: LogFollower) -> Activity:
+    def _take_over(self, copy: LogReplayer) -> Activity:
         """Lead, if this master still may once it owns the leader key."""
         lease = LeaderLease(self._link, self._log.leader_key, self.name, self._now_ms)
         if lease.win():

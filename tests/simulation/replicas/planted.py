@@ -1,4 +1,4 @@
-"""Planted bugs of masters, leaders and followers. The simulator must find each of them."""
+"""Planted bugs of masters, leaders and backup replicas. The simulator must find each of them."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from cluster.master import etcd_log
 from cluster.master.etcd import was_created
 from cluster.master.etcd_log import Claim, EtcdLog
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.replication import follower
+from quarkparsec.replication import backup_replica
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
-from quarkparsec.root.log_follower import LogFollower, RootLog
+from quarkparsec.root.log_replayer import LogReplayer, RootLog
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.root_log import FIRST, LAST, LEADER, Position
 from quarkparsec.root.topology import ShardGroup, Topology
@@ -27,7 +27,7 @@ from tests.simulation.replicas import master
 from tests.simulation.sabotage_lanes import Patch
 from tests.simulation.traffic import Splits
 
-_follow_log: Final = LogFollower.__init__
+_follow_log: Final = LogReplayer.__init__
 _read_head: Final = RootMachine.__init__
 _commit_batch: Final = shard_chain.commit_batch
 _open_machine: Final = ShardMachine.__init__
@@ -56,7 +56,7 @@ _seen: Final[dict[int, Reader]] = {}
 
 
 def _follows_and_remembers(
-    self: LogFollower, genesis: Genesis, name: str, database: Store, log: RootLog, **rest: Any
+    self: LogReplayer, genesis: Genesis, name: str, database: Store, log: RootLog, **rest: Any
 ) -> None:
     _seen[id(database)] = database.snapshot()
     _follow_log(self, genesis, name, database, log, **rest)
@@ -98,7 +98,7 @@ PLANTED: Final = {
     "a master reads the head before it owns the leader key": Planted(
         3,
         (
-            Patch(LogFollower, "__init__", _follows_and_remembers),
+            Patch(LogReplayer, "__init__", _follows_and_remembers),
             Patch(RootMachine, "__init__", _reads_what_it_remembers),
         ),
     ),
@@ -114,11 +114,11 @@ PLANTED: Final = {
         REMOTE,
     ),
     "a leader counts itself only": Planted(2, (Patch(Leader, "_is_safe", _always),)),
-    "a follower attaches to a leader of an older topology": Planted(
+    "a backup replica attaches to a leader of an older topology": Planted(
         3, (Patch(Topology, "is_older", lambda *_: False),), LATE
     ),
-    "a follower forgets its place": Planted(
-        0, (Patch(follower, "read_reached", lambda _: Reached(None, 0)),)
+    "a backup replica forgets its place": Planted(
+        0, (Patch(backup_replica, "read_reached", lambda _: Reached(None, 0)),)
     ),
     "a leader that has lost its disk begins its old stream again": Planted(
         10_550, (Patch(ShardMachine, "__init__", _counts_from_one),)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.slave.replica import REPLICA_RETRY_MS
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.replication.follower import Follower
+from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader, Regrouped, lead
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -102,7 +102,7 @@ class Replica(BusyProcess):
             runner = lead(machine, self.disk, group)
             self._begin(machine, runner)
         else:
-            self._begin(None, Follower(self.shard_id, self.disk, group.term))
+            self._begin(None, BackupReplica(self.shard_id, self.disk, group.term))
 
     def step(self, event: Any) -> None:
         try:
@@ -117,7 +117,7 @@ class Replica(BusyProcess):
         if row is not None and before is not None:
             now, last = decode_reached(row), decode_reached(before)
             is_later = now.stream != last.stream or now.number > last.number
-            require(is_later, "a follower applies the same writes again")
+            require(is_later, "a backup replica applies the same writes again")
         return super()._write(effect)
 
     def _close_for_a_while(self, error: Exception) -> None:
@@ -134,7 +134,7 @@ class Replica(BusyProcess):
     def _say_down(self, words: str) -> None:
         self._world.network.send(self, Down(self.shard_id, words))
 
-    # --- a follower that lacks more than its leader keeps
+    # --- a backup replica that lacks more than its leader keeps
 
     def fall_behind(self) -> None:
         """Close the database, and execute the blocks that are missing."""

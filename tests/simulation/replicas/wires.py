@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from quarkparsec.replication.follower import Follower
-from quarkparsec.replication.leader import FollowerSaid, Leader
-from quarkparsec.replication.stream import ToFollower
+from quarkparsec.replication.backup_replica import BackupReplica
+from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.stream import ToReplica
 from quarkparsec.wire.epoch import FromMaster, FromShard
 from quarkparsec.wire.lanes import LaneMessages
-from quarkparsec.wire.replication import FollowerReport, FromLeader
+from quarkparsec.wire.replication import FromLeader, StreamReport
 from tests.simulation.network import Network
 from tests.simulation.process import Process
 from tests.simulation.replicas.master import Master
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from tests.simulation.replicas.world import ReplicatedWorld
 
 _DECODER: Final = msgspec.msgpack.Decoder(
-    FromMaster | FromShard | LaneMessages | FromLeader | FollowerReport
+    FromMaster | FromShard | LaneMessages | FromLeader | StreamReport
 )
 
 
@@ -35,7 +35,7 @@ class Wires(Network):
         self._last_ms: Final[dict[tuple[str, str], int]] = {}
         """When the last message from one replica to another arrives."""
 
-    def to_follower(self, leader: Replica, order: ToFollower) -> None:
+    def to_replica(self, leader: Replica, order: ToReplica) -> None:
         """Send a message to another replica of a shard."""
         receiver = self._world.slaves[order.slave].replicas.get(leader.shard_id)
         if receiver is not None:
@@ -57,7 +57,7 @@ class Wires(Network):
             holder = slaves[sender.machine.topology.holder(message.shard_id)]
             return holder.replicas.get(message.shard_id)
         assert isinstance(sender, Replica)
-        if isinstance(message, FollowerReport):
+        if isinstance(message, StreamReport):
             assert sender.group is not None
             return slaves[sender.group.leader].replicas.get(message.shard_id)
         if isinstance(message, LaneMessages):
@@ -73,11 +73,11 @@ class Wires(Network):
             assert isinstance(sender, Replica)
             return message if receiver.hears(sender.slave, message.shard_id) else None
         assert isinstance(receiver, Replica)
-        if isinstance(message, FollowerReport):
+        if isinstance(message, StreamReport):
             assert isinstance(sender, Replica)
             is_leader = isinstance(receiver.runner, Leader)
-            return FollowerSaid(sender.slave.name, message) if is_leader else None
+            return ReplicaSaid(sender.slave.name, message) if is_leader else None
         if isinstance(message, FromLeader):
-            return message if isinstance(receiver.runner, Follower) else None
+            return message if isinstance(receiver.runner, BackupReplica) else None
         is_heard = isinstance(message, LaneMessages) or receiver.slave.master is sender
         return message if is_heard and receiver.leads else None

@@ -17,12 +17,12 @@ from typing import Any, Final, NamedTuple
 from cluster.master.etcd_log import EtcdLog
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.follower import FellBehind
+from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import Leader
-from quarkparsec.replication.stream import ToFollower
+from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root import states as root_states
 from quarkparsec.root.genesis import first_batch
-from quarkparsec.root.log_follower import LogFollower
+from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import read_position
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import SlavePlace
@@ -109,7 +109,7 @@ class ReplicatedWorld(World):
         self.agreed = Agreed(chain.snapshot())
         self._members = Members(lambda: self.now_ms, self._log_written)
         reader = EtcdLog(Link(self, self._members, NOBODY), self.genesis.hash)
-        self._copy = LogFollower(
+        self._copy = LogReplayer(
             self.genesis, "the checker", self.agreed.safe, reader, is_first=False
         )
         self.network = Wires(self)
@@ -197,9 +197,9 @@ class ReplicatedWorld(World):
 
     def announced(self, process: Process, effect: Any) -> None:
         match effect:
-            case ToFollower():
+            case ToReplica():
                 assert isinstance(process, Replica)
-                self.network.to_follower(process, effect)
+                self.network.to_replica(process, effect)
             case FellBehind():
                 assert isinstance(process, Replica)
                 process.fall_behind()
@@ -236,14 +236,14 @@ class ReplicatedWorld(World):
     def _is_complete(self, shard_id: ShardId) -> bool:
         """Whether the group of a shard works, and all its disks are at the same place.
 
-        What the leader knows isn't enough: a follower may just have lost its disk, or its last writes.
+        What the leader knows isn't enough: a backup replica may just have lost its disk, or its last writes.
         """
         leader = self.shards[shard_id].runner
         open_ones = [each for each in self.replicas_of(shard_id) if each.runner is not None]
         return (
             isinstance(leader, Leader)
-            and len(leader.followers) == REPLICAS - 1
-            and all(follower.confirmed == leader.next for follower in leader.followers.values())
+            and len(leader.backups) == REPLICAS - 1
+            and all(backup.confirmed == leader.next for backup in leader.backups.values())
             and [read_applied_position(each.disk) for each in open_ones]
             == [leader.applied_position] * REPLICAS
         )

@@ -1,10 +1,10 @@
-"""A follower confirms only what it has written."""
+"""A backup replica confirms only what it has written."""
 
 from __future__ import annotations
 
 from quarkparsec.effects import Persist, Persisted, Send
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.follower import Follower
+from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.shard.events import DatabaseSplit
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
@@ -18,21 +18,21 @@ STREAM = StreamId(1, 1)
 
 def test_a_write_that_waits_for_a_division_is_not_confirmed_with_it() -> None:
     store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
-    follower = Follower(SHARD, store, 1)
-    follower.start(0)
-    follower.step(0, Attached(SHARD, STREAM, 0, read_applied_position(store)))
-    follower.step(0, SplitWrite(SHARD, STREAM, 0, CHILD, Epoch(1)))
+    backup = BackupReplica(SHARD, store, 1)
+    backup.start(0)
+    backup.step(0, Attached(SHARD, STREAM, 0, read_applied_position(store)))
+    backup.step(0, SplitWrite(SHARD, STREAM, 0, CHILD, Epoch(1)))
     packed = pack_batch({b"key": b"value"})
-    (waiting,) = follower.step(
+    (waiting,) = backup.step(
         0, Write(SHARD, STREAM, 1, part=0, is_last=True, packed=packed, sync=True)
     )
     assert isinstance(waiting, Persist)
-    assert confirmed(follower.step(0, DatabaseSplit(CHILD))) == 1
-    assert confirmed(follower.step(0, Persisted(waiting.token))) == 2
+    assert confirmed(backup.step(0, DatabaseSplit(CHILD))) == 1
+    assert confirmed(backup.step(0, Persisted(waiting.token))) == 2
 
 
 def confirmed(effects: list[Send[object]]) -> int:
-    """Below this number, the follower says that it has everything."""
+    """Below this number, the backup replica says that it has everything."""
     (report,) = effects
     number: int = report.message.reached.number  # type: ignore[attr-defined]
     return number

@@ -50,7 +50,7 @@ class RootLog(Protocol):
         """Some of the next entries, with the position after each. None if they aren't kept, or don't fit."""
 
 
-class LogFollower:
+class LogReplayer:
     """The copy of one master. Its database has a root chain, if only genesis."""
 
     def __init__(

@@ -21,7 +21,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable
 from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.leader import Regrouped, lead
-from quarkparsec.replication.stream import ToFollower
+from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
@@ -52,11 +52,11 @@ class Siblings(Protocol):
     def hand_over(self, effect: HandOver) -> None:
         """Hand over the waiting transactions of a new half."""
 
-    def tell_follower(self, order: ToFollower) -> None:
+    def tell_replica(self, order: ToReplica) -> None:
         """Send a message to another replica of a shard."""
 
 
-class ShardHost(OpenShard):
+class LeaderShard(OpenShard):
     """One shard, with its database and its thread."""
 
     def __init__(
@@ -115,7 +115,7 @@ class ShardHost(OpenShard):
         return ReplicaReport(self.shard_id, ReplicaStage.LEADING, head.epoch, "", starving)
 
     def regroup(self, group: ShardGroup) -> bool:
-        """Learn which replicas there are. Returns False if this host can't lead them: it has to be opened again."""
+        """Learn which replicas there are. Returns False if the shard can't lead them: it has to be opened again."""
         is_alone = len(group.replicas) == 1
         if group.term != self._term or is_alone != (self.leader is None):
             return False
@@ -181,8 +181,8 @@ class ShardHost(OpenShard):
             self._split(effect)
         elif isinstance(effect, HandOver):
             self._siblings.hand_over(effect)
-        elif isinstance(effect, ToFollower):
-            self._siblings.tell_follower(effect)
+        elif isinstance(effect, ToReplica):
+            self._siblings.tell_replica(effect)
 
     def _split(self, effect: SplitDatabase) -> None:
         if self._siblings.is_elsewhere(

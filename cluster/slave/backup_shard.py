@@ -11,14 +11,14 @@ from cluster.driver import Driver
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.queries.shard import Shard
-from quarkparsec.replication.follower import FellBehind, Follower
+from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import SplitDatabase
 from quarkparsec.types import ShardId
-from quarkparsec.wire.replication import FollowerReport
+from quarkparsec.wire.replication import StreamReport
 
 
-class FollowerHost(OpenShard):
+class BackupShard(OpenShard):
     """An open shard whose leader is on another slave."""
 
     def __init__(
@@ -27,18 +27,18 @@ class FollowerHost(OpenShard):
         shard_id: ShardId,
         store: LevelDBStore,
         term: int,
-        tell_leader: Callable[[FollowerReport], None],
+        tell_leader: Callable[[StreamReport], None],
         half_created: Callable[[ShardId], None],
     ) -> None:
         """`term`: that of the leader. Raises Corrupt."""
         super().__init__(genesis, shard_id, store)
         open_shard(store, genesis, shard_id)  # a new chain begins with the genesis file
         self._half_created: Final = half_created
-        self.machine: Final = Follower(shard_id, store, term)
+        self.machine: Final = BackupReplica(shard_id, store, term)
         self.fell_behind: Final = asyncio.Event()
         """Set when the leader doesn't keep the writes that this replica lacks."""
         self.driver = Driver(
-            f"the follower of shard {shard_id}",
+            f"the backup replica of shard {shard_id}",
             self.machine,
             store,
             self._thread,

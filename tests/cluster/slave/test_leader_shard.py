@@ -12,12 +12,12 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave import open_shard
-from cluster.slave.shard_host import ShardHost
+from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.replication.stream import ToFollower
+from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import HandOver
@@ -46,23 +46,23 @@ class Alone:
     def hand_over(self, effect: HandOver) -> None:
         raise AssertionError(effect)
 
-    def tell_follower(self, order: ToFollower) -> None:
+    def tell_replica(self, order: ToReplica) -> None:
         raise AssertionError(order)
 
 
-def open_host(
+def open_leader_shard(
     path: Path, genesis: Genesis = GENESIS
-) -> tuple[ShardHost, list[FromShard | LaneMessages]]:
-    """A host, and its messages to the master and to other shards."""
+) -> tuple[LeaderShard, list[FromShard | LaneMessages]]:
+    """An open shard, and its messages to the master and to other shards."""
     said: list[FromShard | LaneMessages] = []
     (group,) = alone(("slave",))
     store, meter = LevelDBStore(path), SlaveMeter(path)
-    return ShardHost(genesis, SHARD, store, group, said.append, Alone(), meter), said
+    return LeaderShard(genesis, SHARD, store, group, said.append, Alone(), meter), said
 
 
-async def join_of(host: ShardHost, said: Sequence[object]) -> Join:
+async def join_of(shard: LeaderShard, said: Sequence[object]) -> Join:
     """Start a shard, and return its request to join."""
-    host.driver.start()
+    shard.driver.start()
     async with asyncio.timeout(PATIENCE_S):
         while not said:  # noqa: ASYNC110 - a list sends no events
             await asyncio.sleep(0.005)
@@ -72,32 +72,32 @@ async def join_of(host: ShardHost, said: Sequence[object]) -> Join:
 
 def test_a_new_shard_has_the_genesis_balances(tmp_path: Path) -> None:
     async def scene() -> None:
-        host, _ = open_host(tmp_path)
-        account = host.state.view().account(recipient_of(ALICE))
+        shard, _ = open_leader_shard(tmp_path)
+        account = shard.state.view().account(recipient_of(ALICE))
         assert account is not None
         assert account.balance == GENESIS.alloc.entries[recipient_of(ALICE)].balance
-        await host.reached(0)
-        host.close()
+        await shard.reached(0)
+        shard.close()
 
     asyncio.run(scene())
 
 
 def test_a_shard_asks_to_join_when_it_starts(tmp_path: Path) -> None:
     async def scene() -> None:
-        host, said = open_host(tmp_path)
-        join = await join_of(host, said)
+        shard, said = open_leader_shard(tmp_path)
+        join = await join_of(shard, said)
         assert (join.shard_id, join.genesis_hash) == (SHARD, GENESIS.hash)
-        host.close()
+        shard.close()
 
     asyncio.run(scene())
 
 
 def test_a_reopened_shard_has_the_same_state(tmp_path: Path) -> None:
     async def scene() -> None:
-        first, _ = open_host(tmp_path)
+        first, _ = open_leader_shard(tmp_path)
         root = first.state.root
         first.close()
-        second, _ = open_host(tmp_path)
+        second, _ = open_leader_shard(tmp_path)
         assert second.state.root == root
         second.close()
 
@@ -106,9 +106,9 @@ def test_a_reopened_shard_has_the_same_state(tmp_path: Path) -> None:
 
 def test_a_database_in_use_is_unavailable(tmp_path: Path) -> None:
     async def scene() -> None:
-        first, _ = open_host(tmp_path)
+        first, _ = open_leader_shard(tmp_path)
         with pytest.raises(Unavailable):
-            open_host(tmp_path)
+            open_leader_shard(tmp_path)
         first.close()
 
     asyncio.run(scene())
@@ -116,26 +116,26 @@ def test_a_database_in_use_is_unavailable(tmp_path: Path) -> None:
 
 def test_another_chains_database_is_corrupt(tmp_path: Path) -> None:
     async def scene() -> None:
-        host, _ = open_host(tmp_path)
-        host.close()
+        shard, _ = open_leader_shard(tmp_path)
+        shard.close()
         other = msgspec.structs.replace(GENESIS, timestamp=GENESIS.timestamp + 1)
         with pytest.raises(Corrupt):
-            open_host(tmp_path, other)
+            open_leader_shard(tmp_path, other)
 
     asyncio.run(scene())
 
 
 def test_a_valid_transaction_enters_the_pool_and_an_invalid_one_is_refused(tmp_path: Path) -> None:
     async def scene() -> None:
-        host, _ = open_host(tmp_path)
+        shard, _ = open_leader_shard(tmp_path)
         raws = transfer(ALICE, BOB), transfer(ALICE, BOB), typed(gas=1)
         candidates = [Candidate(decode_transaction(raw), HOME, False) for raw in raws]
-        taken, repeated, without_gas = host.admit(candidates)
+        taken, repeated, without_gas = shard.admit(candidates)
         assert (taken, repeated) == ("", "already known")
         assert without_gas.startswith("intrinsic gas too low")
-        assert [item.candidate for item in host.machine.pool] == candidates[:1]
-        assert not host.driver.failed.done()
-        host.close()
+        assert [item.candidate for item in shard.machine.pool] == candidates[:1]
+        assert not shard.driver.failed.done()
+        shard.close()
 
     asyncio.run(scene())
 
@@ -146,10 +146,10 @@ def test_waiting_for_a_block_that_does_not_come_times_out(
     monkeypatch.setattr(open_shard, "CATCH_UP_TIMEOUT_MS", 20)
 
     async def scene() -> None:
-        host, _ = open_host(tmp_path)
-        for waits in (host.reached(1), host.caught_up()):
+        shard, _ = open_leader_shard(tmp_path)
+        for waits in (shard.reached(1), shard.caught_up()):
             with pytest.raises(Unavailable, match="shard 2 is catching up"):
                 await waits
-        host.close()
+        shard.close()
 
     asyncio.run(scene())

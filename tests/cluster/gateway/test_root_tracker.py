@@ -9,9 +9,9 @@ import pytest
 
 from cluster.bus.connection import Connection, listen
 from cluster.config import MasterConfig
-from cluster.gateway import root_follower
+from cluster.gateway import root_tracker
 from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
-from cluster.gateway.root_follower import RootFollower
+from cluster.gateway.root_tracker import RootTracker
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Nothing
@@ -48,9 +48,9 @@ class Master:
         """Gateways come and go."""
 
 
-def is_led(follower: RootFollower) -> bool:
+def is_led(tracker: RootTracker) -> bool:
     try:
-        follower.check_led()
+        tracker.check_led()
     except Unavailable:
         return False
     return True
@@ -59,33 +59,33 @@ def is_led(follower: RootFollower) -> bool:
 def test_the_latest_block_is_known_only_while_the_lease_holds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(root_follower, "MASTER_RESTART_MS", 500)
+    monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 500)
 
     async def scene() -> None:
         names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
-        follower = RootFollower(
+        tracker = RootTracker(
             names, credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
         )
-        assert not is_led(follower)
+        assert not is_led(tracker)
         master, me = Master(), credentials(Peer(Role.MASTER, "one"))
         server = await listen("127.0.0.1", names[0].port, me, master)
-        following = asyncio.create_task(follower.run())
-        while not is_led(follower):  # noqa: ASYNC110 - nobody tells
+        following = asyncio.create_task(tracker.run())
+        while not is_led(tracker):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
-        assert (follower.head().number, follower.backlog_ms) == (7, 40)
+        assert (tracker.head().number, tracker.backlog_ms) == (7, 40)
 
         master.left_ms = 0
-        while is_led(follower):  # noqa: ASYNC110 - nobody tells
+        while is_led(tracker):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
         began_s = time.monotonic()
-        await follower.until_led()
+        await tracker.until_led()
         assert time.monotonic() - began_s > 0.1, "another master may lead soon"
-        assert not is_led(follower)
-        assert follower.head().number == 7, "old blocks are still known"
+        assert not is_led(tracker)
+        assert tracker.head().number == 7, "old blocks are still known"
 
-        waiting = asyncio.create_task(follower.until_led())
+        waiting = asyncio.create_task(tracker.until_led())
         master.left_ms = 60_000
-        while not is_led(follower):  # noqa: ASYNC110 - nobody tells
+        while not is_led(tracker):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
         await waiting
         following.cancel()
@@ -97,22 +97,22 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
 
 def test_a_single_master_is_never_asked() -> None:
     master = MasterConfig("one", "127.0.0.1", 1)
-    follower = RootFollower(
+    tracker = RootTracker(
         (master,), credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
     )
-    assert is_led(follower)
-    asyncio.run(asyncio.wait_for(follower.until_led(), 1))
+    assert is_led(tracker)
+    asyncio.run(asyncio.wait_for(tracker.until_led(), 1))
 
 
-def behind_one_port() -> list[RootFollower]:
+def behind_one_port() -> list[RootTracker]:
     """Two gateway processes. The first has heard of block 8, and the second only of block 7."""
     memory, followers = bytearray(scoreboard_bytes(2)), []
     for column, head in enumerate((8, 7)):
         masters = [MasterConfig("master-0", "127.0.0.1", 1)]
-        follower = RootFollower(masters, credentials(GATEWAY), *[lambda _: None] * 3)
-        follower.scoreboard = Scoreboard(memory, 2, column, bytes(32))
-        follower.hear(RootCommitted(root_block(head, summary(0)).encode()))
-        followers.append(follower)
+        tracker = RootTracker(masters, credentials(GATEWAY), *[lambda _: None] * 3)
+        tracker.scoreboard = Scoreboard(memory, 2, column, bytes(32))
+        tracker.hear(RootCommitted(root_block(head, summary(0)).encode()))
+        followers.append(tracker)
     return followers
 
 
@@ -136,9 +136,9 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
 ) -> None:
     async def run() -> None:
         _, behind = behind_one_port()
-        monkeypatch.setattr(root_follower, "MASTER_RESTART_MS", 1)
+        monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 1)
         await behind.until_led()
-        monkeypatch.setattr(root_follower, "MASTER_RESTART_MS", 10**9)
+        monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 10**9)
         await behind.until_led()
         with pytest.raises(Unavailable, match="of block 8"):
             behind.check_led()

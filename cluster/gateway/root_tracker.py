@@ -63,7 +63,7 @@ _LEADERLESS: Final = (
 )
 
 
-class RootFollower:
+class RootTracker:
     """Follows the leading master; a `MasterHandler`."""
 
     def __init__(

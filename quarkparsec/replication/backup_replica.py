@@ -4,8 +4,8 @@ It applies the leader's writes in their order. So its database is always one tha
 lead at any time. It reports what it has after each write and twice a second. The leader answers with whatever comes
 next.
 
-A follower only attaches where it stands. It ignores the streams of earlier terms, because their leaders may not know
-yet that another one was appointed.
+A backup replica only attaches where it stands. It ignores the streams of earlier terms, because their leaders may not
+know yet that another one was appointed.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from quarkparsec.wire.replication import (
     AppliedPosition,
     Attached,
     Behind,
-    FollowerReport,
     FromLeader,
     Reached,
     SplitWrite,
+    StreamReport,
     Write,
     decode_reached,
     encode_reached,
@@ -34,7 +34,7 @@ from quarkparsec.wire.replication import (
 )
 
 FOLLOW_REPORT_MS: Final = 500
-"""How often a follower reports to its leader, besides after each write. So the leader notices what was lost."""
+"""How often a backup replica reports to its leader, besides after each write. So the leader notices what was lost."""
 
 
 class FellBehind(NamedTuple):
@@ -44,7 +44,7 @@ class FellBehind(NamedTuple):
     applied_position: AppliedPosition
 
 
-class Follower:
+class BackupReplica:
     """The state machine of one backup replica."""
 
     def __init__(self, shard_id: ShardId, reader: Reader, term: int) -> None:
@@ -79,7 +79,7 @@ class Follower:
             case Persisted():
                 invariant(
                     event.token == next(iter(self._writing)),
-                    "a follower applies writes in their order",
+                    "a backup replica applies writes in their order",
                 )
                 number, self.applied = self._writing.pop(event.token)
                 self._finish(number)
@@ -94,14 +94,14 @@ class Follower:
         return self._effects.take()
 
     def _report(self) -> None:
-        self._effects.send(FollowerReport(self._shard_id, self._written, self._applied_position))
+        self._effects.send(StreamReport(self._shard_id, self._written, self._applied_position))
 
     def _finish(self, number: int) -> None:
         self._written = Reached(self._written.stream, number + 1)
         self._report()
 
     def _hear_where_to_go_on(self, event: Attached | Behind) -> None:
-        """The leader doesn't find this follower's place in its stream."""
+        """The leader doesn't find this backup replica's place in its stream."""
         is_current = (
             event.stream.term >= self._term and event.applied_position == self._applied_position
         )
@@ -131,8 +131,8 @@ class Follower:
     def _write(self, batch: WriteBatch, *, sync: bool) -> None:
         """Write a batch, and with it the place in the stream.
 
-        After a restart, the follower continues there. If it began the stream again, it would overwrite its sealed
-        record with an older one, and a majority could lose the newer one meanwhile.
+        After a restart, the backup replica continues there. If it began the stream again, it would overwrite its
+        sealed record with an older one, and a majority could lose the newer one meanwhile.
         """
         number, self._next = self._next, self._next + 1
         self._applied_position = applied_position_after(self._applied_position, batch)
@@ -141,6 +141,6 @@ class Follower:
 
 
 def read_reached(reader: Reader) -> Reached:
-    """A follower's place in the stream of its leader. Raises Corrupt."""
+    """A backup replica's place in the stream of its leader. Raises Corrupt."""
     row = reader.get(FOLLOWED)
     return Reached(None, 0) if row is None else decode_reached(row)
