@@ -16,12 +16,12 @@ IS_INSTALLED: Final = not (ROOT / "scripts" / "run_cluster.py").exists()
 _SCRIPT: Final = re.compile(r"(?<![\w/])scripts/(\w+)\.py\b")
 
 
-def as_typed(words: str) -> str:
+def as_typed(text: str) -> str:
     """A message with every command in it as the user of this copy types it."""
     if not IS_INSTALLED:
-        return words
-    words = words.replace("python -m cluster log", "quarkparsec log")
-    return _SCRIPT.sub(lambda script: f"quarkparsec {subcommand_of(script[1])}", words)
+        return text
+    text = text.replace("python -m cluster log", "quarkparsec log")
+    return _SCRIPT.sub(lambda script: f"quarkparsec {subcommand_of(script[1])}", text)
 
 
 def subcommand_of(script: str) -> str:

@@ -77,7 +77,7 @@ class Driver:
         stepped: Callable[[], None],
         is_quick: Callable[[WriteBatch], bool] = lambda _: False,
     ) -> None:
-        """`is_quick`: whether the store can take a batch without a sync at once."""
+        """`is_quick`: whether the store can take a write batch without a sync at once."""
         self._loop: Final = asyncio.get_running_loop()
         self.failed: Final[asyncio.Future[None]] = self._loop.create_future()
         """Raises the error that stopped the machine. It must not be stepped again."""

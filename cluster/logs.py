@@ -5,7 +5,7 @@
 
 A warning or an error says what has happened, then what to do, or that the cluster handles it.
 
-Each record has one line that isn't indented, and no control characters. So words from a stranger can't pass for
+Each record has one line that isn't indented, and no control characters. So text from a stranger can't pass for
 another record, or give orders to a terminal.
 """
 

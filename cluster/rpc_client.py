@@ -157,8 +157,8 @@ class RpcClient:
         except (aiohttp.ClientResponseError, aiohttp.InvalidURL) as error:  # they repeat the URL
             raise Unavailable(f"{shown_url(url)}: {type(error).__name__}") from None
         except (aiohttp.ClientError, TimeoutError) as error:
-            words = without_secrets(str(error), url) or type(error).__name__
-            raise Unavailable(f"{shown_url(url)}: {words}") from None
+            reason = without_secrets(str(error), url) or type(error).__name__
+            raise Unavailable(f"{shown_url(url)}: {reason}") from None
         except JsonPastLimit as error:
             raise Unavailable(f"{shown_url(url)}: {error}") from error
         except ValueError as error:

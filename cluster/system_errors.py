@@ -1,4 +1,4 @@
-"""Errors of the operating system, in words that say what to do."""
+"""Errors of the operating system, as messages that say what to do."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import errno
 from pathlib import Path
 from typing import Final
 
-_WORDS: Final = {
+_MESSAGES: Final = {
     errno.ENOSPC: "the disk is full; free some space or use another disk",
     errno.EDQUOT: "your disk quota is used up; free some space or use another disk",
     errno.EACCES: "permission denied; choose another path or change its permissions",
@@ -24,7 +24,7 @@ def explain(error: OSError, path: Path | None) -> str:
     """One line. It names `path` if the error does not say which file it is about."""
     named = error.filename or path
     is_folder = error.errno == errno.EEXIST and named is not None and Path(named).is_dir()
-    words = _WORDS.get(errno.EISDIR if is_folder else error.errno or 0)
-    if words is None:
+    message = _MESSAGES.get(errno.EISDIR if is_folder else error.errno or 0)
+    if message is None:
         return error.strerror or str(error)
-    return words if named is None else f"{named}: {words}"
+    return message if named is None else f"{named}: {message}"

@@ -364,7 +364,7 @@ RANGE_BLOCKS_MAX: Final = 256
 """Root blocks that a producer signs at once for a follower. Reading them takes 30 ms."""
 
 RANGE_UNSIGNED_MAX: Final = 2_048
-"""Root blocks of one batch. A follower's signatures can be further apart, if it has crashed within a batch."""
+"""Root blocks of one block range. A follower's signatures can be further apart, if it has crashed within a range."""
 
 SUCCESSIONS_AT_ONCE: Final = 16
 """Blocks that change the producer or the owner, in one answer."""

@@ -21,7 +21,7 @@ class Complaints:
         """When the next one may be written."""
         self._left_out = 0
 
-    def warn(self, words: str) -> None:
+    def warn(self, message: str) -> None:
         """Write a warning, or count it."""
         now_s = time.monotonic()
         if now_s < self._next_s:
@@ -30,4 +30,4 @@ class Complaints:
         self._next_s = now_s + PAUSE_S
         more = f" ({self._left_out} similar warnings were left out)" if self._left_out else ""
         self._left_out = 0
-        self._log.warning("%s%s", words, more)
+        self._log.warning("%s%s", message, more)

@@ -240,8 +240,8 @@ class Connection(asyncio.Protocol):
         """Fail a request that wasn't answered in time, and withdraw it."""
         answer = self._requests[request_id]
         if not answer.done():
-            words = f"{self.peer.name} didn't answer within {timeout_ms} ms"
-            answer.set_result(to_failure(Unavailable(words)))
+            message = f"{self.peer.name} didn't answer within {timeout_ms} ms"
+            answer.set_result(to_failure(Unavailable(message)))
             self.notify(Withdraw(request_id))
 
     def _open(self) -> None:
@@ -298,13 +298,13 @@ class Connection(asyncio.Protocol):
         try:
             envelope = decode_envelope(payload)
         except UnknownMessage as unknown:
-            words = (
+            message = (
                 f"{self._session.me.name} runs release {RELEASE}, which doesn't know the message "
                 f"{unknown.kind!r} of release {self.release}; finish the upgrade"
             )
-            failure = to_failure(Unavailable(words))
+            failure = to_failure(Unavailable(message))
             if unknown.id == NOTICE:
-                complaints.warn(words)
+                complaints.warn(message)
             elif unknown.id & 1:
                 self._send(Envelope(unknown.id + 1, failure))
             else:

@@ -54,8 +54,8 @@ class _Subcommands(Group):
         if is_completing or not is_bare:
             return super().parse_args(ctx, args)
         if len(args) > 2 and args[-1] in SUBCOMMANDS and not args[-2].startswith("-"):
-            words = f"the command comes first: quarkparsec {args[-1]} {args[0]} …"
-            raise click.UsageError(words, ctx)
+            message = f"the command comes first: quarkparsec {args[-1]} {args[0]} …"
+            raise click.UsageError(message, ctx)
         return super().parse_args(ctx, ["run", *args])
 
 

@@ -222,7 +222,7 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
 def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gift]) -> str:
     """Tips that go to a placeholder are lost. So without a real coinbase, an account with ether gets them.
 
-    Returns words for an account that the user hasn't named.
+    Returns a remark for an account that the user hasn't named.
     """
     if wanted is not None:
         fields["coinbase"] = data(read_checked_address(wanted))
@@ -236,14 +236,14 @@ def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gif
         )
         found = (read_long_address(name).recipient for name in users)
         senders = map(read_checked_address, map(str.lower, fields.get("senders") or ()))
-        for first, words in (
+        for first, text in (
             (gifts[0][0] if gifts else None, "the first account that was funded"),
             (next(found, None), "the first account with ether that the base file lists"),
             (next(senders, None), "one of the allowed senders"),
         ):
             if first is not None:
                 fields["coinbase"] = data(first)
-                return f", {words}; --coinbase names another"
+                return f", {text}; --coinbase names another"
     return ""
 
 

@@ -35,9 +35,9 @@ def shortage(folder: Path) -> str:
 
 def check_room(folder: Path) -> None:
     """Raise DiskFull unless there is room for new work."""
-    words = shortage(folder)
-    if words:
-        raise DiskFull(words)
+    reason = shortage(folder)
+    if reason:
+        raise DiskFull(reason)
 
 
 async def wait_for_room(folder: Path) -> None:

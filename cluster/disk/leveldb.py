@@ -281,8 +281,8 @@ def _explained_opening(path: Path) -> Iterator[None]:
     try:
         yield
     except (plyvel.IOError, OSError) as error:
-        words = f"{path} is in use by another process, or can't be opened: {_message(error)}"
-        raise _disk_full(path, error) or Unavailable(words) from error
+        reason = f"{path} is in use by another process, or can't be opened: {_message(error)}"
+        raise _disk_full(path, error) or Unavailable(reason) from error
     except plyvel.Error as error:
         raise Damaged(f"LevelDB can't open {path}: {_message(error)}") from error
 

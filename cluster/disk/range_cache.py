@@ -55,7 +55,7 @@ class RangeCache:
         return self._scan_and_keep(start, stop)
 
     def follow(self, batch: Mapping[bytes, bytes | None]) -> None:
-        """The database has taken a batch."""
+        """The database has taken a write batch."""
         self._writes += 1
         for each in list(self._ranges):
             each.take(batch)

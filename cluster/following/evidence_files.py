@@ -33,12 +33,12 @@ class EvidenceFiles:
             return ""
         if path.name != self._known[0]:
             try:
-                words = str(Evidence.decode(read_json_text(path)))
+                reason = str(Evidence.decode(read_json_text(path)))
             except (InvalidInput, OSError):
-                words = "there is evidence against the producer"
+                reason = "there is evidence against the producer"
             advice = "`quarkparsec verify` checks it on any node, and moving it away lets this one go on"
             self._known = (
                 path.name,
-                f"{words}. The proof is in {EVIDENCE_FOLDER}/{path.name}: {advice}",
+                f"{reason}. The proof is in {EVIDENCE_FOLDER}/{path.name}: {advice}",
             )
         return self._known[1]

@@ -28,7 +28,7 @@ from quarkparsec.root.following.tenures import Tenure
 from quarkparsec.types import Hash32, Recipient
 
 PART_BYTES_MIN: Final = 2**18
-"""A part of a batch that isn't the last one. So a source can't keep a follower busy with crumbs."""
+"""A part of a block range that isn't the last one. So a source can't keep a follower busy with crumbs."""
 
 Quantity = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{1,15}$")]
 _Hash = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{64}$")]

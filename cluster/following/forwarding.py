@@ -212,14 +212,14 @@ class Forwarder:
         """The answer of the nearest source that gives one. Raises RpcError if a source refuses, and Unavailable."""
         await self._until_heard()
         status = self._root.network
-        words = status.trouble or "no source has a way to it"
+        reason = status.trouble or "no source has a way to it"
         for source in nearest(status.sources):
             client = self._clients.setdefault(source.url, SourceClient(source.url))
             try:
                 return await ask(client)
             except Unavailable as error:
-                words = f"{client.name}: {error}"
-        raise Unavailable(f"this node is a follower, and can't reach the producer: {words}")
+                reason = f"{client.name}: {error}"
+        raise Unavailable(f"this node is a follower, and can't reach the producer: {reason}")
 
 
 def _first_few(raws: Sequence[bytes]) -> Sequence[bytes]:

@@ -41,7 +41,7 @@ def read_keys(path: Path) -> Keys:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     try:
         keys = [parse_data(f"0x{line.removeprefix('0x')}", size=32) for line in lines]
-    except InvalidInput:  # its words would show the key
+    except InvalidInput:  # its message would show the key
         keys = [b""]
     if not all(0 < int.from_bytes(key, "big") < CURVE_ORDER for key in keys):
         raise InvalidInput(f"each line of {path} must be a private key of 64 hexadecimal digits")

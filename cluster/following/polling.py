@@ -30,7 +30,7 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.network import NetworkStatus
 
 INLINE_RANGE_BYTES_MAX: Final = 2**14
-"""A larger batch is authenticated in a thread."""
+"""A larger block range is authenticated in a thread."""
 
 log = logging.getLogger("network")
 
@@ -64,11 +64,11 @@ class SourcePoller:
         """An accusation whose file couldn't be written."""
         self.status = NetworkStatus(follows=machine.role.follows)
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Update and report the follower's status. Call this a few times a second, and after an operator's
         request."""
         self._follower.accusation = self._unsaved or self._files.accusation()
-        self._follower.look(now_ms(), now_ms() + clock_ahead_ms())
+        self._follower.tick(now_ms(), now_ms() + clock_ahead_ms())
         self.committed()
         self._report()
 
@@ -128,18 +128,18 @@ class SourcePoller:
         try:
             while True:
                 await self._until_due(url)
-                words = await self._ask(url, client)
+                reason = await self._ask(url, client)
                 if not self._machine.role.follows:  # a producer doesn't need its former sources
                     continue
-                if words and words != said:
+                if reason and reason != said:
                     log.warning(
                         "%s is passed over: %s; unless that ends, check it, or follow another",
                         client.name,
-                        words,
+                        reason,
                     )
-                elif said and not words:
+                elif said and not reason:
                     log.info("%s is a source again", client.name)
-                said = words
+                said = reason
         finally:
             await client.close()
 

@@ -72,7 +72,7 @@ class Signing:
         self._read_at: tuple[int, int] | None = None
         """The time and the size of the file when it was read last."""
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Read the keys again if their file has changed."""
         found = self._path.stat() if self._path.exists() else None
         before, self._read_at = self._read_at, found and (found.st_mtime_ns, found.st_size)
@@ -134,7 +134,7 @@ class Signing:
         """Do what an operator wants. Raises InvalidInput, Rejected."""
         if isinstance(order, wire.Appoint) and not order.is_forced:
             await asyncio.sleep(self._followers_heard_s - time.monotonic())
-        self.look()
+        self.tick()
         role, head = self._machine.role, self._machine.head
         match order:
             case wire.Resume():

@@ -33,7 +33,7 @@ ANSWER_TIMEOUT_MS: Final = 10_000
 _ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
 """Most of a long answer is Base64 or hexadecimal. Its size is limited while it arrives."""
 
-WORDS_MAX: Final = 300
+TEXT_CHARACTERS_MAX: Final = 300
 """Characters of a source's message that are passed on."""
 
 _HEADERS: Final = {"Accept-Encoding": "identity"}
@@ -56,16 +56,18 @@ class Reply(msgspec.Struct):
     def value(self, kind: type[Result]) -> Result:
         """The result. Raises RpcError if the source has refused, and Unavailable for anything but a `kind`."""
         if self.error is not None:
-            words = printable(self.error.message)
+            text = printable(self.error.message)
             if self.error.code == METHOD_NOT_FOUND:
-                words += "; it is no QuarkParsec node, runs an older release, or doesn't serve this namespace"
-            raise RpcError(self.error.code, words)
+                text += "; it is no QuarkParsec node, runs an older release, or doesn't serve this namespace"
+            raise RpcError(self.error.code, text)
         return _decode(bytes(self.result), kind)
 
 
-def printable(words: str) -> str:
+def printable(text: str) -> str:
     """A stranger's text as one short line."""
-    return "".join(each if each.isprintable() else " " for each in words[:WORDS_MAX]).strip()
+    return "".join(
+        each if each.isprintable() else " " for each in text[:TEXT_CHARACTERS_MAX]
+    ).strip()
 
 
 class SourceClient:
@@ -159,7 +161,7 @@ class SourceClient:
         except aiohttp.ClientConnectorError as error:
             raise Unavailable("it can't be reached") from error
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            # Their words may have the URL's secrets.
+            # Their message may have the URL's secrets.
             raise Unavailable(f"the connection failed ({type(error).__name__})") from None
 
     async def _post(
@@ -175,8 +177,8 @@ class SourceClient:
             raise Unavailable(f"its answer has more than {bytes_max:,} bytes") from error
         if status != 200 and answer[:1] != b"{":
             said = "" if answer[:1] == b"<" else answer.decode(errors="replace")
-            words = printable(without_secrets(said, self._url.geturl()))
-            raise Unavailable(f"it answers with HTTP status {status} {words}".strip())
+            text = printable(without_secrets(said, self._url.geturl()))
+            raise Unavailable(f"it answers with HTTP status {status} {text}".strip())
         return answer
 
     async def _exchange(self, session: aiohttp.ClientSession, body: bytes) -> bytes:

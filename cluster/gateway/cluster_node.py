@@ -200,15 +200,15 @@ class ClusterNode:
         for summary in head.summaries:
             group = slaves.group(summary.shard_id)
             slave = group.leader
-            words = trouble.shards.get(summary.shard_id, "")
+            reason = trouble.shards.get(summary.shard_id, "")
             if not slaves.is_connected(slave):
-                words = f"{slave} can't be reached"
+                reason = f"{slave} can't be reached"
             number, swept = summary.shard_header().number, swept_percent(summary.sweep)
             replicas = tuple(
                 SlaveStatus(name, slaves.is_connected(name)) for name in group.replicas
             )
             shards.append(
-                ShardStatus(summary.shard_id, slave, number, words, swept, group.term, replicas)
+                ShardStatus(summary.shard_id, slave, number, reason, swept, group.term, replicas)
             )
         statuses = (SlaveStatus(name, slaves.is_connected(name)) for name in sorted(slaves.names))
         return ClusterView(

@@ -1,6 +1,6 @@
 """What a gateway keeps for the clusters that follow it. It implements `jsonrpc.node.NetworkApi`.
 
-Followers that keep up all wait for the same block. Its batch is made once, and kept for a moment.
+Followers that keep up all wait for the same block. Its block range is made once, and kept for a moment.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class RangeServer:
         self._workbench: Final = workbench
         self._places: Final = Shares(FOLLOWERS_MAX)
         self._seen_ms: Final[OrderedDict[bytes, int]] = OrderedDict()
-        self._batches: Final[dict[tuple[int, int], asyncio.Task[bytes]]] = {}
+        self._ranges: Final[dict[tuple[int, int], asyncio.Task[bytes]]] = {}
 
     @property
     def status(self) -> NetworkStatus:
@@ -101,30 +101,32 @@ class RangeServer:
             self._places.give_back(network, 1)
 
     async def _shared(self, first: int, count: int) -> bytes:
-        task = self._batches.get((first, count))
+        task = self._ranges.get((first, count))
         if task is None or (task.done() and not _size(task)):
             self._make_room()
-            task = self._batches[first, count] = asyncio.create_task(self._make(first, count))
+            task = self._ranges[first, count] = asyncio.create_task(self._make(first, count))
             # asyncio complains about an error that nobody has looked at.
             task.add_done_callback(_size)
         return await asyncio.shield(task)
 
     async def _make(self, first: int, count: int) -> bytes:
-        batch = await read_range(self, first, count)
-        if batch is None:
+        block_range = await read_range(self, first, count)
+        if block_range is None:
             return b""
-        size_bytes = sum(len(each) for some in (batch.roots, *batch.bodies) for each in some)
-        return await self._workbench.do(batch.pack, is_large=size_bytes > LARGE_PIECE_BYTES)
+        size_bytes = sum(
+            len(each) for some in (block_range.roots, *block_range.bodies) for each in some
+        )
+        return await self._workbench.do(block_range.pack, is_large=size_bytes > LARGE_PIECE_BYTES)
 
     def _make_room(self) -> None:
-        batches = self._batches
-        for key in [key for key, task in batches.items() if task.done()]:
+        ranges = self._ranges
+        for key in [key for key, task in ranges.items() if task.done()]:
             if (
-                len(batches) >= RANGES_KEPT_MAX
-                or sum(map(_size, batches.values())) > RANGES_KEPT_BYTES_MAX
+                len(ranges) >= RANGES_KEPT_MAX
+                or sum(map(_size, ranges.values())) > RANGES_KEPT_BYTES_MAX
             ):
-                del batches[key]
-        if len(batches) >= RANGES_KEPT_MAX:
+                del ranges[key]
+        if len(ranges) >= RANGES_KEPT_MAX:
             raise Unavailable("too many followers are catching up, try again in a moment")
 
 

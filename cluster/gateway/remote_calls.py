@@ -106,7 +106,7 @@ class RemoteCalls:
 
         simulated = await self._router.settled(attempt)
         if simulated.broken_rule is not None:
-            raise SimulationRefused(simulated.broken_rule.code, simulated.broken_rule.words)
+            raise SimulationRefused(simulated.broken_rule.code, simulated.broken_rule.reason)
         return simulated.blocks
 
     async def _run(

@@ -174,8 +174,8 @@ class RootTracker:
         """What stops the chain or some of its shards, according to the master's last report."""
         if self._trouble.chain or (self.is_connected and self._knows_latest()):
             return self._trouble
-        words = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
-        return TroubleChanged(words, self._trouble.shards)
+        reason = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
+        return TroubleChanged(reason, self._trouble.shards)
 
     async def by_number(self, number: Epoch, *, or_earlier: bool = False) -> RootBlock | None:
         """The root block of an epoch, or None if it doesn't exist yet. Raises PrunedHistory."""

@@ -37,14 +37,14 @@ class Scrapes:
     """Answers the scrapes of one gateway."""
 
     def __init__(
-        self, router: Router, meter: GatewayMeter, batches: RangeServer, gateway: str = ""
+        self, router: Router, meter: GatewayMeter, ranges: RangeServer, gateway: str = ""
     ) -> None:
         """`gateway`: the name for figures of the whole port, if it isn't the name of this process."""
         self._gateway: Final = gateway or meter.name
         self._root: Final = router.root
         self._slaves: Final = router.slaves
         self._meter: Final = meter
-        self._batches: Final = batches
+        self._ranges: Final = ranges
         self._survey: asyncio.Task[bytes] | None = None
         self._kept_until_ms = 0
 
@@ -108,7 +108,7 @@ class Scrapes:
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
 
     def _of_network(self, *, is_led: bool) -> Iterator[Measurement]:
-        yield Metric.FOLLOWERS.at(self._batches.follower_count, self._gateway)
+        yield Metric.FOLLOWERS.at(self._ranges.follower_count, self._gateway)
         if is_led:
             with contextlib.suppress(Unavailable):
                 yield from measure_network(self._root.network, self._root.head().number)

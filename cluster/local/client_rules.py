@@ -72,8 +72,8 @@ def _check_origins(_: object, __: object, origins: tuple[str, ...] | None) -> ob
     return origins
 
 
-def _warn(words: str) -> None:
-    click.echo(f"Warning: {words}", err=True)
+def _warn(message: str) -> None:
+    click.echo(f"Warning: {message}", err=True)
 
 
 def _check_apis(_: object, __: object, apis: tuple[str, ...] | None) -> object:

@@ -442,8 +442,8 @@ async def watch(
                     view: View = await admin.call("admin_status")
                     return view
             except (Rejected, Unavailable, TimeoutError) as error:
-                words = shortage(directory.path) or (str(error) if has_others else "")
-                return {"trouble": words, "shards": [], "processes": []} if words else None
+                reason = shortage(directory.path) or (str(error) if has_others else "")
+                return {"trouble": reason, "shards": [], "processes": []} if reason else None
 
         await Troubles(console, directory.path, prefix).follow(look)
 

@@ -50,13 +50,13 @@ class Troubles:
             view = await read_view()
             if view is not None:
                 before, seen = seen, troubles_of(view)
-                self.tell({where: words for where, words in seen.items() if where in before})
+                self.tell({where: reason for where, reason in seen.items() if where in before})
 
     def tell(self, troubles: dict[str, str]) -> None:
         """Print what is new, and what is over."""
-        for where, words in troubles.items():
-            if self._said.get(where) != words:
-                advice = words.replace(_REPAIR, self._repair_command)
+        for where, reason in troubles.items():
+            if self._said.get(where) != reason:
+                advice = reason.replace(_REPAIR, self._repair_command)
                 self._console.print(
                     f"{self._prefix}{where}: {advice}",
                     style="yellow",
@@ -75,4 +75,4 @@ def troubles_of(view: View) -> dict[str, str]:
     network = view.get("network") or {}
     following = network["trouble"] if network.get("role") == "follower" else ""
     troubles = {"the chain": view["trouble"], "following": following, **shards, **away}
-    return {where: words for where, words in troubles.items() if words}
+    return {where: reason for where, reason in troubles.items() if reason}

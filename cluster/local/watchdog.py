@@ -64,7 +64,7 @@ class Watchdog:
         self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
-        """The words of the first child that has refused its data."""
+        """The message of the first child that has refused its data."""
 
     async def __aenter__(self) -> Self:
         for gateway in {child.shares for child in self._children if child.shares}:
@@ -130,8 +130,8 @@ class Watchdog:
         where = f". See {self._log(child)}" if ended.is_own_fault else ""
         self._warn(f"{child.name} {ended.describe()}. Restarting it{when}{where}")
 
-    def _warn(self, words: str) -> None:
-        self._console.print(words, style="yellow", markup=False, highlight=False, soft_wrap=True)
+    def _warn(self, message: str) -> None:
+        self._console.print(message, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
     async def run(self, child: Child) -> ProcessExit:
         """Run a process once, and wait for its end. Raises OSError if it can't be started."""

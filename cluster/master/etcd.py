@@ -252,15 +252,15 @@ def _place(endpoint: Endpoint) -> tuple[str, int]:
     return endpoint.host, endpoint.port
 
 
-def _raise_setup_fault(status: int, words: str) -> NoReturn:
+def _raise_setup_fault(status: int, message: str) -> NoReturn:
     """Raise the error in an answer that isn't from etcd's API. Usually its operator has to change something."""
     if status == _NO_SUCH_PAGE:
-        words = "it doesn't take JSON; start its members with enable-grpc-gateway"
-    elif "CommonName" in words:
-        words = "with a password, it takes no certificate that has a common name (CN); make one without"
+        message = "it doesn't take JSON; start its members with enable-grpc-gateway"
+    elif "CommonName" in message:
+        message = "with a password, it takes no certificate that has a common name (CN); make one without"
     elif status >= _SERVER_FAULT:
-        raise Unavailable(words)
-    raise Rejected(f"etcd refuses a request: {words}")
+        raise Unavailable(message)
+    raise Rejected(f"etcd refuses a request: {message}")
 
 
 def _result(text: bytes) -> dict[str, Any]:
@@ -276,20 +276,20 @@ def _raise_fault(answer: Mapping[str, Any]) -> NoReturn:
     """Raise the error in an answer: Rejected only if every member would give it, and otherwise Unavailable."""
     fault = answer["error"] if isinstance(answer.get("error"), dict) else answer
     code = fault.get("code", fault.get("grpc_code"))
-    words = str(fault.get("message") or fault.get("error"))
-    if _NO_SPACE in words:
+    message = str(fault.get("message") or fault.get("error"))
+    if _NO_SPACE in message:
         raise Unavailable(
             "etcd has used up its quota; compact and defragment it, then run `etcdctl alarm disarm`"
         )
-    if _NO_LEASE in words:
-        raise LeaseEnded(words)
-    if code == _UNAUTHENTICATED or any(each in words for each in _OLD_LOGIN):
-        raise LoggedOut(words)
+    if _NO_LEASE in message:
+        raise LeaseEnded(message)
+    if code == _UNAUTHENTICATED or any(each in message for each in _OLD_LOGIN):
+        raise LoggedOut(message)
     # The gateway uses the same codes for its own troubles, such as a request that was cut off.
-    is_refusal = code in _REFUSALS and words.startswith("etcdserver: ")
-    if is_refusal and not any(each in words for each in _OF_ONE_MEMBER):
-        raise Rejected(f"etcd refuses a request: {words}")
-    raise Unavailable(words)
+    is_refusal = code in _REFUSALS and message.startswith("etcdserver: ")
+    if is_refusal and not any(each in message for each in _OF_ONE_MEMBER):
+        raise Rejected(f"etcd refuses a request: {message}")
+    raise Unavailable(message)
 
 
 def _found(pair: Mapping[str, str]) -> Pair:

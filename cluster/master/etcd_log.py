@@ -194,10 +194,11 @@ class EtcdLog:
 
 
 class LogStore:
-    """The root machine's store while its master leads: synced batches go through the log, then into the database.
+    """The root machine's store while its master leads: synced write batches go through the log, then into the
+    database.
 
-    The log makes a batch durable, so the database needn't. It is synced now and then, so that after a power cut the
-    log still has everything that it lost.
+    The log makes a write batch durable, so the database needn't. It is synced now and then, so that after a power cut
+    the log still has everything that it lost.
     """
 
     def __init__(self, database: Store, log: EtcdLog, claim: Claim) -> None:

@@ -104,12 +104,12 @@ class HealthMonitor:
             del self._reporters[process]
             self._tracker.lose(process)
 
-    def look(self, topology: Topology) -> bool:
+    def tick(self, topology: Topology) -> bool:
         """See who is there now. Returns whether anything has changed since the last look."""
         before = self.latest
         self._tracker.hear(self._master, leads=True, release=RELEASE)
         slaves = [ProcessId("slave", each.name) for each in topology.slaves]
-        now = self._tracker.look(
+        now = self._tracker.tick(
             now_ms(), int(time.time()), (*self._others, *slaves), topology.groups
         )
         _log_absences(before, now)

@@ -188,11 +188,11 @@ class Master:
         self.driver.start()
         self._look_around()
 
-    async def pause(self, words: str) -> None:
+    async def pause(self, reason: str) -> None:
         """Tell the gateways why the chain has stopped, before this master is closed."""
         if self._next_look is not None:
             self._next_look.cancel()
-        self._trouble = words
+        self._trouble = reason
         self._tell_trouble()
         await asyncio.sleep(
             DISK_LOOK_MS / 1000
@@ -278,10 +278,10 @@ class Master:
             self._hide_secrets([message.url])
         if isinstance(message, NetworkOrder):
             done = await self._signing.obey(message, lambda: self._poller.status)
-            self._poller.look()
+            self._poller.tick()
             return done
         if isinstance(message, ChangeRules):
-            self._signing.look()
+            self._signing.tick()
             return await self._rule_orders.change(message)
         return await self.moves.handle(message)
 
@@ -314,32 +314,32 @@ class Master:
         If the room ends while this master leads, another one gets its turn. If none takes over, this one leads again
         (see cluster/master/standby.py), and accepts no new work.
         """
-        self._time.look()
+        self._time.tick()
         if not self._folder.exists():
             self.driver.fail(Corrupt(f"{self._folder} was moved or deleted"))
             return
-        words, is_first_look = shortage(self._folder), self._next_look is None
-        if words and not self._trouble and self._has_standbys and not is_first_look:
-            self.driver.fail(Deposed(words))
+        reason, is_first_look = shortage(self._folder), self._next_look is None
+        if reason and not self._trouble and self._has_standbys and not is_first_look:
+            self.driver.fail(Deposed(reason))
             return
-        self._take_shortage(words)
-        self._rule_orders.look()
-        self._signing.look()
-        self._poller.look()
-        if self._health.look(self._topology):
+        self._take_shortage(reason)
+        self._rule_orders.tick()
+        self._signing.tick()
+        self._poller.tick()
+        if self._health.tick(self._topology):
             self._tell_gateways(self._health.latest)
         loop = asyncio.get_running_loop()
         self._next_look = loop.call_later(CLOCK_READ_MS / 1000, self._look_around)
 
-    def _take_shortage(self, words: str) -> None:
-        if words == self._trouble:
+    def _take_shortage(self, reason: str) -> None:
+        if reason == self._trouble:
             return
-        self._trouble = words
-        if words:
-            log.warning("%s; make room, and the chain resumes", words)
+        self._trouble = reason
+        if reason:
+            log.warning("%s; make room, and the chain resumes", reason)
         else:
             log.info("the disk has enough free space again")
-        self.driver.step(RoomRead(has_room=not words))
+        self.driver.step(RoomRead(has_room=not reason))
         self._tell_trouble()
 
     def _tell_trouble(self) -> None:

@@ -54,13 +54,13 @@ class RuleOrders:
         if conflict := self._credentials.versions.conflict(connection.versions):
             raise Rejected(conflict)
         self._peers.add(connection)
-        self.look()
+        self.tick()
 
     def closed(self, connection: Connection) -> None:
         """A connection was lost."""
         self._peers.discard(connection)
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Switch to the latest rules if nothing speaks against it any more."""
         if self._credentials.versions == ONLY_UPGRADED:
             return

@@ -80,7 +80,7 @@ class ShardFailover:
             len(group.replicas) > 1 for group in self._machine.topology.groups
         ):
             await asyncio.sleep(FAILOVER_POLL_MS / 1000)
-            due = self._detector.look(now_ms(), self._machine.members)
+            due = self._detector.tick(now_ms(), self._machine.members)
             await asyncio.gather(*map(self._care_for, due))
             if self._detector.shards:
                 continue
@@ -109,12 +109,12 @@ class ShardFailover:
             async with asyncio.timeout(HANDOVER_MS / 1000):
                 await self._hand_over(shard_id, slave)
         except (QuarkparsecError, TimeoutError) as failure:
-            words = str(failure) or "the handover took too long"
+            reason = str(failure) or "the handover took too long"
             log.warning(
                 "%s can't lead shard %d yet: %s; if this repeats, read its log",
                 slave,
                 shard_id,
-                words,
+                reason,
             )
             self._detector.disturb(now_ms())
             with contextlib.suppress(QuarkparsecError):

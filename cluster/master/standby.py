@@ -120,7 +120,7 @@ class Standby:
     async def _look(self) -> Leadership | None:
         state, step = await self._do(self._copy.follow)
         if isinstance(step, Wait):
-            self._say(step.words)
+            self._say(step.reason)
         elif isinstance(step, CopyChain):
             await self._copy_chain()
         elif state.leader:
@@ -165,10 +165,10 @@ class Standby:
     async def _do(self, work: Callable[[], Result]) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
-    def _say(self, words: str) -> None:
-        if words != self.said:
-            self.said = words
-            log.info("%s", words)
+    def _say(self, message: str) -> None:
+        if message != self.said:
+            self.said = message
+            log.info("%s", message)
 
 
 class StandbyLink:

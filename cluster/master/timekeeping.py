@@ -14,7 +14,7 @@ from quarkparsec.wire.member_status import Measurement
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, ConfirmClock
 
 LOG_MS: Final = 60_000
-"""A warning whose words change is logged again at most this often."""
+"""A warning whose text changes is logged again at most this often."""
 
 log = logging.getLogger("master")
 
@@ -33,7 +33,7 @@ class Timekeeping:
         self._logged_ms: int | None = None
         """When the present warning was logged."""
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Call this a few times a second."""
         asleep_ms = awake_or_asleep_ms() - now_ms()
         self._driver.step(ClockRead(clock_ahead_ms(), asleep_ms, self.inherited))
@@ -50,14 +50,14 @@ class Timekeeping:
 
     def obey(self, order: ClockOrder) -> ClockStatus:
         """Do what an operator wants. Raises Rejected."""
-        self.look()
+        self.tick()
         if isinstance(order, ConfirmClock):
             machine, at_ms = self._machine, now_ms()
             self._driver.run(
                 lambda: machine.request(at_ms, machine.clock.confirm, at_ms, order.seen_ms)
             )
             log.info("an operator has confirmed the clock")
-            self.look()
+            self.tick()
         return self._status()
 
     def measure(self) -> Iterator[Measurement]:

@@ -1,6 +1,6 @@
 """Every metric: its name, its kind, its meaning and its labels.
 
-Label values are names of processes, shard ids, and words from this project's code. No client can add one.
+Label values are names of processes, shard ids, and text from this project's code. No client can add one.
 
 Whatever a process counts has the label `process`, and begins at 0 with that process. Each event is counted by one
 process only, so the sum over all of them is right whoever leads.

@@ -84,9 +84,9 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
             say(f"{folder} has data format 2, from an older release. Migrating it…")
             _prepare(config_path, config)
             save_config(config_path, msgspec.structs.replace(config, genesis=GENESIS_FILE))
-        words = verified.read_text()
+        text = verified.read_text()
         _switch(folder)
-        say(words)
+        say(text)
 
 
 def _check_has_no_old_slaves(config_path: Path) -> None:

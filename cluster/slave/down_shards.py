@@ -61,7 +61,7 @@ class DownShards:
         """The shards that are down."""
         return set(self._down)
 
-    def words(self, shard_id: ShardId) -> str:
+    def reason(self, shard_id: ShardId) -> str:
         """Why a shard is down, and what to do. Empty if it isn't."""
         down = self._down.get(shard_id)
         return "" if down is None else down.failure.words
@@ -93,9 +93,9 @@ class DownShards:
         """Stop checking."""
         self._watching.cancel()
 
-    def _without_paths(self, words: str) -> str:
+    def _without_paths(self, reason: str) -> str:
         """Remove the path of the data directory, because clients see these messages, too."""
-        return words.replace(f"{self._folders.path.parent}/", "")
+        return reason.replace(f"{self._folders.path.parent}/", "")
 
     async def _watch(self) -> None:
         while True:

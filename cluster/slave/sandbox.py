@@ -314,10 +314,10 @@ class ForkServerLink:
             self._control.close()
             self._control = None
 
-    def _order(self, words: str) -> None:
+    def _order(self, order: str) -> None:
         if self._control is not None:
             with contextlib.suppress(OSError):  # the server has died, and every sandbox with it
-                self._control.send(_padded(words))
+                self._control.send(_padded(order))
 
 
 def _padded(order: str) -> bytes:

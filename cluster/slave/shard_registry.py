@@ -251,9 +251,9 @@ class ShardRegistry:
 
     def report_if_down(self, shard_id: ShardId) -> None:
         """Answer a message from the master to a shard that isn't open: if the shard is down, report it again."""
-        words = self._down_shards.words(shard_id)
-        if words:
-            self._report_down(shard_id, words)
+        reason = self._down_shards.reason(shard_id)
+        if reason:
+            self._report_down(shard_id, reason)
 
     def close(self) -> None:
         """Stop all shards and close their databases."""
@@ -389,11 +389,11 @@ class ShardRegistry:
         return shard
 
     def _report(self, shard_id: ShardId) -> ReplicaReport:
-        shard, words = self.led.get(shard_id), self._down_shards.words(shard_id)
+        shard, reason = self.led.get(shard_id), self._down_shards.reason(shard_id)
         if shard is not None:
             return shard.report()
-        if words:
-            return ReplicaReport(shard_id, ReplicaStage.STOPPED, 0, words)
+        if reason:
+            return ReplicaReport(shard_id, ReplicaStage.STOPPED, 0, reason)
         return self.replicas.report(shard_id)
 
     # --- shards that are down
@@ -429,11 +429,11 @@ class ShardRegistry:
         elif not self._is_closed and shard_id in self.shards and not self._is_up(shard_id):
             self._open_in_thread(shard_id)
 
-    def _report_down(self, shard_id: ShardId, words: str) -> None:
-        self._send(Down(shard_id, words))
+    def _report_down(self, shard_id: ShardId, reason: str) -> None:
+        self._send(Down(shard_id, reason))
 
     def _down_error(self, shard_id: ShardId) -> Unavailable:
-        return Unavailable(f"shard {shard_id} is down: {self._down_shards.words(shard_id)}")
+        return Unavailable(f"shard {shard_id} is down: {self._down_shards.reason(shard_id)}")
 
     def _make_first_folders(self, topology: Topology) -> None:
         """Create the folders of a new chain's shards. The shards are then created from the genesis file."""

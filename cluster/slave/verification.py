@@ -42,8 +42,8 @@ async def verify(path: Path, state_root: Hash32) -> None:
         await process.wait()
         raise
     if process.returncode != 0:
-        words = output.decode(errors="replace").strip() or "the check was interrupted"
-        raise Corrupt(f"the copy doesn't match the root chain: {words}")
+        reason = output.decode(errors="replace").strip() or "the check was interrupted"
+        raise Corrupt(f"the copy doesn't match the root chain: {reason}")
 
 
 def findings(path: Path, state_root: Hash32) -> list[str]:

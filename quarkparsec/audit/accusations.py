@@ -63,19 +63,19 @@ class Accusations:
         if evidence.chain != data(self._genesis.hash):
             raise Unavailable("the evidence is about another chain than this node's")
         try:
-            batch = BlockRange.unpack(evidence.batch, range_bytes_max(len(self._shards)))
+            block_range = BlockRange.unpack(evidence.batch, range_bytes_max(len(self._shards)))
             producers = self._producers(trusted)
             if evidence.kind == "invalid block":
-                return self._check_block(batch, producers.of(0))
+                return self._check_block(block_range, producers.of(0))
             ours = BlockSignature.decode(evidence.signature)
-            signer, _ = common_signer(self._genesis, ours, batch)
+            signer, _ = common_signer(self._genesis, ours, block_range)
             if signer not in producers and (head := self._chain.head_number()) < ours.number:
                 raise Unavailable(
                     f"this node ends at block {head}, so it doesn't know the producer of block {ours.number}"
                 )
             if signer not in producers:
                 raise Rejected(f"{data(signer)} has never been the producer of this chain")
-            return two_histories(self._genesis, ours, batch)
+            return two_histories(self._genesis, ours, block_range)
         except UnknownRules as error:
             raise Unavailable(str(error)) from error
         except InvalidInput as error:
@@ -89,14 +89,14 @@ class Accusations:
             producers.add(block)
         return producers
 
-    def _check_block(self, batch: BlockRange, trusted: Recipient) -> Evidence:
-        header = vouch(self._genesis, batch).headers[0]
+    def _check_block(self, block_range: BlockRange, trusted: Recipient) -> Evidence:
+        header = vouch(self._genesis, block_range).headers[0]
         parent = self._chain.block_by_hash(header.parent_hash)
         if parent is None or parent.number < self._chain.oldest():
             raise Unavailable(
                 f"this node doesn't have the block before the accused block {header.number}"
             )
-        blocks = authenticate(self._genesis, trusted, parent, batch, with_bodies=1)
+        blocks = authenticate(self._genesis, trusted, parent, block_range, with_bodies=1)
         fault = root_fault(self._genesis, blocks[0].root, parent)
         if not fault and not is_bound(blocks[0].root):
             raise Rejected(f"block {header.number} names no producer, so its bodies aren't signed")

@@ -152,8 +152,8 @@ class BodyAudit:
     def _check_transaction(
         self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
     ) -> None:
-        if words := abandonment_fault(stored.entry.abandoned_gas, rules):
-            self._report(f"transaction {place.position} {words}")
+        if reason := abandonment_fault(stored.entry.abandoned_gas, rules):
+            self._report(f"transaction {place.position} {reason}")
         raw = stored.entry.raw
         try:
             transaction = decode_transaction(

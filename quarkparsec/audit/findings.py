@@ -25,7 +25,7 @@ class Finding(NamedTuple):
     shard_id: ShardId | None
     """The shard that the finding is about; None if it doesn't concern a single shard."""
     check: Check
-    words: str
+    reason: str
     slave: str = ""
     """The slave with the wrong replica; "" if it doesn't concern a single replica."""
 
@@ -49,11 +49,11 @@ class Findings:
             self.noted.append(finding)
 
     def first(self) -> str:
-        """The first finding in words, and how many more there are. There must be one."""
+        """The first finding as text, and how many more there are. There must be one."""
         first, more = self.noted[0], self.count - 1
         shard = "" if first.shard_id is None else f" of shard {first.shard_id}"
         others = f" (and {more:,} more)" if more else ""
-        return f"at block {first.epoch}{shard}: {first.words}{others}"
+        return f"at block {first.epoch}{shard}: {first.reason}{others}"
 
 
 class CheckedPlace:
@@ -78,5 +78,5 @@ class CheckedPlace:
         self._report(str(error))
         return True
 
-    def _report(self, words: str) -> None:
-        self._findings.add(self._where._replace(words=words))
+    def _report(self, reason: str) -> None:
+        self._findings.add(self._where._replace(reason=reason))

@@ -211,8 +211,8 @@ class ClusterReplay:
         if checks is not None and all(self._replays[each] for each in root.participants):
             with self._findings.at(root.number, None, "replay") as report:
                 # The check of the root chain reports a root block that is wrong by itself.
-                if not root_fault(self._genesis, root, parent) and (words := checks.fault()):
-                    report(words)
+                if not root_fault(self._genesis, root, parent) and (reason := checks.fault()):
+                    report(reason)
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):
                 self._split(root.number, shard_id, ShardId(shard_id + parent.shard_count))

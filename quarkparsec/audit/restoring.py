@@ -180,5 +180,5 @@ def _read(source: BlockStore, epoch: Epoch, block_hash: Hash32) -> ShardBlock | 
     return block if block is not None and block.hash == block_hash else None
 
 
-def _refuse(words: str) -> None:
-    raise Corrupt(f"the copy can't be trusted: {words}")
+def _refuse(reason: str) -> None:
+    raise Corrupt(f"the copy can't be trusted: {reason}")

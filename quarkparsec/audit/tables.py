@@ -135,13 +135,16 @@ class TableAudit:
             self._check_swept(recipient, account)
             self._check_code(recipient, account)
             if account.storage_root != EMPTY_TRIE_ROOT:
-                (owner, slots), (holder, trie) = next(words, (b"", ())), next(nodes, (b"", ()))
+                (stored_under, slots), (holder, trie) = (
+                    next(words, (b"", ())),
+                    next(nodes, (b"", ())),
+                )
                 held = sum(
                     pair_hash(keccak(slot[_SLOT_START:]), rlp.encode_bytes(word))
                     for slot, word in slots
                 )
                 paths = ((path[_SLOT_START:], node) for path, node in trie)
-                if (owner, holder, held) != (
+                if (stored_under, holder, held) != (
                     recipient,
                     recipient,
                     sum_of_leaves(account.storage_root, paths),

@@ -1,4 +1,4 @@
-"""A batch: root blocks in a row, the bodies of their shards' blocks, and the signature of the last one.
+"""A block range: root blocks in a row, the bodies of their shards' blocks, and the signature of the last one.
 
 It travels as deflated msgpack. Headers and rules of shard blocks are left out, because the root blocks have them.
 
@@ -66,7 +66,7 @@ class BlockRange(msgspec.Struct, frozen=True, array_like=True):
 
     @classmethod
     def of(cls, blocks: Sequence[SignedBlock], with_bodies: int) -> BlockRange:
-        """The batch of some blocks, with the bodies of the first few."""
+        """The block range of some blocks, with the bodies of the first few."""
         bodies = [list(each.bodies) for each in blocks[:with_bodies]]
         signature = blocks[-1].signature
         return cls(
@@ -85,7 +85,7 @@ class Vouched(NamedTuple):
 
 
 def range_bytes_max(shard_count: int) -> int:
-    """The size of an inflated batch: one epoch in which every shard's block is as large as can be."""
+    """The size of an inflated block range: one epoch in which every shard's block is as large as can be."""
     return FRAME_BYTES_MAX * max(2, shard_count)
 
 
@@ -101,12 +101,12 @@ def inflate(packed: bytes, bytes_max: int) -> bytes:
     return inflated
 
 
-def vouch(genesis: Genesis, batch: BlockRange) -> Vouched:
+def vouch(genesis: Genesis, block_range: BlockRange) -> Vouched:
     """Check that the headers lead to the signature. Raises InvalidInput."""
-    signature = BlockSignature.decode(batch.signature)
-    if any(root[:1] < b"\xc0" for root in batch.roots):
+    signature = BlockSignature.decode(block_range.signature)
+    if any(root[:1] < b"\xc0" for root in block_range.roots):
         raise InvalidInput("a root block is a list")
-    headers = [Header.decode(header_in(root)) for root in batch.roots]
+    headers = [Header.decode(header_in(root)) for root in block_range.roots]
     for parent, header in pairwise(headers):
         if header.parent_hash != parent.hash:
             raise InvalidInput(f"block {header.number} doesn't follow the one before it")
@@ -132,31 +132,31 @@ def authenticate(
     genesis: Genesis,
     trusted: Recipient | None,
     parent: RootBlock,
-    batch: BlockRange,
+    block_range: BlockRange,
     with_bodies: int = 0,
 ) -> list[SignedBlock]:
-    """The blocks of a batch, if they are all the producer's and follow `parent`. Raises InvalidInput.
+    """The blocks of a block range, if they are all the producer's and follow `parent`. Raises InvalidInput.
 
     `trusted` signs the blocks whose rules name no producer. `with_bodies`: how many must have bodies; by default all.
     """
-    headers, signature, signer = vouch(genesis, batch)
+    headers, signature, signer = vouch(genesis, block_range)
     if headers[0].parent_hash != parent.hash:
         raise InvalidInput(
             f"its block {headers[0].number} doesn't follow block {parent.number} of this node"
         )
-    if len(batch.bodies) != (with_bodies or len(headers)):
+    if len(block_range.bodies) != (with_bodies or len(headers)):
         raise InvalidInput("bodies are missing")
-    _check_signer(genesis, trusted, parent, signer, batch, headers[0])
+    _check_signer(genesis, trusted, parent, signer, block_range, headers[0])
     blocks: list[SignedBlock] = []
-    for index, (encoded, header) in enumerate(zip(batch.roots, headers, strict=True)):
+    for index, (encoded, header) in enumerate(zip(block_range.roots, headers, strict=True)):
         block = read_root(encoded, header)
         if blocks and is_succession(parent):
             raise InvalidInput(
                 f"the batch goes on after block {parent.number}, which needs a signature of its own"
             )
         _check_uncovered(block, parent)
-        bodies = tuple(batch.bodies[index]) if index < len(batch.bodies) else ()
-        if index < len(batch.bodies):
+        bodies = tuple(block_range.bodies[index]) if index < len(block_range.bodies) else ()
+        if index < len(block_range.bodies):
             _check_bodies(block, bodies)
         blocks.append(SignedBlock(block, bodies, signature if header is headers[-1] else None))
         parent = block
@@ -170,7 +170,7 @@ def _check_signer(
     trusted: Recipient | None,
     parent: RootBlock,
     signer: Recipient,
-    batch: BlockRange,
+    block_range: BlockRange,
     first: Header,
 ) -> None:
     rules = rules_after(genesis, parent)
@@ -178,7 +178,7 @@ def _check_signer(
     if signer == producer:
         return
     if rules.owner is not None:
-        block = read_root(batch.roots[0], first)
+        block = read_root(block_range.roots[0], first)
         if block.rules and block.rules.producer == signer and is_appointed(block):
             if appointer(genesis, block.rules, parent.hash) == rules.owner:
                 return

@@ -1,7 +1,7 @@
 """Evidence of a producer's lie, as a file that can be checked on any other node (`audit.accusations`).
 
-    invalid block   the signed batch from that block on, with the bodies of its shards
-    two histories   a signature on a block, and a signed batch that begins with another block of that number
+    invalid block   the signed block range from that block on, with the bodies of its shards
+    two histories   a signature on a block, and a signed range that begins with another block of that number
 
 Only `batch` and `signature` count. The other fields are for people.
 """
@@ -32,6 +32,7 @@ class Evidence(msgspec.Struct, frozen=True):
     signer: str
     reason: str
     batch: bytes
+    """The packed block range. The file's member has had this name since release 0.3.0."""
     signature: bytes = b""
 
     def __str__(self) -> str:
@@ -54,15 +55,15 @@ class Evidence(msgspec.Struct, frozen=True):
 
 def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) -> Evidence:
     """The evidence against the first of these blocks. The last one has the signature."""
-    batch = BlockRange.of(blocks, with_bodies=1)
-    signer = vouch(genesis, batch).signer
+    block_range = BlockRange.of(blocks, with_bodies=1)
+    signer = vouch(genesis, block_range).signer
     return Evidence(
         "invalid block",
         data(genesis.hash),
         blocks[0].root.number,
         data(signer),
         reason,
-        batch.pack(),
+        block_range.pack(),
     )
 
 

@@ -74,7 +74,7 @@ class Follower:
 
     @property
     def tip(self) -> RootBlock:
-        """The block that the next batch must follow."""
+        """The block that the next block range must follow."""
         return self._importer.tip(self._machine.head)
 
     @property
@@ -145,27 +145,27 @@ class Follower:
             return []
         return machine.queue_blocks(now_ms, blocks, answer.head)
 
-    def fail(self, now_ms: int, url: str, words: str) -> None:
+    def fail(self, now_ms: int, url: str, reason: str) -> None:
         """A source hasn't answered, or has sent rubbish."""
-        self._sources.failed(now_ms, url, words)
+        self._sources.failed(now_ms, url, reason)
 
     def refuted(self, now_ms: int, effect: Refuted) -> Evidence | None:
         """A block was invalid. Returns the evidence, unless the source may be to blame."""
         if effect.is_provable:
-            return invalid_block(self._genesis, effect.blocks, effect.words)
+            return invalid_block(self._genesis, effect.blocks, effect.reason)
         for source in self._sources.statuses():
             if source.is_current:
                 number = effect.blocks[0].root.number
-                self.fail(now_ms, source.url, f"its block {number} is invalid: {effect.words}")
+                self.fail(now_ms, source.url, f"its block {number} is invalid: {effect.reason}")
         return None
 
-    def look(self, now_ms: int, clock_ms: int) -> None:
+    def tick(self, now_ms: int, clock_ms: int) -> None:
         """Update the sync status, and leave a source that lags. Call this a few times a second.
 
         `clock_ms`: the wall clock.
         """
-        head, is_idle = self._machine.head, not self._importer.batches
-        self._sources.look(
+        head, is_idle = self._machine.head, not self._importer.range_count
+        self._sources.tick(
             now_ms, head.number, clock_ms - head.header.timestamp * 1_000, is_idle=is_idle
         )
 
@@ -234,7 +234,7 @@ class Follower:
         if self._importer.early is not None:
             return FOLLOWER_WAITS
         is_producer = rules_after(self._genesis, machine.head).producer in self._role.keys
-        is_at_the_end = not self._importer.batches and all(
+        is_at_the_end = not self._importer.range_count and all(
             each.head <= machine.head.number for each in statuses
         )
         # A source that doesn't answer may be a later producer.
@@ -252,4 +252,4 @@ class Follower:
 
     @property
     def _has_room(self) -> bool:
-        return self._follows and self._importer.batches < QUEUED_RANGES_MAX
+        return self._follows and self._importer.range_count < QUEUED_RANGES_MAX

@@ -81,11 +81,11 @@ class Producers:
         if ours <= theirs and self.tenure.last_hash != highest.last_hash:
             raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {highest}")
 
-    def first_of(self, batch: BlockRange) -> RootBlock:
-        """The first root block of a batch, if its producer vouches for it. Raises InvalidInput."""
-        headers, _, signer = vouch(self._genesis, batch)
+    def first_of(self, block_range: BlockRange) -> RootBlock:
+        """The first root block of a block range, if its producer vouches for it. Raises InvalidInput."""
+        headers, _, signer = vouch(self._genesis, block_range)
         self.check(headers[0].number, signer)
-        return read_root(batch.roots[0], headers[0])
+        return read_root(block_range.roots[0], headers[0])
 
     def check(self, number: int, signer: Recipient) -> None:
         """Raise InvalidInput unless `signer` is the producer of a block."""

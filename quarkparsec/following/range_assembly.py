@@ -1,4 +1,4 @@
-"""How a gateway puts a batch together for a follower: the master signs the root blocks, and shards read the
+"""How a gateway puts a block range together for a follower: the master signs the root blocks, and shards read the
 bodies."""
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkQuery, ReadSignedRoots, ShowSuccession, SignedRoots
 
 RANGE_BODY_BYTES_MAX: Final = FRAME_BYTES_MAX
-"""Larger batches are halved, as long as a signature allows that."""
+"""Larger block ranges are halved, as long as a signature allows that."""
 
 
 class RangeReader(Protocol):
@@ -38,7 +38,7 @@ async def read_roots(cluster: RangeReader, first: int, count: int) -> SignedRoot
 
 
 def without_bodies(roots: SignedRoots) -> bytes:
-    """The packed batch of some root blocks; b"" if there are none."""
+    """The packed block range of some root blocks; b"" if there are none."""
     return BlockRange(roots.blocks, [], roots.signature).pack() if roots.blocks else b""
 
 

@@ -1,9 +1,9 @@
 """The signed root blocks that a master gives to followers.
 
 A producer signs a block when somebody asks for it, so signing delays no commit, and only what is committed is signed.
-A follower passes on the signatures that it has stored. So each batch ends with a signature, and at the latest with a
-block that changes the producer or the owner. It also ends before a new revision of the rules, so that a follower of
-an older release gets all blocks that it can execute.
+A follower passes on the signatures that it has stored. So each block range ends with a signature, and at the latest
+with a block that changes the producer or the owner. It also ends before a new revision of the rules, so that a
+follower of an older release gets all blocks that it can execute.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.network import SignedRoots
 
 RANGE_GAS: Final = 60_000_000
-"""A batch ends with the block that reaches this: 3,000 payments, or half a megabyte."""
+"""A block range ends with the block that reaches this: 3,000 payments, or half a megabyte."""
 
 RANGE_ROOT_BYTES: Final = 2**22
 """A range ends with the root block that brings it to this size. Root blocks may have many shards and long
@@ -48,7 +48,7 @@ class SignedChain:
         self.chain: Final = RootStore(reader)
         self._directory: Final = Directory(reader, genesis)
         self._keys: Final = role.keys
-        self._doubt: Final = role.doubt
+        self._signing_refusal: Final = role.signing_refusal
         self._follows: Final = role.follows
         self._ahead: Final = role.tenures.ahead
 
@@ -110,7 +110,7 @@ class SignedChain:
     def key_of(self, block: RootBlock) -> bytes | None:
         """The key that signs a block, if this cluster has it and may use it."""
         producer = self._producer_of(block)
-        return None if producer is None or self._doubt else self._keys.get(producer)
+        return None if producer is None or self._signing_refusal else self._keys.get(producer)
 
     def obstacle(self, block: RootBlock, *, is_next: bool = False) -> str:
         """Why this cluster can't sign a block, or the one after it; "" if it can."""
@@ -123,10 +123,8 @@ class SignedChain:
             )
         if producer not in self._keys:
             return f"this cluster lacks the key of the producer, {data(producer)}"
-        if self._doubt:
-            return (
-                f"this cluster signs nothing, because {self._doubt}; {RESUME} goes on regardless"
-            )
+        if self._signing_refusal:
+            return f"this cluster signs nothing, because {self._signing_refusal}; {RESUME} goes on regardless"
         return ""
 
     def _last_of_revision(self, first: int, last: int) -> int:
@@ -156,9 +154,10 @@ class SignedChain:
         )
 
     def _check_may_sign(self, blocks: list[RootBlock]) -> None:
-        """Raise Unavailable, unless the block has only just been imported, and its batch's signature will follow."""
+        """Raise Unavailable, unless the block has only just been imported, and its block range's signature will
+        follow."""
         last = self.chain.last_signature()
         for block in blocks:
             is_importing = self._follows and (last is None or block.number > last.number)
-            if not is_importing and (words := self.obstacle(block)):
-                raise Unavailable(words)
+            if not is_importing and (reason := self.obstacle(block)):
+                raise Unavailable(reason)

@@ -86,9 +86,9 @@ class Answer(NamedTuple):
     head: int
     hops: int | None
     packed: bytes = b""
-    """A batch, if it has the first block."""
+    """A block range, if it has the first block."""
     is_other: bool = False
-    """Whether the batch begins with the source's own block in place of the known one."""
+    """Whether the block range begins with the source's own block in place of the known one."""
     tenure: Hash32 | None = None
     """The `last_hash` of the highest tenure that it has seen. Release 0.3.0 names none."""
     is_syncing: bool = False
@@ -101,12 +101,12 @@ def read_answer(
     """The authentic blocks after `tip`, or the proof of a second history. Raises InvalidInput for rubbish."""
     if not answer.packed:
         return ()
-    batch = BlockRange.unpack(answer.packed, range_bytes_max(tip.shard_count))
+    block_range = BlockRange.unpack(answer.packed, range_bytes_max(tip.shard_count))
     if answer.is_other and request.known is not None:
-        return two_histories(genesis, request.known, batch)
+        return two_histories(genesis, request.known, block_range)
     if not request.blocks:
         raise InvalidInput("it sends blocks that weren't asked for")
-    return authenticate(genesis, trusted, tip, batch)
+    return authenticate(genesis, trusted, tip, block_range)
 
 
 @dataclass(slots=True)
@@ -172,14 +172,14 @@ class Sources:
         if self._sources[self._current].pause_ms and self._sources[self._current].trouble:
             self._current = url
 
-    def failed(self, now_ms: int, url: str, words: str) -> None:
+    def failed(self, now_ms: int, url: str, reason: str) -> None:
         """A source hasn't answered, or what it has sent is rubbish."""
         pause_ms = min(PAUSE_MS_MAX, max(PAUSE_MS_MIN, 2 * self._sources[url].pause_ms))
-        self._sources[url] = _Source(0, None, words, pause_ms, now_ms + pause_ms)
+        self._sources[url] = _Source(0, None, reason, pause_ms, now_ms + pause_ms)
         if url == self._current:
             self._current = self._next(0) or url
 
-    def look(self, now_ms: int, head: int, head_age_ms: int, *, is_idle: bool) -> None:
+    def tick(self, now_ms: int, head: int, head_age_ms: int, *, is_idle: bool) -> None:
         """Judge the current source, and whether the follower is in sync. Call this a few times a second."""
         is_heard = bool(self._current) and not self._sources[self._current].trouble
         if is_heard:

@@ -71,9 +71,9 @@ def pack_succession(succession: SignedBlock) -> bytes:
 
 def read_succession(genesis: Genesis, packed: bytes) -> SignedBlock:
     """A succession with a signature, by whichever key. Raises InvalidInput."""
-    batch = BlockRange.unpack(packed, SUCCESSION_BYTES_MAX)
-    headers, signature, _ = vouch(genesis, batch)
-    block = read_root(batch.roots[-1], headers[-1])
+    block_range = BlockRange.unpack(packed, SUCCESSION_BYTES_MAX)
+    headers, signature, _ = vouch(genesis, block_range)
+    block = read_root(block_range.roots[-1], headers[-1])
     if not is_succession(block):
         raise InvalidInput(f"block {block.number} changes neither the producer nor the owner")
     return SignedBlock(block, (), signature)

@@ -55,7 +55,7 @@ def may_have_secret(url: str) -> bool:
     return url.rstrip("/") != shown_url(url)
 
 
-def without_secrets(words: str, url: str) -> str:
+def without_secrets(text: str, url: str) -> str:
     """A server's message without the secrets of its URL. Many repeat the path or the login that they refuse."""
     try:
         parts = urlsplit(url)
@@ -71,5 +71,5 @@ def without_secrets(words: str, url: str) -> str:
         login = unquote(f"{user}:{password}").encode("latin-1", "replace")
         forms.add(b64encode(login).decode())
     for form in sorted(forms, key=lambda each: (-len(each), each)):
-        words = words.replace(form, HIDDEN)
-    return words
+        text = text.replace(form, HIDDEN)
+    return text

@@ -87,7 +87,7 @@ class HasFailed(NamedTuple):
     """The copy can't be made."""
 
     move: MoveId
-    words: str
+    reason: str
 
 
 class Given(NamedTuple):
@@ -184,7 +184,7 @@ class Arrival:
             case _, EndMove():
                 return self._discard(now)
             case Copying() | Following() | Completing(), HasFailed():
-                self._say(MoveFailed(now.shard_id, now.move, event.words))
+                self._say(MoveFailed(now.shard_id, now.move, event.reason))
                 return self._discard(now)
             case Copying(), HasCome():
                 self._say(CopyCaughtUp(now.shard_id, now.move))

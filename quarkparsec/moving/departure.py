@@ -98,7 +98,7 @@ class Departure:
                 self._effects.append(Say(PoolClosed(now.shard_id, now.move)))
                 return Closed(now.shard_id, now.move)
             case Closing(), HasFailed() if event.move == now.move:
-                self._effects.append(Say(MoveFailed(now.shard_id, now.move, event.words)))
+                self._effects.append(Say(MoveFailed(now.shard_id, now.move, event.reason)))
                 return self._reopen(now)
             case Closed(), MasterUp():
                 self._effects.append(Say(PoolClosed(now.shard_id, now.move)))

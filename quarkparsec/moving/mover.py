@@ -118,7 +118,7 @@ class Mover:
 
     @property
     def under_way(self) -> str:
-        """The current activity in words; "" if there is none."""
+        """The current activity as text; "" if there is none."""
         if self._drain is not None and not self._drain.is_over:
             return f"{self._drain.name} is being drained"
         if isinstance(self._state, Resting):
@@ -240,16 +240,16 @@ class Mover:
 
     # --- failures
 
-    def _fail(self, now: BeforeTheWrite | WritingTopology, words: str) -> State:
+    def _fail(self, now: BeforeTheWrite | WritingTopology, reason: str) -> State:
         """The shard stays where it is; rule 2."""
         move = now.move
         for name in (move.source, move.target):
             self._tell(name, EndMove(move.shard_id, move.id))
         if not isinstance(now, AwaitingCopy):
             self._effects.append(ReleaseShard(move.shard_id))
-        self._end(MoveStage.FAILED, words)
+        self._end(MoveStage.FAILED, reason)
         if self._drain is not None and not self._drain.is_over:
-            self._drain = Drain(self._drain.name, True, words)
+            self._drain = Drain(self._drain.name, True, reason)
         return Resting()
 
     def _lose_slave(self, now: BeforeTheWrite, event: SlaveUp | SlaveDown) -> State:
@@ -261,19 +261,19 @@ class Mover:
     def _fail_as_told(
         self, now: BeforeTheWrite | WritingTopology, event: RejectedByRoot | MoveFailed
     ) -> State:
-        return self._fail(now, event.words)
+        return self._fail(now, event.reason)
 
     def _check_deadline(self, now: BeforeTheWrite, _: Tick) -> State:
         if self._now_ms < self._deadline_ms:
             self._effects.append(WakeAt(self._deadline_ms))
             return now
         slave = now.move.source if isinstance(now, AwaitingClosedPool) else now.move.target
-        words = (
+        reason = (
             "the shard didn't leave the epochs in time"
             if isinstance(now, AwaitingHold)
             else f"{slave} didn't report in time"
         )
-        return self._fail(now, words)
+        return self._fail(now, reason)
 
     # --- draining
 
@@ -295,7 +295,7 @@ class Mover:
 
     def _abandon_drain(self, now: Resting, event: RejectedByRoot) -> State:
         if self._drain is not None:
-            self._drain = Drain(self._drain.name, True, event.words)
+            self._drain = Drain(self._drain.name, True, event.reason)
         return now
 
     # --- within
@@ -320,8 +320,8 @@ class Mover:
         if self._status is not None:
             self._status = self._status._replace(changed_ms=self._now_ms, **changes)
 
-    def _end(self, stage: MoveStage, words: str) -> None:
-        self._show(stage=stage, words=words)
+    def _end(self, stage: MoveStage, reason: str) -> None:
+        self._show(stage=stage, reason=reason)
         if self._status is not None:
             self._past.append(self._status)
         self._status = None

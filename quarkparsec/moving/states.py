@@ -73,7 +73,7 @@ class MoveStatus(NamedTuple):
 
     move: Underway
     stage: MoveStage
-    words: str
+    reason: str
     """Why the move failed, if it did."""
     rows: int
     size_bytes: int
@@ -92,7 +92,7 @@ class Drain(NamedTuple):
 
     name: str
     is_over: bool
-    words: str
+    reason: str
     """Why the slave stays, if it does."""
 
 
@@ -121,7 +121,7 @@ class Reported(NamedTuple):
 class RejectedByRoot(NamedTuple):
     """The root machine refused a hold or a new topology."""
 
-    words: str
+    reason: str
 
 
 Event = Union[SlaveUp, SlaveDown, Reported, Held, RejectedByRoot, Rearranged, Tick]

@@ -32,7 +32,8 @@ def read_replica(reader: Reader) -> ReplicaState:
 def applied_position_after(
     applied_position: AppliedPosition, batch: WriteBatch
 ) -> AppliedPosition:
-    """The applied position once a batch is written. Most batches don't change it; a commit and a split do."""
+    """The applied position once a write batch is written. Most write batches don't change it; a commit and a split
+    do."""
     epoch, root_hash = applied_position.epoch, applied_position.root_hash
     for key, value in batch.items():
         if value is not None and key.startswith(rows.ROOT) and len(key) == rows.ROOT_KEY_BYTES:

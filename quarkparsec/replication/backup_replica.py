@@ -129,7 +129,7 @@ class BackupReplica:
             self._write(batch, sync=event.sync)
 
     def _write(self, batch: WriteBatch, *, sync: bool) -> None:
-        """Write a batch, and with it the place in the stream.
+        """Apply a write batch, and with it the place in the stream.
 
         After a restart, the backup replica continues there. If it began the stream again, it would overwrite its
         sealed record with an older one, and a majority could lose the newer one meanwhile.

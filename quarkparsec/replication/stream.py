@@ -103,7 +103,7 @@ class WriteStream:
         return self._applied_position
 
     def write(self, now_ms: int, batch: WriteBatch, *, sync: bool) -> int:
-        """Add a batch. Returns its number."""
+        """Add a write batch. Returns its number."""
         number = self.next
         self._keep(now_ms, tuple(self._parts(number, pack_batch(batch), sync=sync)))
         applied_position = applied_position_after(self._applied_position, batch)

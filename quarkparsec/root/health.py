@@ -83,7 +83,7 @@ class HealthTracker:
                 each.stage,
                 max(0, head - each.epoch) if each.stage.is_working else 0,
                 None,
-                each.words,
+                each.reason,
                 each.starving,
             )
             for each in replicas
@@ -93,7 +93,7 @@ class HealthTracker:
         """The connection to a process was lost."""
         self._present.pop(process, None)
 
-    def look(
+    def tick(
         self,
         now_ms: int,
         now_s: int,
@@ -142,5 +142,5 @@ class HealthTracker:
             return view
         since_s = None if before is None else before.since_s
         return ReplicaView(
-            view.slave, view.stage, view.lag, now_s if since_s is None else since_s, view.words
+            view.slave, view.stage, view.lag, now_s if since_s is None else since_s, view.reason
         )

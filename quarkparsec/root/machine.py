@@ -329,7 +329,7 @@ class RootMachine:
     def _shard_down(self, now: State, event: Down) -> State:
         if takes_part(now, event.shard_id):
             self.importer.fail(event)
-        return self._exclude(now, self._members[event.shard_id], event.words)
+        return self._exclude(now, self._members[event.shard_id], event.reason)
 
     def _join(self, now: State, event: Join) -> State:
         """Answer a join attempt; rule 3."""

@@ -3,7 +3,7 @@
 There is one change at a time: no shard moves while the shards are being split, and the other way round.
 
 *A split* is requested here and happens in the next root block that commits (`blocks`). The topology with the new
-halves is written in the same batch.
+halves is written in the same write batch.
 
 *A move* of a shard begins with a *hold*. As soon as no epoch is open, the member stops taking part, so its last block
 stays the last. Once its data has been copied, the new topology is written. That write is the move, and it ends the
@@ -136,7 +136,7 @@ class Rearrangement:
     # --- writing
 
     def written(self, now_ms: int, token: int) -> None:
-        """A batch is durable. If it contains a topology, that one counts now."""
+        """A write batch is durable. If it contains a topology, that one counts now."""
         topology = self._writing.pop(token, None)
         if topology is None:
             return

@@ -1,8 +1,9 @@
 """The root log: what several masters agree on.
 
-Each synced batch of the root machine is one entry of the log. etcd orders the entries and keeps them on a majority of
-its members; an epoch is committed as soon as etcd has its root block. Every master applies all entries to its own
-database, in order, so any of them can continue the chain. The log holds these keys, below a prefix for the chain:
+Each synced write batch of the root machine is one entry of the log. etcd orders the entries and keeps them on a
+majority of its members; an epoch is committed as soon as etcd has its root block. Every master applies all entries to
+its own database, in order, so any of them can continue the chain. The log holds these keys, below a prefix for the
+chain:
 
     leader             the master that leads; the key disappears if that master does
     format             the data format (versions.py); that of the leading master's database
@@ -15,7 +16,7 @@ database, in order, so any of them can continue the chain. The log holds these k
 
 A *position* is the number of an entry and a digest of all entries up to it. So two databases at the same position
 hold the same chain, and an entry can be applied only to the state that it was made for. Each database stores its
-position in the same batch as the entry.
+position in the same write batch as the entry.
 
 An entry is written in one transaction, on condition that `last` still has the position before it. If a transaction
 was never answered, it can be sent again: it is applied once at most.
@@ -134,7 +135,7 @@ def part_key(number: int, part: int) -> str:
 
 
 def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) -> Append:
-    """How to append a batch after `last`. `reader` is the root chain without it."""
+    """How to append a write batch after `last`. `reader` is the root chain without it."""
     packed = zlib.compress(msgspec.msgpack.encode(batch), _FASTEST)
     position = _after(last, packed)
     cuts = range(0, len(packed), LOG_PART_BYTES)
@@ -163,7 +164,8 @@ def part_keys(number: int, value: bytes) -> list[str]:
 def read_entry(
     last: Position, value: bytes, parts: Sequence[bytes]
 ) -> tuple[Position, WriteBatch] | None:
-    """The batch of the entry after `last`, and the position after it; None if it belongs after another position.
+    """The write batch of the entry after `last`, and the position after it; None if it belongs after another
+    position.
 
     Raises Corrupt.
     """
@@ -209,8 +211,8 @@ def _stored(value: bytes) -> _Stored:
 
 
 def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:
-    """The lines that a batch changes: those of the shards in a new block, or all if it splits or moves shards, or
-    begins a term.
+    """The lines that a write batch changes: those of the shards in a new block, or all if it splits or moves shards,
+    or begins a term.
 
     A transaction has room for a limited number of lines. If there are more, they take turns.
     """

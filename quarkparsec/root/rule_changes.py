@@ -56,7 +56,7 @@ class RuleChanges:
         self.is_upgraded = data_format == DATA_FORMAT
         """Whether the mark of the upgrade is durable."""
         self._marking: int | None = None
-        """The token of the batch with that mark."""
+        """The token of the write batch with that mark."""
         self.wanted: RuleChange | None = None
         """What the next root block records."""
 
@@ -68,14 +68,14 @@ class RuleChanges:
             self._marking = self._effects.persist(upgrade_batch(), sync=True)
 
     def begin_term(self, batch: WriteBatch, *, is_new_chain: bool) -> int:
-        """Write the batch that begins a term, for a new chain with the mark. Returns its token."""
+        """Write the write batch that begins a term, for a new chain with the mark. Returns its token."""
         if not is_new_chain:
             return self._effects.persist(batch, sync=True)
         self._marking = self._effects.persist(batch | upgrade_batch(), sync=True)
         return self._marking
 
     def written(self, token: int) -> None:
-        """A batch is durable."""
+        """A write batch is durable."""
         self.is_upgraded |= token == self._marking
 
     def keep_mark(self, batch: WriteBatch) -> WriteBatch:

@@ -244,7 +244,7 @@ class TicketSupply:
             self._writing[self._effects.persist(tickets_batch(bound), sync=True)] = bound
 
     def written(self, token: int) -> None:
-        """A batch is durable. If it reserved tickets, they can be granted now."""
+        """A write batch is durable. If it reserved tickets, they can be granted now."""
         if token in self._writing:
             self._machine.reserved(self._writing.pop(token))
 

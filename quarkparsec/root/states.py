@@ -81,7 +81,7 @@ class WritingRootBlock(NamedTuple):
     block: RootBlock
     token: int
     skipped: tuple[Hash32, ...] = ()
-    """The empty blocks before it that a follower writes in the same batch."""
+    """The empty blocks before it that a follower writes in the same write batch."""
 
 
 InRound = AwaitingLane | AwaitingSeals
@@ -204,7 +204,7 @@ class Refuted(NamedTuple):
 
     blocks: tuple[SignedBlock, ...]
     """The invalid block, and those after it up to the signature that vouches for it."""
-    words: str
+    reason: str
     is_provable: bool
     """False if whoever has passed the block on may have changed it."""
 

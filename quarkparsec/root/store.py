@@ -19,8 +19,8 @@
     AMENDMENT      → its user's changes of accounts (development/amendments.py)
     GAP     last   → the first block of one of its gaps, and their interval (gaps.py)
 
-A root block and HEAD are written in one synced batch: that write is the commit point of the epoch. If the block
-splits the shards, the batch contains the new topology, too.
+A root block and HEAD are written in one synced write batch: that write is the commit point of the epoch. If the block
+splits the shards, the write batch contains the new topology, too.
 """
 
 from __future__ import annotations

@@ -45,11 +45,11 @@ from quarkparsec.wire.traces import TraceMessage
 NOTICE: Final = 0
 
 
-class Failure(msgspec.Struct, frozen=True, tag=True):
+class Failure(msgspec.Struct, frozen=True, tag=True, rename={"reason": "words"}):
     """A request has failed: the class of the error, and its message."""
 
     kind: str
-    words: str
+    reason: str
 
 
 class Withdraw(msgspec.Struct, frozen=True, tag=True):
@@ -159,4 +159,4 @@ def raise_failure(message: Message) -> Message:
     kind = _KINDS.get(message.kind)
     if kind is None:
         raise InvalidInput(f"the peer reported an unknown kind of error: {message.kind}")
-    raise kind(message.words)
+    raise kind(message.reason)

@@ -166,11 +166,11 @@ class Working(Struct, frozen=True, tag=True):
     term: CountField
 
 
-class Down(Struct, frozen=True, tag=True):
-    """The shard has stopped; `words` say why. Its slave continues without it. The shard joins again when it can."""
+class Down(Struct, frozen=True, tag=True, rename={"reason": "words"}):
+    """The shard has stopped; `reason` says why. Its slave continues without it. The shard joins again when it can."""
 
     shard_id: ShardId
-    words: str
+    reason: str
 
 
 # --- from the master

@@ -46,14 +46,14 @@ class Starving(Struct, frozen=True, array_like=True):
     waited_s: CountField
 
 
-class ReplicaReport(Struct, frozen=True, array_like=True):
+class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """What one replica of a slave does."""
 
     shard_id: ShardId
     stage: ReplicaStage
     epoch: CountField
     """The last root block that it has applied, if it is open."""
-    words: str = ""
+    reason: str = ""
     """What it waits for, if anything."""
     starving: Starving | None = None
     """If it leads: the transaction of its pool that has starved longest."""
@@ -83,7 +83,7 @@ class StandbyReport(Struct, frozen=True, tag=True):
     epoch: CountField
 
 
-class ReplicaView(Struct, frozen=True, array_like=True):
+class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """A replica, as the leading master sees it."""
 
     slave: str
@@ -92,7 +92,7 @@ class ReplicaView(Struct, frozen=True, array_like=True):
     """How many root blocks it lacks, if it is working."""
     since_s: int | None
     """If it isn't working: since when, in seconds since 1970."""
-    words: str
+    reason: str
     """The reason, if it is known."""
     starving: Starving | None = None
 

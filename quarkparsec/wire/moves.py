@@ -122,12 +122,12 @@ class Arrived(Struct, frozen=True, tag=True):
     move: MoveId
 
 
-class MoveFailed(Struct, frozen=True, tag=True):
+class MoveFailed(Struct, frozen=True, tag=True, rename={"reason": "words"}):
     """From either slave: the move has failed."""
 
     shard_id: ShardId
     move: MoveId
-    words: str
+    reason: str
 
 
 MoveOrder = FetchShard | ClosePool | CompleteCopy | EndMove

@@ -95,14 +95,14 @@ class ReadMoves(BusMessage, frozen=True):
     """Report the current move and the last ones: Moves."""
 
 
-class MoveView(msgspec.Struct, frozen=True, array_like=True):
+class MoveView(msgspec.Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """A move, current or finished."""
 
     shard_id: ShardId
     source: str
     target: str
     stage: MoveStage
-    words: str
+    reason: str
     """Why it has failed, if it has."""
     rows: int
     """The number of rows that the target has."""
@@ -113,12 +113,12 @@ class MoveView(msgspec.Struct, frozen=True, array_like=True):
     """The time of the last report."""
 
 
-class DrainView(msgspec.Struct, frozen=True, array_like=True):
+class DrainView(msgspec.Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """A slave that is being removed."""
 
     name: str
     is_over: bool
-    words: str
+    reason: str
     """Why it can't be removed, if it can't."""
 
 

@@ -83,7 +83,7 @@ class Behind(Struct, frozen=True, tag=True, rename={"applied_position": "standin
 
 
 class Write(Struct, frozen=True, tag=True):
-    """To a backup replica: apply a batch. Large ones come in several parts."""
+    """To a backup replica: apply a write batch. Large ones come in several parts."""
 
     shard_id: ShardId
     stream: StreamId
@@ -135,12 +135,12 @@ _reached_decoder: Final = msgspec.msgpack.Decoder(Reached)
 
 
 def pack_batch(batch: WriteBatch) -> bytes:
-    """Encode a batch."""
+    """Encode a write batch."""
     return _encoder.encode(batch)
 
 
 def unpack_batch(packed: bytes) -> WriteBatch:
-    """Decode a batch. Raises InvalidInput."""
+    """Decode a write batch. Raises InvalidInput."""
     with malformed_as(InvalidInput, "malformed batch"):
         return _decoder.decode(packed)
 

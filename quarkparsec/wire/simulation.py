@@ -67,11 +67,11 @@ class SimulatedBlock(msgspec.Struct, frozen=True, array_like=True):
     calls: tuple[SimulatedCall, ...]
 
 
-class BrokenRule(msgspec.Struct, frozen=True, array_like=True):
+class BrokenRule(msgspec.Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """What a block or a call has done wrong. Execution-apis has a code for each rule."""
 
     code: int
-    words: str
+    reason: str
 
 
 class Simulated(BusMessage, frozen=True):

@@ -365,7 +365,7 @@ def test_tampering_is_found(tampering: Tampering) -> None:
     tampering.change(made)
     found = made.findings()
     assert [
-        each for each in found if each.check == tampering.check and tampering.words in each.words
+        each for each in found if each.check == tampering.check and tampering.words in each.reason
     ], found
 
 
@@ -443,7 +443,7 @@ def test_a_shard_may_only_be_ahead_of_the_root_chain_while_the_cluster_runs() ->
     made = books()
     ahead = len(RootStore(made.master).head().participants)
     _forget_last_root_block(made)
-    assert [each.words for each in made.findings()] == [
+    assert [each.reason for each in made.findings()] == [
         "the shard is 1 epochs ahead of the root chain"
     ] * ahead
     assert made.audit(at_rest=False).findings.noted == []

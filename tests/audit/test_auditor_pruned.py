@@ -89,7 +89,7 @@ def test_kept_blocks_are_run_again_and_their_faults_are_found():
 def test_a_shard_that_claims_to_have_pruned_more_is_found():
     made, _ = pruned("as ever", 0.2)
     made.shard.write(block_rows.kept_batch(made.shard, made.head), sync=False)
-    assert "but the root chain keeps more" in made.findings()[0].words
+    assert "but the root chain keeps more" in made.findings()[0].reason
 
 
 @pytest.mark.parametrize("name", BOOKS)

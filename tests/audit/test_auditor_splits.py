@@ -207,7 +207,7 @@ def test_tampering_is_found(tampering: Tampering) -> None:
     tampering.change(made)
     found = made.findings(0, made.head)
     assert [
-        each for each in found if each.check == tampering.check and tampering.words in each.words
+        each for each in found if each.check == tampering.check and tampering.words in each.reason
     ], found
 
 

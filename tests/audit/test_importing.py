@@ -80,5 +80,7 @@ def test_an_audit_names_a_forgery_as_a_follower_does(name):
 
 def _as_a_follower_says(finding):
     return (
-        finding.words if finding.shard_id is None else f"shard {finding.shard_id}: {finding.words}"
+        finding.reason
+        if finding.shard_id is None
+        else f"shard {finding.shard_id}: {finding.reason}"
     )

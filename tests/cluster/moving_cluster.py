@@ -36,7 +36,7 @@ class MovingCluster:
         self.master.moves.begin(Move(ShardId(shard_id), slave))
         await until(lambda: not self.master.moves.mover.under_way)
         last = self.master.moves.mover.statuses[-1]
-        return last.words if last.stage is MoveStage.FAILED else ""
+        return last.reason if last.stage is MoveStage.FAILED else ""
 
     @property
     def holders(self) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ def in_sync_at_block_10(*urls):
     sources = Sources(0, urls, 10)
     for url in urls:
         sources.answered(0, url, PROBE, Answer(10, 1))
-    sources.look(0, 10, OLD_MS, is_idle=True)
+    sources.tick(0, 10, OLD_MS, is_idle=True)
     return sources
 
 
@@ -26,7 +26,7 @@ def test_a_head_from_the_future_is_not_taken_for_a_recent_one():
     sources = in_sync_at_block_10("a")
     sources.answered(1, "a", PROBE, Answer(20, 1))
     for now_ms in (500, 1_000, 2 * IN_SYNC_MS):
-        sources.look(now_ms, 10, -OLD_MS, is_idle=False)
+        sources.tick(now_ms, 10, -OLD_MS, is_idle=False)
     assert sources.is_syncing(2 * IN_SYNC_MS, 10)
 
 

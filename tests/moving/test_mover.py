@@ -190,7 +190,7 @@ def test_a_lost_connection_ends_a_move_before_the_write(gone: str, event: type) 
     effects = scene.mover.step(0, event(gone))
     assert told(effects) == [(A, EndMove), (C, EndMove)]
     assert ReleaseShard(SHARD) in effects
-    assert scene.mover.statuses[-1].words == f"the connection to {gone} was lost"
+    assert scene.mover.statuses[-1].reason == f"the connection to {gone} was lost"
     assert isinstance(scene.mover.state, Resting)
 
 
@@ -224,7 +224,7 @@ def test_a_copy_without_progress_times_out() -> None:
     effects = scene.mover.step(MOVE_SILENCE_MS, Tick())
     assert told(effects) == [(A, EndMove), (C, EndMove)]
     assert not any(isinstance(each, ReleaseShard) for each in effects)
-    assert scene.mover.statuses[-1].words == "slave-2 didn't report in time"
+    assert scene.mover.statuses[-1].reason == "slave-2 didn't report in time"
 
 
 def test_a_handover_has_a_time_limit() -> None:
@@ -234,7 +234,7 @@ def test_a_handover_has_a_time_limit() -> None:
     assert scene.mover.step(1_000, Tick()) == [WakeAt(1_000 + MOVE_HANDOVER_MS)]
     effects = scene.mover.step(1_000 + MOVE_HANDOVER_MS, Tick())
     assert ReleaseShard(SHARD) in effects
-    assert scene.mover.statuses[-1].words == "the shard didn't leave the epochs in time"
+    assert scene.mover.statuses[-1].reason == "the shard didn't leave the epochs in time"
 
 
 @pytest.mark.parametrize("state", [AwaitingCopy, AwaitingArrival])
@@ -243,14 +243,14 @@ def test_a_failed_move_has_the_slaves_reason(state: type) -> None:
     scene.bring_to(state)
     scene.hear(C, MoveFailed(SHARD, ID, "the disk is full"))
     status = scene.mover.statuses[-1]
-    assert (status.stage, status.words) == (MoveStage.FAILED, "the disk is full")
+    assert (status.stage, status.reason) == (MoveStage.FAILED, "the disk is full")
 
 
 def test_a_refusal_by_the_root_machine_ends_a_move() -> None:
     scene = Scene()
     scene.bring_to(WritingTopology)
     assert ReleaseShard(SHARD) in scene.mover.step(0, RejectedByRoot("no"))
-    assert scene.mover.statuses[-1].words == "no"
+    assert scene.mover.statuses[-1].reason == "no"
 
 
 def test_a_report_of_an_old_move_is_answered_by_its_end() -> None:

@@ -42,7 +42,7 @@ class Scene:
         self.now_ms += after_ms
         self.calls.hear(MASTER, leads=True)
         now_s = START_S + self.now_ms // 1000
-        return self.calls.look(self.now_ms, now_s, (MASTER, ONE, TWO), GROUPS)
+        return self.calls.tick(self.now_ms, now_s, (MASTER, ONE, TWO), GROUPS)
 
     def process(self, wanted: ProcessId) -> ProcessView:
         (found,) = [each for each in self.calls.latest.processes if each.name == wanted.name]

@@ -96,7 +96,7 @@ def render(auditor: Auditor) -> RenderableType:
     """What was verified, the supply, and the errors found."""
     findings = auditor.findings
     parts: list[RenderableType] = [_summary(auditor)]
-    parts += [f"[yellow]{words}[/yellow]" for words in _unchecked(auditor)]
+    parts += [f"[yellow]{text}[/yellow]" for text in _unchecked(auditor)]
     if not findings.count:
         return Group(*parts, "[green]no errors found[/green]")
     parts.append(_table(findings.noted))
@@ -113,7 +113,14 @@ def as_json(auditor: Auditor) -> dict[str, Any]:
         "money": None if money is None else {**_wei(money), "epoch": money.epoch},
         "unchecked": list(_unchecked(auditor)),
         "count": auditor.findings.count,
-        "findings": [finding._asdict() for finding in auditor.findings.noted],
+        "findings": [_finding_json(finding) for finding in auditor.findings.noted],
+    }
+
+
+def _finding_json(finding: Finding) -> dict[str, object]:
+    """A finding for programs, which know its reason as "words"."""
+    return {
+        "words" if name == "reason" else name: value for name, value in finding._asdict().items()
     }
 
 
@@ -164,7 +171,7 @@ def _unchecked(auditor: Auditor) -> Iterator[str]:
 def _table(findings: list[Finding]) -> Table:
     table = Table("epoch", "shard", "replica", "check")
     table.add_column("error", overflow="fold")
-    for epoch, shard_id, check, words, slave in findings:
+    for epoch, shard_id, check, text, slave in findings:
         shard = "" if shard_id is None else str(shard_id)
-        table.add_row(f"{epoch:,}", shard, slave, check, words)
+        table.add_row(f"{epoch:,}", shard, slave, check, text)
     return table

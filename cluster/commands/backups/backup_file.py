@@ -261,5 +261,5 @@ class BackupReader:
             raise self._damage("a piece is too large, or missing")
         return length
 
-    def _damage(self, words: str) -> Corrupt:
-        return Corrupt(f"{self._file.name} is damaged: {words}")
+    def _damage(self, reason: str) -> Corrupt:
+        return Corrupt(f"{self._file.name} is damaged: {reason}")

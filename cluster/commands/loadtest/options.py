@@ -16,10 +16,10 @@ TRANSACTIONS_MAX: Final = 1_000_000
 
 
 def number_option(
-    name: str, default: int, words: str, least: int = 1, most: int | None = None
+    name: str, default: int, text: str, least: int = 1, most: int | None = None
 ) -> Decorator:
     """An option that takes a whole number."""
-    return click.option(name, type=click.IntRange(least, most), default=default, help=words)
+    return click.option(name, type=click.IntRange(least, most), default=default, help=text)
 
 
 def transactions_option(default: int) -> Decorator:
@@ -39,8 +39,8 @@ def backlog_option(default: int) -> Decorator:
 
 
 def cross_shard_option(default: int) -> Decorator:
-    words = "Percentage of transactions that go to another shard."
-    return number_option("--cross-shard", default, words, 0, 100)
+    text = "Percentage of transactions that go to another shard."
+    return number_option("--cross-shard", default, text, 0, 100)
 
 
 senders_option: Final = number_option(

@@ -45,10 +45,10 @@ class Tally:
         self.accepted += 1
         self.last_sent = now
 
-    def refused(self, transaction_hash: str, words: str) -> None:
+    def refused(self, transaction_hash: str, reason: str) -> None:
         """The node refused a transaction."""
         self.waiting.pop(transaction_hash, None)
-        self.errors[error_kind(words)] += 1
+        self.errors[error_kind(reason)] += 1
 
     async def saw_block(self, hashes: list[str], now: float) -> None:
         """A new block holds these transactions, ours or not."""
@@ -65,6 +65,6 @@ class Tally:
         return self.sending_done and not self.waiting
 
 
-def error_kind(words: str) -> str:
+def error_kind(reason: str) -> str:
     """The text of an error without its numbers, so that similar errors are counted together."""
-    return _NUMBER.sub("N", _HEX.sub("0x…", words))[:200]
+    return _NUMBER.sub("N", _HEX.sub("0x…", reason))[:200]

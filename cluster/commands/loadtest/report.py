@@ -136,7 +136,7 @@ def _verdict(report: LoadReport) -> str:
 
 
 def _remarks(report: LoadReport) -> list[str]:
-    remarks = [f"[red]{count} × {words}[/red]" for words, count in report.errors.items()]
+    remarks = [f"[red]{count} × {reason}[/red]" for reason, count in report.errors.items()]
     if report.shards_without_funds:
         shards = ", ".join(map(str, report.shards_without_funds))
         remarks.append(

@@ -130,8 +130,8 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
     try:
         made = asyncio.run(_ask(data_dir, "admin_changeRules", wanted))
     except Unavailable as error:
-        words = "the change may have been recorded all the same, which `quarkparsec status` shows"
-        raise Unavailable(f"{error}; {words}") from error
+        text = "the change may have been recorded all the same, which `quarkparsec status` shows"
+        raise Unavailable(f"{error}; {text}") from error
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
 
 
@@ -219,10 +219,10 @@ async def _ask(data_dir: Path, method: str, *params: object) -> Any:
 
 def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
     width = max(map(len, _NAMES.values()))
-    for name, words in _NAMES.items():
+    for name, text in _NAMES.items():
         old, new = before.get(name, "none"), after.get(name, "none")
         if old != new:
-            yield f"  {words:{width}}  {_shown(name, old)} → {_shown(name, new)}"
+            yield f"  {text:{width}}  {_shown(name, old)} → {_shown(name, new)}"
         if isinstance(new, list) and new:
             yield from (f"    + {_address(each)}" for each in sorted({*new} - {*old}))
             yield from (f"    - {_address(each)}" for each in sorted({*old} - {*new}))

@@ -43,9 +43,9 @@ def _duration(seconds: int) -> str:
     return f"{seconds} s"
 
 
-def joined(words: Iterable[Any]) -> str:
+def joined(items: Iterable[Any]) -> str:
     """A list in a sentence: "1, 2 and 3"."""
-    *first, last = map(str, words)
+    *first, last = map(str, items)
     return f"{', '.join(first)} and {last}" if first else last
 
 
@@ -82,9 +82,9 @@ def _following(view: View) -> Iterator[str]:
 
 def _clock(view: View) -> Iterator[str]:
     """A clock in doubt, unless a follower stands still for that reason. A gateway of release 0.3.0 tells none."""
-    words = view.get("clockWarning")
-    if words and words != view["network"]["trouble"]:
-        yield f"Check the time: {words}."
+    reason = view.get("clockWarning")
+    if reason and reason != view["network"]["trouble"]:
+        yield f"Check the time: {reason}."
 
 
 def _standstills(view: View) -> Iterator[str]:
@@ -99,8 +99,8 @@ def _standstills(view: View) -> Iterator[str]:
         )
         if shard["trouble"] and not is_explained:
             shards.setdefault(shard["trouble"], []).append(int(shard["shardId"], 16))
-    for words, numbers in shards.items():
-        yield f"No new blocks in {_shards(numbers).lower()}: {words}"
+    for reason, numbers in shards.items():
+        yield f"No new blocks in {_shards(numbers).lower()}: {reason}"
 
 
 def _starvation(view: View) -> Iterator[str]:

@@ -97,8 +97,8 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    for heading, words in (*_rules(view), *_network(view)):
-        table.add_row(heading, Text(words))
+    for heading, text in (*_rules(view), *_network(view)):
+        table.add_row(heading, Text(text))
     return table
 
 
@@ -145,7 +145,7 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
 
 def _values(rules: Mapping[str, Any]) -> str:
     return ", ".join(
-        words.format(_value(name, rules[name])) for name, words in _RULES.items() if name in rules
+        text.format(_value(name, rules[name])) for name, text in _RULES.items() if name in rules
     )
 
 

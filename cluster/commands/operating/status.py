@@ -101,14 +101,14 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
         asyncio.create_task(RpcClient(session, url).call("qp_getCluster"), name=url)
         for url in urls
     ]
-    words = f"it didn't answer within {PATIENCE_S:g} s"
+    reason = f"it didn't answer within {PATIENCE_S:g} s"
     try:
         async with asyncio.timeout(PATIENCE_S):
             for answer in asyncio.as_completed(asked):
                 try:
                     view: dict[str, Any] = await answer
                 except QuarkparsecError as error:
-                    words = str(error)
+                    reason = str(error)
                 else:
                     return view
     except TimeoutError:
@@ -118,6 +118,6 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
             task.cancel()
         await asyncio.gather(*asked, return_exceptions=True)
     raise Unavailable(
-        f"no gateway answers at {', '.join(map(shown_url, urls))}: {words}. "
+        f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. "
         f"If the cluster should run on this machine, start it with scripts/run_cluster.py"
     )

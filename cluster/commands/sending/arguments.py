@@ -92,6 +92,6 @@ class AddressOrRecipient(ValueType[Destination]):
         if len(given) == RECIPIENT_BYTES:
             return Destination(Recipient(given), None)
         if len(given) != ADDRESS_BYTES:
-            words = f"{value} has {len(given)} bytes; an address has 20, or 24 with its shard key"
-            self.fail(words, param, ctx)
+            reason = f"{value} has {len(given)} bytes; an address has 20, or 24 with its shard key"
+            self.fail(reason, param, ctx)
         return Destination(*Address.decode(given))

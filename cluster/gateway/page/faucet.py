@@ -57,7 +57,7 @@ def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
     try:
         key = read_data(as_utf8(path.read_bytes()).decode(errors="replace"))
         recipient_of(key)
-    except (InvalidInput, ValueError):  # their words would show the key
+    except (InvalidInput, ValueError):  # their message would show the key
         raise InvalidInput(f"{path} must hold a private key of 64 hexadecimal digits") from None
     return key
 
@@ -74,7 +74,7 @@ class GiftLimiter:
         """Count a gift. Raises RpcError if it is one too many."""
         while self._gifts and self._gifts[0][0] <= at_ms - PERIOD_MS:
             self._forget(*self._gifts.popleft()[1:])
-        for is_over, words in (
+        for is_over, reason in (
             (recipient in self._recipients, "this address has had its money"),
             (
                 self._clients[client] >= CLIENT_GIFTS_MAX,
@@ -83,7 +83,7 @@ class GiftLimiter:
             (len(self._gifts) >= GIFTS_MAX, "the faucet has paid too often"),
         ):
             if is_over:
-                raise RpcError(LIMIT_EXCEEDED, f"{words} in the last 24 hours; try again later")
+                raise RpcError(LIMIT_EXCEEDED, f"{reason} in the last 24 hours; try again later")
         self._gifts.append((at_ms, recipient, client))
         self._recipients.add(recipient)
         self._clients[client] += 1

@@ -264,10 +264,10 @@ class HttpServer:
         if request.method != "POST":
             file = self._find_file(request)
             return self._page(request) if file is None else file
-        if self._guard is not None and (words := self._guard(request)) is not None:
+        if self._guard is not None and (reason := self._guard(request)) is not None:
             headers = cors_headers(request.headers.get("Origin"), self._policy)
             headers["WWW-Authenticate"] = "Bearer"
-            return web.Response(status=401, text=words, headers=headers)
+            return web.Response(status=401, text=reason, headers=headers)
         try:
             answer_at = self._find(request.path)
         except InvalidInput as error:

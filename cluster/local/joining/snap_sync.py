@@ -180,15 +180,15 @@ class _Download:
                     raise
                 except QuarkparsecError as error:
                     errors.append(error)
-                    words = f"{source.name}: {error}"
+                    reason = f"{source.name}: {error}"
                     self._sources.append(self._sources.pop(self._sources.index(source)))
             if any(isinstance(each, RpcError) and each.code == PRUNED_HISTORY for each in errors):
-                raise PrunedHistory(words)
+                raise PrunedHistory(reason)
             if shard is not None and shard.start > furthest:
                 rounds, furthest = 0, shard.start
             if (rounds := rounds + 1) > ROUNDS_MAX:
                 raise Unavailable(
-                    f"no source gives the state ({words}); the same command goes on where this has stopped"
+                    f"no source gives the state ({reason}); the same command goes on where this has stopped"
                 )
             await asyncio.sleep(2**rounds / 8)
 

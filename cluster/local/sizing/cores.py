@@ -66,8 +66,8 @@ def _quota(folder: Path) -> int | None:
     -1."""
     for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
         try:
-            words = [word for name in names for word in (folder / name).read_text().split()]
-            quota_us, period_us = map(int, words)
+            numbers = [each for name in names for each in (folder / name).read_text().split()]
+            quota_us, period_us = map(int, numbers)
         except (OSError, ValueError):
             continue
         if quota_us > 0 and period_us > 0:

@@ -101,13 +101,13 @@ def _move_view(move: MoveView) -> dict[str, Any]:
         "totalBytes": quantity(move.total_bytes),
         "milliseconds": quantity(move.changed_ms - move.began_ms),
     }
-    return view | ({"error": move.words} if move.words else {})
+    return view | ({"error": move.reason} if move.reason else {})
 
 
 def _drain_view(drain: DrainView) -> dict[str, Any]:
-    stage = "failed" if drain.words else "gone" if drain.is_over else "moving its shards"
+    stage = "failed" if drain.reason else "gone" if drain.is_over else "moving its shards"
     view = {"slave": drain.name, "stage": stage}
-    return view | ({"error": drain.words} if drain.words else {})
+    return view | ({"error": drain.reason} if drain.reason else {})
 
 
 def shard_key_view(key: ShardKey, shard_count: int) -> dict[str, str]:
@@ -160,7 +160,7 @@ def _replica_view(slave: SlaveStatus, seen: ReplicaView | None) -> dict[str, Any
         "state": None if seen is None else seen.stage.value,
         "lag": quantity(0 if seen is None else seen.lag),
         "since": None if seen is None else _moment(seen.since_s),
-        "reason": (seen and seen.words) or None,
+        "reason": (seen and seen.reason) or None,
     }
 
 

@@ -41,7 +41,7 @@ class FailureDetector:
         """The shards that were away at the last look."""
         return frozenset(self._since)
 
-    def look(self, now_ms: int, members: Iterable[Member]) -> list[ShardId]:
+    def tick(self, now_ms: int, members: Iterable[Member]) -> list[ShardId]:
         """Note which shards are away now. Returns those that have been away for long enough to get another leader."""
         away = [member.shard_id for member in members if not (member.joined or member.is_held)]
         self._since = {shard_id: self._since.get(shard_id, now_ms) for shard_id in away}

@@ -63,7 +63,7 @@ class CopyChain(NamedTuple):
 class Wait(NamedTuple):
     """The step of a master that can do nothing yet."""
 
-    words: str
+    reason: str
 
 
 Step = Union[BeginLog, Lead, JoinLog, CatchUp, CopyChain, Wait]

@@ -51,7 +51,7 @@ class Importer:
         self._genesis: Final = genesis
         self._effects: Final = effects
         self._queue: Final[deque[SignedBlock]] = deque()
-        self._batches = 0
+        self._range_count = 0
         self._highest = 0
         """The last block that a source claims to have."""
         self.failure = ""
@@ -62,13 +62,13 @@ class Importer:
         """The next block, while it waits for that reason."""
 
     def tip(self, head: RootBlock) -> RootBlock:
-        """The block that the next batch must follow."""
+        """The block that the next block range must follow."""
         return self._queue[-1].root if self._queue else head
 
     @property
-    def batches(self) -> int:
-        """How many batches wait, wholly or in part."""
-        return self._batches
+    def range_count(self) -> int:
+        """How many block ranges wait, wholly or in part."""
+        return self._range_count
 
     @property
     def waiting(self) -> Sequence[SignedBlock]:
@@ -79,16 +79,16 @@ class Importer:
         """Whether no later block is known of."""
         return block.number >= max(self._highest, self.tip(block).number)
 
-    def add(self, head: RootBlock, batch: Sequence[SignedBlock], highest: int) -> None:
-        """Queue an authenticated batch, unless another one has been quicker."""
-        if batch[0].root.header.parent_hash == self.tip(head).hash:
-            self._queue.extend(batch)
-            self._batches, self._highest = self._batches + 1, highest
+    def add(self, head: RootBlock, blocks: Sequence[SignedBlock], highest: int) -> None:
+        """Queue an authenticated block range, unless another one has been quicker."""
+        if blocks[0].root.header.parent_hash == self.tip(head).hash:
+            self._queue.extend(blocks)
+            self._range_count, self._highest = self._range_count + 1, highest
 
     def clear(self) -> None:
         """Forget all that waits."""
         self._queue.clear()
-        self._batches, self.failure, self.early = 0, "", None
+        self._range_count, self.failure, self.early = 0, "", None
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
         """The next blocks that are valid, and neither have work nor change anything else."""
@@ -129,18 +129,18 @@ class Importer:
         """A block with its parent's time moves nothing into the future."""
         return block.header.timestamp > max(self.latest_s, parent.header.timestamp)
 
-    def refute(self, words: str, *, is_in_root: bool = False) -> None:
+    def refute(self, reason: str, *, is_in_root: bool = False) -> None:
         """The next block is invalid. Unless the root block alone shows that, the bodies may be to blame."""
         end = next(index for index, each in enumerate(self._queue) if each.signature)
         blocks = tuple(islice(self._queue, end + 1))
-        self._effects.announce(Refuted(blocks, words, is_in_root or is_bound(blocks[0].root)))
+        self._effects.announce(Refuted(blocks, reason, is_in_root or is_bound(blocks[0].root)))
         self.clear()
 
     def fail(self, down: Down) -> None:
         """A shard has stopped in the middle of an epoch."""
         if self._queue:
             number = self._queue[0].root.number
-            self.failure = f"shard {down.shard_id} can't import block {number}: {down.words}"
+            self.failure = f"shard {down.shard_id} can't import block {number}: {down.reason}"
 
     def batch(self, last: RootBlock) -> WriteBatch:
         """The rows of the next blocks up to `last`, with their signatures."""
@@ -154,7 +154,7 @@ class Importer:
         self.failure, self.early = "", None
         while self._queue and self._queue[0].root.number <= head.number:
             if self._queue.popleft().signature is not None:
-                self._batches -= 1
+                self._range_count -= 1
 
 
 def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:

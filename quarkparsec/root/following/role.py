@@ -72,7 +72,7 @@ class StoredRole(msgspec.Struct, frozen=True):
     """The URLs that a handover has named."""
     since_s: int = 0
     """Since when this database has followed, by the wall clock; 0 if it never has."""
-    doubt: str = ""
+    signing_refusal: str = msgspec.field(default="", name="doubt")
     """Why the cluster signs nothing; "" if it may sign."""
     left: tuple[str, ...] = ()
     """The configured sources when it last took over. An operator who names another one wants it to follow."""
@@ -108,8 +108,10 @@ def restored_batch(genesis: Genesis, reader: Reader) -> WriteBatch:
         return StoredRole(follows=True, sources=role.sources).batch()
     if rules_after(genesis, head).producer is None:
         return {}
-    doubt = f"it was restored from a backup of block {head.number}, and may have signed later ones"
-    return StoredRole(doubt=doubt).batch()
+    signing_refusal = (
+        f"it was restored from a backup of block {head.number}, and may have signed later ones"
+    )
+    return StoredRole(signing_refusal=signing_refusal).batch()
 
 
 class Role:
@@ -151,9 +153,9 @@ class Role:
         return tuple(dict.fromkeys((*self._stored.sources, *self._configured)))
 
     @property
-    def doubt(self) -> str:
+    def signing_refusal(self) -> str:
         """Why this cluster signs nothing; "" if it may."""
-        return self._stored.doubt
+        return self._stored.signing_refusal
 
     def check_produces(self) -> None:
         """Raise Rejected if only another cluster can change the chain."""
@@ -172,14 +174,14 @@ class Role:
         rows = self.tenures.follow(block)
         if followed:
             is_handed = after != before and after in self.keys and not is_appointed(block)
-            is_news = (
+            is_live_handover = (
                 0 < old.since_s <= block.header.timestamp
                 and self._importer.is_last(block)
-                and not (old.doubt or self.tenures.ahead)
+                and not (old.signing_refusal or self.tenures.ahead)
             )
-            self._stored = replace(old, follows=not (is_handed and is_news))
+            self._stored = replace(old, follows=not (is_handed and is_live_handover))
         elif is_appointed(block):
-            self._stored = replace(old, follows=False, doubt="")
+            self._stored = replace(old, follows=False, signing_refusal="")
         elif after != before and after not in self.keys:
             self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
         if (followed and not self.follows) or is_appointed(block):
@@ -207,9 +209,11 @@ class Role:
         if (
             is_ours
             and is_known
-            and not (has_block or self.follows or self.doubt or self._has_resumed)
+            and not (has_block or self.follows or self.signing_refusal or self._has_resumed)
         ):
-            self._store(doubt=f"its key has signed a block {shown.number} that this chain lacks")
+            self._store(
+                signing_refusal=f"its key has signed a block {shown.number} that this chain lacks"
+            )
 
     # --- operators' requests
 
@@ -224,7 +228,7 @@ class Role:
     def check_hands_over(self, head: RootBlock, successor: Recipient) -> None:
         """Raise Rejected unless a successor could learn of a handover."""
         self.check_produces()
-        if rules_after(self._genesis, head).producer not in self.keys or self.doubt:
+        if rules_after(self._genesis, head).producer not in self.keys or self.signing_refusal:
             raise Rejected(
                 "this cluster doesn't sign its blocks, so no other could take them over"
             )
@@ -246,10 +250,10 @@ class Role:
             raise Rejected(f"the chain has gone on without this cluster: {self.tenures.highest}")
         if producer not in self.keys:
             raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
-        if not (self.follows or self.doubt):
+        if not (self.follows or self.signing_refusal):
             raise Rejected("this cluster produces and signs already")
         self._check_is_idle()
-        self._store(follows=False, doubt="", left=self._configured)
+        self._store(follows=False, signing_refusal="", left=self._configured)
         self._has_resumed = True
 
     def appointment(self, head: RootBlock) -> str:
@@ -321,7 +325,7 @@ class Role:
         return self.tenures.highest.appointment.number + 1
 
     def _check_is_idle(self) -> None:
-        if self._importer.batches:
+        if self._importer.range_count:
             raise Rejected(
                 "this cluster is still importing blocks; try again when it has them all"
             )

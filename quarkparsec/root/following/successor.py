@@ -62,8 +62,8 @@ def check_successor(
     wanted = root_header(
         parent, plan, block.summaries, block.fees_pending, block.supply, roots, block.upcoming
     )
-    for words in differences(block.header, wanted):
-        report(words)
+    for reason in differences(block.header, wanted):
+        report(reason)
     _check_money(block, parent, genesis, report)
 
 

@@ -33,10 +33,10 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
 
     async def scene() -> bytes:
         router = Router(identity, identity.credentials(Role.GATEWAY, "alone"))
-        batches = range_server.RangeServer(router, AsyncMock(), Workbench())
+        ranges = range_server.RangeServer(router, AsyncMock(), Workbench())
         for follower in (b"one", b"other", b"one"):
-            batches.meet(follower)
-        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False), batches).handle
+            ranges.meet(follower)
+        answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False), ranges).handle
         leaver, *crowd = [asyncio.create_task(answer(b"", client)) for _ in range(50)]
         await asyncio.sleep(0)
         leaver.cancel()

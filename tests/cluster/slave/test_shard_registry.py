@@ -32,7 +32,7 @@ class Scene:
         self.slave = open_slave(self.identity)
 
     def downs(self) -> list[str]:
-        return [each.words for each in self.said if isinstance(each, Down)]
+        return [each.reason for each in self.said if isinstance(each, Down)]
 
     def is_up(self, shard_id: ShardId = UNLUCKY) -> bool:
         return shard_id in self.slave.registry.led

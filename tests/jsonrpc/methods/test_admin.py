@@ -174,14 +174,14 @@ def test_a_move_tells_how_much_has_come_and_since_when(
 
 def test_what_failed_says_why(door: Door, cluster: OperatedCluster) -> None:
     failed = MoveView(ShardId(1), "a", "b", MoveStage.FAILED, "b is gone", 0, 0, 0, 0, 0)
-    cluster.told = Moves([failed], DrainView("a", is_over=True, words="b is gone"))
+    cluster.told = Moves([failed], DrainView("a", is_over=True, reason="b is gone"))
     status = door.request("admin_status")
     assert status["moves"][0]["error"] == "b is gone"
     assert status["leaving"] == {"slave": "a", "stage": "failed", "error": "b is gone"}
 
 
 def test_a_slave_that_has_left_is_gone(door: Door, cluster: OperatedCluster) -> None:
-    cluster.told = Moves([], DrainView("a", is_over=True, words=""))
+    cluster.told = Moves([], DrainView("a", is_over=True, reason=""))
     assert door.request("admin_status")["leaving"] == {"slave": "a", "stage": "gone"}
 
 

@@ -118,7 +118,7 @@ class Node:
             disk.write(Directory(disk, self._genesis).take(effect.block), sync=False)
             self._stage.shown(self, effect.block)
         elif isinstance(effect, Refuted):
-            self.complaints.append(effect.words)
+            self.complaints.append(effect.reason)
             self._accuse(self.follower.refuted(self._stage.now_ms, effect))
 
     # --- as a source
@@ -189,7 +189,7 @@ class Node:
         stage.watch(stage.now_ms + LOOK_MS, partial(self._look, follower))
         if follower.update(stage.now_ms):
             self._asked = {}
-        follower.look(stage.now_ms, stage.now_ms)
+        follower.tick(stage.now_ms, stage.now_ms)
         for url in follower.urls:
             if url not in self._asked and follower.due_ms(url) <= stage.now_ms:
                 asked = self._asked[url] = (follower, url, follower.request(url), follower.tip)

@@ -215,7 +215,7 @@ class Master(BusyProcess):
         """Find new leaders for shards that are away, and let the first replicas lead again."""
         while True:
             yield FAILOVER_POLL_MS
-            for shard_id in absences.look(self._now_ms(), machine.members):
+            for shard_id in absences.tick(self._now_ms(), machine.members):
                 yield from self._care_for(machine, absences, shard_id)
             if absences.is_calm(self._now_ms()):
                 found = misplaced(machine.topology.groups, self.slaves)
