@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -59,6 +60,14 @@ def test_a_copy_that_has_replayed_all_blocks_equals_the_shard(shard: Driven) -> 
     rows = ACCOUNT, prefix_stop(ACCOUNT)
     assert list(copy.scan(*rows)) == list(shard.store.scan(*rows))
     assert replayer.header.hash == shard.machine.blocks.head_header(shard.machine.shard_state).hash
+
+
+def test_a_copy_follows_to_a_block_and_reads_no_later_one(shard: Driven) -> None:
+    replayer = BlockReplayer(GENESIS, ShardId(0), shard.store.snapshot())
+    _, second, third, *_ = blocks = make_blocks(shard, BLOCKS + 1)
+    remaining = iter(blocks)
+    replayer.follow_to(second.number, remaining, partial(root_hashes, shard))
+    assert (replayer.header.hash, next(remaining)) == (second.hash, third)
 
 
 def test_a_copy_also_knows_root_blocks_without_a_block_of_the_shard(shard: Driven) -> None:
