@@ -68,7 +68,7 @@ class RuleChanges:
             self._marking = self._effects.persist(upgrade_batch(), sync=True)
 
     def begin_term(self, batch: WriteBatch, *, is_new_chain: bool) -> int:
-        """Write the write batch that begins a term, for a new chain with the mark. Returns its token."""
+        """Persist the write batch that begins a term, for a new chain with the mark. Returns its token."""
         if not is_new_chain:
             return self._effects.persist(batch, sync=True)
         self._marking = self._effects.persist(batch | upgrade_batch(), sync=True)

@@ -1,7 +1,7 @@
 """Compares the databases of a shard's replicas, which may have stopped at different blocks."""
 
+from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks import rows
-from quarkparsec.state.first_state import state_page
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from tests.serializability.violation import require
 
