@@ -38,7 +38,7 @@ def test_a_newer_configuration_is_refused_for_its_format_and_not_for_its_fields(
 
 def test_a_shard_of_another_format_is_not_reopened() -> None:
     failure = judge(ShardId(0), Incompatible("too new"), 0, None, has_others=True)
-    assert failure.reason == "too new"
+    assert failure.words == "too new"
     assert not failure.is_over(10**9, has_room=True, is_replaced=False)
 
 
