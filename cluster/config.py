@@ -29,11 +29,11 @@ from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.following.urls import check_url, may_have_secret
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
-from quarkparsec.network.urls import check_url, may_have_secret
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Recipient
@@ -337,7 +337,8 @@ def _has_several_hosts(config: ClusterConfig) -> bool:
 
 
 def _check_ports(config: ClusterConfig) -> None:
-    """Each host of a cluster has its own loopback address, so only addresses of one machine are compared."""
+    """Check that no port is used twice. Each host has its own loopback address, so only addresses of one machine are
+    compared."""
     users: dict[tuple[str, int], str] = {}
     for name, host, port in _listeners(config):
         if port not in _PORTS:
@@ -367,7 +368,7 @@ def _listeners(config: ClusterConfig) -> Iterator[tuple[str, str, int]]:
 
 
 def with_retention(config: ClusterConfig, keep_blocks: str | None) -> ClusterConfig:
-    """The same cluster with what `--keep-blocks` says, if anything. Raises InvalidInput."""
+    """A copy of the configuration with what `--keep-blocks` says, if anything. Raises InvalidInput."""
     if keep_blocks is None:
         return config
     is_all = parse_retention(keep_blocks) is None

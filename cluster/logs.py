@@ -5,7 +5,7 @@
 
 A warning or an error says what has happened, then what to do, or that the cluster handles it.
 
-Each record has one line that isn't indented, and no control characters. So words from a stranger can't pass for
+Each record has one line that isn't indented, and no control characters. So text from a stranger can't pass for
 another record, or give orders to a terminal.
 """
 
@@ -39,7 +39,7 @@ class LogOptions(NamedTuple):
 
 
 class LogLine(NamedTuple):
-    """One record."""
+    """One record of a log."""
 
     time_s: float
     level: str

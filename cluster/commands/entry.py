@@ -28,9 +28,9 @@ SUBCOMMANDS: Final = {
     "reshard": "cluster.commands.operating.reshard:main",
     "change-rules": "cluster.commands.operating.change_rules:main",
     "confirm-clock": "cluster.commands.operating.confirm_clock:main",
-    "handover": "cluster.commands.network.handover:main",
-    "rewind": "cluster.commands.network.rewind:main",
-    "verify": "cluster.commands.network.verify:main",
+    "handover": "cluster.commands.following.handover:main",
+    "rewind": "cluster.commands.following.rewind:main",
+    "verify": "cluster.commands.following.verify:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",
     "backup": "cluster.commands.backups.backup:main",
@@ -54,8 +54,8 @@ class _Subcommands(Group):
         if is_completing or not is_bare:
             return super().parse_args(ctx, args)
         if len(args) > 2 and args[-1] in SUBCOMMANDS and not args[-2].startswith("-"):
-            words = f"the command comes first: quarkparsec {args[-1]} {args[0]} …"
-            raise click.UsageError(words, ctx)
+            message = f"the command comes first: quarkparsec {args[-1]} {args[0]} …"
+            raise click.UsageError(message, ctx)
         return super().parse_args(ctx, ["run", *args])
 
 

@@ -15,11 +15,11 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, cast
 
 from cluster.driver import now_ms
+from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
-from cluster.gateway.network.forwarding import Forwarder
-from cluster.gateway.network.serving import BatchServer
 from cluster.gateway.pending import next_plan, pending_block
+from cluster.gateway.range_server import RangeServer
 from cluster.gateway.read_cache import ReadCache
 from cluster.gateway.remote_calls import RemoteCalls, error_of
 from cluster.gateway.remote_storage import RemoteStorage
@@ -108,11 +108,11 @@ class ClusterNode:
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search, admission.forwarder)
         self._workbench: Final = Workbench()
-        self.network: Final = BatchServer(router, self.request_all, self._workbench)
+        self.network: Final = RangeServer(router, self.request_all, self._workbench)
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
         self.read_cache: Final = None if self.is_development else ReadCache(router)
-        """The owner of a development chain changes accounts without a block."""
+        """The user of a development chain changes accounts without a block."""
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
         traces = RemoteTraces(router, calls)
         self.submit, self.submissions = admission.submit, admission.submissions
@@ -200,15 +200,15 @@ class ClusterNode:
         for summary in head.summaries:
             group = slaves.group(summary.shard_id)
             slave = group.leader
-            words = trouble.shards.get(summary.shard_id, "")
+            reason = trouble.shards.get(summary.shard_id, "")
             if not slaves.is_connected(slave):
-                words = f"{slave} can't be reached"
+                reason = f"{slave} can't be reached"
             number, swept = summary.shard_header().number, swept_percent(summary.sweep)
             replicas = tuple(
                 SlaveStatus(name, slaves.is_connected(name)) for name in group.replicas
             )
             shards.append(
-                ShardStatus(summary.shard_id, slave, number, words, swept, group.term, replicas)
+                ShardStatus(summary.shard_id, slave, number, reason, swept, group.term, replicas)
             )
         statuses = (SlaveStatus(name, slaves.is_connected(name)) for name in sorted(slaves.names))
         return ClusterView(
@@ -343,7 +343,7 @@ class ClusterNode:
         )
         return [ShardLoad(*each) for each in zip(transactions, sizes, strict=True)]
 
-    # --- the owner of a development chain
+    # --- the user of a development chain
 
     @property
     def is_development(self) -> bool:

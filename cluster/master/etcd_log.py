@@ -58,9 +58,9 @@ class Claim(NamedTuple):
     """What a leading master's transactions depend on."""
 
     revision: int
-    """The one that created its leader key."""
+    """The revision of etcd that created the master's leader key."""
     left_ms: Callable[[], int]
-    """For how long it surely leads."""
+    """Tells for how long the master surely leads."""
 
 
 class EtcdLog:
@@ -194,10 +194,11 @@ class EtcdLog:
 
 
 class LogStore:
-    """The root machine's store while its master leads: synced batches go through the log, then into the database.
+    """The root machine's store while its master leads: synced write batches go through the log, then into the
+    database.
 
-    The log makes a batch durable, so the database needn't. It is synced now and then, so that after a power cut the
-    log still has everything that it lost.
+    The log makes a write batch durable, so the database needn't. It is synced now and then, so that after a power cut
+    the log still has everything that it lost.
     """
 
     def __init__(self, database: Store, log: EtcdLog, claim: Claim) -> None:

@@ -70,7 +70,8 @@ class ShardFailover:
         self._watching.cancel()
 
     def _ended(self, watching: asyncio.Task[None]) -> None:
-        """Without this task, shards would stay away. So the master stops with it, and starts again."""
+        """Stop the master if the watching task has failed, so that it starts again. Without that task, shards would
+        stay away."""
         if not watching.cancelled() and (error := watching.exception()) is not None:
             self._driver.fail(error)
 
@@ -79,7 +80,7 @@ class ShardFailover:
             len(group.replicas) > 1 for group in self._machine.topology.groups
         ):
             await asyncio.sleep(FAILOVER_POLL_MS / 1000)
-            due = self._detector.look(now_ms(), self._machine.members)
+            due = self._detector.tick(now_ms(), self._machine.members)
             await asyncio.gather(*map(self._care_for, due))
             if self._detector.shards:
                 continue
@@ -108,12 +109,12 @@ class ShardFailover:
             async with asyncio.timeout(HANDOVER_MS / 1000):
                 await self._hand_over(shard_id, slave)
         except (QuarkparsecError, TimeoutError) as failure:
-            words = str(failure) or "the handover took too long"
+            reason = str(failure) or "the handover took too long"
             log.warning(
                 "%s can't lead shard %d yet: %s; if this repeats, read its log",
                 slave,
                 shard_id,
-                words,
+                reason,
             )
             self._detector.disturb(now_ms())
             with contextlib.suppress(QuarkparsecError):
@@ -147,7 +148,7 @@ class ShardFailover:
         log.info("%s leads shard %d now", slave, shard_id)
 
     def _appoint(self, shard_id: ShardId, slave: str, replica: ReplicaState) -> None:
-        """Raises Rejected, Unavailable."""
+        """Make the replica on `slave` the leader of a shard. Raises Rejected, Unavailable."""
         self._driver.run(lambda: self._machine.lead(now_ms(), shard_id, slave, replica))
 
     async def _care_for(self, shard_id: ShardId) -> None:

@@ -3,7 +3,7 @@
 It applies the entries of the root log as they come, and keeps the directory up to date, so that it can lead within a
 fraction of a second. If it lacks more than etcd keeps, it copies the root chain from the leading master. What it may
 do at each moment is decided by `quarkparsec/root/failover/master_failover.py`, and done by
-`quarkparsec/root/log_follower.py`.
+`quarkparsec/root/log_replayer.py`.
 
 A master whose disk is nearly full would have to refuse new work. So it waits for a while before it takes over, and
 another one may be faster.
@@ -36,7 +36,7 @@ from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.root.failover.master_failover import CopyChain, Wait
 from quarkparsec.root.health import NOBODY
-from quarkparsec.root.log_follower import LogFollower
+from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import Position
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import (
@@ -76,7 +76,7 @@ class Standby:
         self._etcd: Final = Etcd(access)
         self._log: Final = EtcdLog(self._etcd, identity.genesis.hash)
         is_first = identity.config.masters[0].name == name
-        self._copy: Final = LogFollower(
+        self._copy: Final = LogReplayer(
             identity.genesis, name, database, self._log, is_first=is_first
         )
         self._thread: Final = ThreadPoolExecutor(1, "standby")
@@ -120,7 +120,7 @@ class Standby:
     async def _look(self) -> Leadership | None:
         state, step = await self._do(self._copy.follow)
         if isinstance(step, Wait):
-            self._say(step.words)
+            self._say(step.reason)
         elif isinstance(step, CopyChain):
             await self._copy_chain()
         elif state.leader:
@@ -165,10 +165,10 @@ class Standby:
     async def _do(self, work: Callable[[], Result]) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
-    def _say(self, words: str) -> None:
-        if words != self.said:
-            self.said = words
-            log.info("%s", words)
+    def _say(self, message: str) -> None:
+        if message != self.said:
+            self.said = message
+            log.info("%s", message)
 
 
 class StandbyLink:
@@ -181,7 +181,7 @@ class StandbyLink:
         self.heard = NOBODY
         """What the leading master said last about everybody."""
         self.time_offset: int | None = None
-        """Its time minus `awake_or_asleep_ms`, if it has told that."""
+        """The leading master's time minus `awake_or_asleep_ms`, if it has told that."""
         self._asked_ms: int | None = None
         """When the first report without an answer was sent."""
         self._masters: Final = [one for one in identity.config.masters if one.name != name]

@@ -1,7 +1,7 @@
 """What a slave counts, once for each committed block of a shard that it leads.
 
-Followers count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't counted
-either, because the process that built it may have done so. The counts stay here when a shard moves away.
+Backup replicas count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't
+counted either, because the process that built it may have done so. The counts stay here when a shard moves away.
 
 Prometheus sees no increase in the first value of a series. So the totals have no label for the shard: they exist from
 the start, and lose nothing when shards are split or moved.
@@ -87,7 +87,8 @@ class SlaveMeter:
     def measure_shards(
         self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
     ) -> Iterator[Measurement]:
-        """The same without the process, its disk and the waits: a development chain mines when it is told to."""
+        """The measurements of the shards, without the process, its disk and the waits: a development chain mines when
+        it is told to."""
         name = self._folder.name
         yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():

@@ -29,12 +29,12 @@ from quarkparsec.errors import (
     Unavailable,
     UnknownRules,
 )
-from quarkparsec.network.batch import BlockRange, authenticate, batch_bytes_max, vouch
-from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
-from quarkparsec.network.producers import Producers
+from quarkparsec.following.block_range import BlockRange, authenticate, range_bytes_max, vouch
+from quarkparsec.following.evidence import Evidence, common_signer, invalid_block, two_histories
+from quarkparsec.following.producers import Producers
 from quarkparsec.progress import Track
 from quarkparsec.root.blocks import is_swept
-from quarkparsec.root.network.importer import root_fault
+from quarkparsec.root.following.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Reader, Store
@@ -63,19 +63,19 @@ class Accusations:
         if evidence.chain != data(self._genesis.hash):
             raise Unavailable("the evidence is about another chain than this node's")
         try:
-            batch = BlockRange.unpack(evidence.batch, batch_bytes_max(len(self._shards)))
+            block_range = BlockRange.unpack(evidence.batch, range_bytes_max(len(self._shards)))
             producers = self._producers(trusted)
             if evidence.kind == "invalid block":
-                return self._check_block(batch, producers.of(0))
+                return self._check_block(block_range, producers.of(0))
             ours = BlockSignature.decode(evidence.signature)
-            signer, _ = common_signer(self._genesis, ours, batch)
+            signer, _ = common_signer(self._genesis, ours, block_range)
             if signer not in producers and (head := self._chain.head_number()) < ours.number:
                 raise Unavailable(
                     f"this node ends at block {head}, so it doesn't know the producer of block {ours.number}"
                 )
             if signer not in producers:
                 raise Rejected(f"{data(signer)} has never been the producer of this chain")
-            return two_histories(self._genesis, ours, batch)
+            return two_histories(self._genesis, ours, block_range)
         except UnknownRules as error:
             raise Unavailable(str(error)) from error
         except InvalidInput as error:
@@ -89,14 +89,14 @@ class Accusations:
             producers.add(block)
         return producers
 
-    def _check_block(self, batch: BlockRange, trusted: Recipient) -> Evidence:
-        header = vouch(self._genesis, batch).headers[0]
+    def _check_block(self, block_range: BlockRange, trusted: Recipient) -> Evidence:
+        header = vouch(self._genesis, block_range).headers[0]
         parent = self._chain.block_by_hash(header.parent_hash)
         if parent is None or parent.number < self._chain.oldest():
             raise Unavailable(
                 f"this node doesn't have the block before the accused block {header.number}"
             )
-        blocks = authenticate(self._genesis, trusted, parent, batch, with_bodies=1)
+        blocks = authenticate(self._genesis, trusted, parent, block_range, with_bodies=1)
         fault = root_fault(self._genesis, blocks[0].root, parent)
         if not fault and not is_bound(blocks[0].root):
             raise Rejected(f"block {header.number} names no producer, so its bodies aren't signed")
@@ -117,7 +117,8 @@ class Accusations:
         return epoch.fault()
 
     def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
-        """From the history of the shards if they show that block, and otherwise by running all blocks again."""
+        """The shards' states after a block: from the history of the shards if they show that block, and otherwise by
+        running all blocks again."""
         chain, findings = self._chain, Findings()
         oldest = oldest_shown(chain, self._shards)
         first = (

@@ -62,7 +62,7 @@ def check_list_roots(
 
 
 class BodyAudit:
-    """One block of one shard. `summary` is what the root block says about it."""
+    """The audit of one block of one shard. `summary` is what the root block says about it."""
 
     def __init__(
         self, genesis: Genesis, blocks: BlockStore, summary: ShardSummary, report: ReportFinding
@@ -152,8 +152,8 @@ class BodyAudit:
     def _check_transaction(
         self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
     ) -> None:
-        if words := abandonment_fault(stored.entry.abandoned_gas, rules):
-            self._report(f"transaction {place.position} {words}")
+        if reason := abandonment_fault(stored.entry.abandoned_gas, rules):
+            self._report(f"transaction {place.position} {reason}")
         raw = stored.entry.raw
         try:
             transaction = decode_transaction(

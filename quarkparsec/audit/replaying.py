@@ -24,7 +24,7 @@ from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, ExecutionFault, InvalidBlock, InvalidInput, ReportFinding
 from quarkparsec.root.blocks import undivided
-from quarkparsec.root.network.importer import root_fault
+from quarkparsec.root.following.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -211,15 +211,16 @@ class ClusterReplay:
         if checks is not None and all(self._replays[each] for each in root.participants):
             with self._findings.at(root.number, None, "replay") as report:
                 # The check of the root chain reports a root block that is wrong by itself.
-                if not root_fault(self._genesis, root, parent) and (words := checks.fault()):
-                    report(words)
+                if not root_fault(self._genesis, root, parent) and (reason := checks.fault()):
+                    report(reason)
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):
                 self._split(root.number, shard_id, ShardId(shard_id + parent.shard_count))
         return run
 
     def _checks(self, root: RootBlock, parent: RootBlock) -> EpochImport | None:
-        """None if the epoch has no blocks, or one that can't be read, which its own replay reports."""
+        """A follower's checks of an epoch; None if it has no blocks, or one that can't be read, which its own replay
+        reports."""
         stores = (BlockStore(self._stores[each]) for each in root.participants)
         try:
             bodies = [read_block(each, root.number).body for each in stores]
@@ -248,4 +249,6 @@ class ClusterReplay:
     def _split(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:
         replay = self._replays[shard_id]
         blocks = BlockStore(self._stores[half])
-        self._replays[half] = replay and replay.divide(born, blocks, self._empty_store(half))
+        self._replays[half] = (
+            replay.divide(born, blocks, self._empty_store(half)) if replay else None
+        )

@@ -73,8 +73,8 @@ class MoveStatus(NamedTuple):
 
     move: Underway
     stage: MoveStage
-    words: str
-    """Why it failed, if it did."""
+    reason: str
+    """Why the move failed, if it did."""
     rows: int
     size_bytes: int
     total_bytes: int
@@ -92,8 +92,8 @@ class Drain(NamedTuple):
 
     name: str
     is_over: bool
-    words: str
-    """Why it stays, if it does."""
+    reason: str
+    """Why the slave stays, if it does."""
 
 
 # --- events
@@ -121,7 +121,7 @@ class Reported(NamedTuple):
 class RejectedByRoot(NamedTuple):
     """The root machine refused a hold or a new topology."""
 
-    words: str
+    reason: str
 
 
 Event = Union[SlaveUp, SlaveDown, Reported, Held, RejectedByRoot, Rearranged, Tick]

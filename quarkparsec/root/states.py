@@ -7,7 +7,7 @@
 
 - *Starting*: the new term isn't durable yet, so the master sends nothing.
 - *Between*: no epoch is open. Shards join, catch up and report work; the next epoch opens when it is due.
-  A follower's is due when it has the producer's next block (`network.importer`).
+  A follower's is due when it has the producer's next block (`following.importer`).
 - *AwaitingLane*: the participants run a lane: lane 1, then 2 and 3 if they are needed.
 - *AwaitingSeals*: the participants make their blocks durable.
 - *WritingRootBlock*: all headers have arrived, and the root block is being written. It may be durable already, so
@@ -61,7 +61,7 @@ class AwaitingSeals(NamedTuple):
     """The answers so far."""
 
     outlines: dict[ShardId, bytes]
-    """Those of the participants that have transactions in a true block."""
+    """The outlines of the participants that have transactions in a true block."""
 
     list_parts: dict[ShardId, bytes]
     """What each has answered with its summary."""
@@ -72,7 +72,7 @@ class AwaitingSeals(NamedTuple):
         return Wei(sum(self.fees.values()))
 
     def roots(self) -> ListRoots:
-        """Those of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
+        """The roots of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
         count = sum(each.transaction_count for each in self.summaries.values() if each.outline)
         return list_roots(count, self.list_parts.values())
 
@@ -81,7 +81,7 @@ class WritingRootBlock(NamedTuple):
     block: RootBlock
     token: int
     skipped: tuple[Hash32, ...] = ()
-    """The empty blocks before it that a follower writes in the same batch."""
+    """The empty blocks before it that a follower writes in the same write batch."""
 
 
 InRound = AwaitingLane | AwaitingSeals
@@ -203,8 +203,8 @@ class Refuted(NamedTuple):
     """A follower has found the block after its head invalid."""
 
     blocks: tuple[SignedBlock, ...]
-    """That block, and those after it up to the signature that vouches for it."""
-    words: str
+    """The invalid block, and those after it up to the signature that vouches for it."""
+    reason: str
     is_provable: bool
     """False if whoever has passed the block on may have changed it."""
 

@@ -29,9 +29,9 @@ class ReplicaStage(Enum):
     CATCHING_UP = "catching up"
     COPYING = "copying"
     STOPPED = "stopped"
-    """Its database can't be used."""
+    """The replica's database can't be used."""
     AWAY = "away"
-    """Its slave is."""
+    """The replica's slave is away."""
 
     @property
     def is_working(self) -> bool:
@@ -46,14 +46,14 @@ class Starving(Struct, frozen=True, array_like=True):
     waited_s: CountField
 
 
-class ReplicaReport(Struct, frozen=True, array_like=True):
+class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """What one replica of a slave does."""
 
     shard_id: ShardId
     stage: ReplicaStage
     epoch: CountField
     """The last root block that it has applied, if it is open."""
-    words: str = ""
+    reason: str = ""
     """What it waits for, if anything."""
     starving: Starving | None = None
     """If it leads: the transaction of its pool that has starved longest."""
@@ -83,7 +83,7 @@ class StandbyReport(Struct, frozen=True, tag=True):
     epoch: CountField
 
 
-class ReplicaView(Struct, frozen=True, array_like=True):
+class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """A replica, as the leading master sees it."""
 
     slave: str
@@ -92,7 +92,7 @@ class ReplicaView(Struct, frozen=True, array_like=True):
     """How many root blocks it lacks, if it is working."""
     since_s: int | None
     """If it isn't working: since when, in seconds since 1970."""
-    words: str
+    reason: str
     """The reason, if it is known."""
     starving: Starving | None = None
 
@@ -106,9 +106,9 @@ class ProcessView(Struct, frozen=True, array_like=True):
     lag: int
     """How many root blocks a standby master lacks."""
     away_since_s: int | None
-    """In seconds since 1970; None if it is there."""
+    """Since when the process has been away, in seconds since 1970; None if it is there."""
     release: str = ""
-    """Empty for a process that is away, and for etcd."""
+    """The process's release; empty for one that is away, and for etcd."""
 
 
 class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
@@ -130,7 +130,7 @@ class Measurement(Struct, frozen=True, array_like=True):
     metric: str
     labels: tuple[str, ...]
     value: float
-    """For a histogram, the sum."""
+    """The value; for a histogram, the sum."""
     buckets: tuple[int, ...] = ()
     """For a histogram, the count in each bucket."""
 

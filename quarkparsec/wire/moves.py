@@ -96,7 +96,7 @@ class CopyProgress(Struct, frozen=True, tag=True):
     rows: CountField
     """The number of rows that have arrived."""
     size_bytes: CountField
-    """Their size."""
+    """The size of the rows that have arrived."""
     total_bytes: CountField
     """The expected size of all rows."""
 
@@ -122,12 +122,12 @@ class Arrived(Struct, frozen=True, tag=True):
     move: MoveId
 
 
-class MoveFailed(Struct, frozen=True, tag=True):
+class MoveFailed(Struct, frozen=True, tag=True, rename={"reason": "words"}):
     """From either slave: the move has failed."""
 
     shard_id: ShardId
     move: MoveId
-    words: str
+    reason: str
 
 
 MoveOrder = FetchShard | ClosePool | CompleteCopy | EndMove

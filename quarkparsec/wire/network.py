@@ -1,4 +1,4 @@
-"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/network)."""
+"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/following)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class SourceStatus(msgspec.Struct, frozen=True, array_like=True):
 
 
 class TenureStatus(msgspec.Struct, frozen=True, array_like=True):
-    """The highest tenure that a cluster has seen (root/network/tenures.py)."""
+    """The highest tenure that a cluster has seen (root/following/tenures.py)."""
 
     appointments: int
     handovers: int
@@ -50,7 +50,7 @@ class NetworkStatus(BusMessage, frozen=True):
     has_evidence: bool = False
     """Whether a follower has stopped because it has caught the producer in a lie."""
     tenure: TenureStatus | None = None
-    """None from a master of release 0.3.0."""
+    """The highest tenure that the cluster has seen; None from a master of release 0.3.0."""
     lost_from: int = 0
     """This block of the cluster and all later ones contradict that tenure; 0 if none does."""
 
@@ -80,13 +80,13 @@ class ReadSuccessions(BusMessage, frozen=True):
 
 
 class Successions(BusMessage, frozen=True):
-    """One block each."""
+    """Blocks that change the producer or the owner, one in each entry."""
 
     blocks: list[SignedRoots]
 
 
 class ReadLandmarks(BusMessage, frozen=True):
-    """Read a signed page of what a chain that begins after `pivot` needs (network/snapshot.py): Encoded."""
+    """Read a signed page of what a chain that begins after `pivot` needs (following/snap_sync.py): Encoded."""
 
     pivot: int
     first: int

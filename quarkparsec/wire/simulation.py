@@ -15,9 +15,9 @@ class PlannedCall(msgspec.Struct, frozen=True, array_like=True):
 
     call: UnsignedCall
     nonce: int | None
-    """None takes the sender's next one."""
+    """The call's nonce; None takes the sender's next one."""
     gas_limit: int | None
-    """None takes what is left of the block."""
+    """The call's gas limit; None takes what is left of the block."""
 
 
 class PlannedBlock(msgspec.Struct, frozen=True, array_like=True):
@@ -67,11 +67,11 @@ class SimulatedBlock(msgspec.Struct, frozen=True, array_like=True):
     calls: tuple[SimulatedCall, ...]
 
 
-class BrokenRule(msgspec.Struct, frozen=True, array_like=True):
+class BrokenRule(msgspec.Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """What a block or a call has done wrong. Execution-apis has a code for each rule."""
 
     code: int
-    words: str
+    reason: str
 
 
 class Simulated(BusMessage, frozen=True):

@@ -48,7 +48,7 @@ class Books:
         self.genesis = genesis
         self.master = master
         self.shards = shards
-        self.followers: dict[ShardId, dict[str, MemoryStore]] = {}
+        self.backups: dict[ShardId, dict[str, MemoryStore]] = {}
         """Further replicas, by slave."""
 
     def copy(self) -> Books:
@@ -80,7 +80,7 @@ class Books:
     ) -> Auditor:
         """Audit the head, or the given epochs."""
         replicas = {
-            shard_id: {"leader": store, **self.followers.get(shard_id, {})}
+            shard_id: {"leader": store, **self.backups.get(shard_id, {})}
             for shard_id, store in self.shards.items()
         }
         databases = Databases(
@@ -136,7 +136,8 @@ def _quiet_run() -> _Run:
 
 
 def _is_telling(made: Books) -> bool:
-    """It needs legs of every kind, pruned history, and a last epoch in which only one shard made a block."""
+    """Whether the books have legs of every kind, pruned history, and a last epoch in which only one shard made a
+    block."""
     head = RootStore(made.master).head()
     legs = [block.legs for store in made.shards.values() for block in blocks_of(store)]
     kinds = {type(leg) for each in legs for leg in each.tickets}

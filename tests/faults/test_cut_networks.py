@@ -30,7 +30,7 @@ ETCD_PORTS = (2_379, 2_380)
 CLIENT_TIMEOUT_S: Final = 2.0
 """After this time, a client tries another gateway."""
 RECEIPTS: Final = 5
-"""So many transactions are committed during each cut."""
+"""Transactions that are committed during each cut."""
 
 
 class Fault(NamedTuple):
@@ -68,11 +68,11 @@ def the_leading_master_loses_etcd(hosts: RunningHosts) -> Fault:
     return Fault("the leading master loses only etcd", [host], cuts)
 
 
-def a_leader_loses_its_followers(hosts: RunningHosts) -> Fault:
+def a_leader_loses_its_backup_replicas(hosts: RunningHosts) -> Fault:
     """The leader still reaches the master."""
     host = hosts.leader(0)
     cuts = [hosts.network.cut_both_ways(host, port=SLAVE_PORT)]
-    return Fault("a shard's leader loses only its followers", [host], cuts)
+    return Fault("a shard's leader loses only its backup replicas", [host], cuts)
 
 
 def two_slaves_lose_each_other(hosts: RunningHosts) -> Fault:
@@ -84,7 +84,7 @@ def two_slaves_lose_each_other(hosts: RunningHosts) -> Fault:
 
 
 def a_host_loses_the_masters(hosts: RunningHosts) -> Fault:
-    """Its slave and its gateway still reach the other slaves."""
+    """The host's slave and its gateway still reach the other slaves."""
     host = next(host for host in HOSTS if host != hosts.master())
     cuts = [hosts.network.cut_both_ways(host, port=MASTER_PORT)]
     return Fault("a slave and a gateway lose only the masters", [host], cuts)
@@ -93,7 +93,7 @@ def a_host_loses_the_masters(hosts: RunningHosts) -> Fault:
 FAULTS: Final[list[Callable[[RunningHosts], Fault]]] = [
     the_leading_masters_host_is_cut_off,
     two_slaves_lose_each_other,
-    a_leader_loses_its_followers,
+    a_leader_loses_its_backup_replicas,
     it_hears_nothing,
     the_leading_master_loses_etcd,
     nobody_hears_it,

@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.gateway.network.forwarding import Forwarder
+from cluster.following.forwarding import Forwarder
 from cluster.genesis_file import DEVNET
 from cluster.local.joining import chain
 from cluster.local.joining.chain import Joining, begun_chain, followed_chain, wait_for_source
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Unavailable
-from quarkparsec.network.sources import Sources
+from quarkparsec.following.sources import Sources
 from quarkparsec.progress import untracked
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from tests.cluster.free_port import free_port
@@ -40,7 +40,7 @@ def answering(*answers):
 
 
 @pytest.mark.parametrize(("path", "shards", "sync"), [(None, None, "full"), (DEVNET, 2, "snap")])
-def test_it_waits_and_says_why_once(capsys, path, shards, sync):
+def test_a_new_follower_waits_for_its_source_and_says_why_once(capsys, path, shards, sync):
     with answering(STARTING, STARTING, STARTING, up()) as url:
         _, genesis = followed_chain(path, shards, Joining((url,), sync=sync), untracked)
     assert genesis.shard_count == 2

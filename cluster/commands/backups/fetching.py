@@ -41,7 +41,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.progress import Track
-from quarkparsec.root.network.role import without_urls
+from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
@@ -131,7 +131,7 @@ def _fetch_snapshots(
     rows: Mapping[bytes, bytes] = {}
 
     def fetch(topology: Topology, snapshots: list[SnapshotClient]) -> None:
-        """One more piece of each, so that no snapshot is idle for long."""
+        """Fetch one more piece of each snapshot, so that none is idle for long."""
         for each in snapshots:
             if each.request is not None:
                 piece = client.request_leader(topology, each.request, Rows)

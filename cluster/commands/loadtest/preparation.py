@@ -31,7 +31,7 @@ from cluster.commands.loadtest.workload import (
     sign_streams,
 )
 from cluster.commands.sending.asking import ask_base_fee
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
@@ -118,7 +118,7 @@ class Load(NamedTuple):
     streams: list[Stream]
     idle_probes: list[Signed]
     loaded_probes: list[Stream]
-    """One for each shard, sent side by side."""
+    """The probes that are sent under load: one stream for each shard, side by side."""
 
 
 async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:

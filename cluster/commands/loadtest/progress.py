@@ -18,7 +18,7 @@ class Tally:
         self.total: Final = total
         self.accepted = 0
         self.skipped = 0
-        """Not sent, because an earlier transaction of the same sender was refused."""
+        """Transactions that weren't sent, because an earlier one of the same sender was refused."""
         self.errors: Final[Counter[str]] = Counter()
         self.waiting: Final[dict[str, float]] = {}
         """When each transaction was sent that is in no block yet, by hash."""
@@ -45,10 +45,10 @@ class Tally:
         self.accepted += 1
         self.last_sent = now
 
-    def refused(self, transaction_hash: str, words: str) -> None:
+    def refused(self, transaction_hash: str, reason: str) -> None:
         """The node refused a transaction."""
         self.waiting.pop(transaction_hash, None)
-        self.errors[error_kind(words)] += 1
+        self.errors[error_kind(reason)] += 1
 
     async def saw_block(self, hashes: list[str], now: float) -> None:
         """A new block holds these transactions, ours or not."""
@@ -65,6 +65,6 @@ class Tally:
         return self.sending_done and not self.waiting
 
 
-def error_kind(words: str) -> str:
+def error_kind(reason: str) -> str:
     """The text of an error without its numbers, so that similar errors are counted together."""
-    return _NUMBER.sub("N", _HEX.sub("0x…", words))[:200]
+    return _NUMBER.sub("N", _HEX.sub("0x…", reason))[:200]

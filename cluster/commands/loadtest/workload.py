@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, TypeVar
 from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.placement import spread
 from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed, Wallet, sign_all
-from cluster.local.rpc_client import RpcClient
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
 
@@ -80,7 +80,7 @@ class Workload(ABC):
     """One kind of load. By default it has senders on all shards, needs two shards, and has no contracts."""
 
     gas_limit = TRANSFER_GAS
-    """Of its most expensive transaction."""
+    """The gas limit of the workload's most expensive transaction."""
     set_up_calls = 0
     """The transactions that `set_up` sends from each sender. The load's nonces follow theirs."""
 

@@ -14,8 +14,8 @@ import click
 from cluster.command import Command
 from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes, edited, how_many
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
+from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.admin_port import admin_client
-from cluster.network.keys import KEY_FILE, add_key, read_keys
 from cluster.options import Account, ValueType, data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
@@ -130,8 +130,8 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
     try:
         made = asyncio.run(_ask(data_dir, "admin_changeRules", wanted))
     except Unavailable as error:
-        words = "the change may have been recorded all the same, which `quarkparsec status` shows"
-        raise Unavailable(f"{error}; {words}") from error
+        text = "the change may have been recorded all the same, which `quarkparsec status` shows"
+        raise Unavailable(f"{error}; {text}") from error
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
 
 
@@ -163,8 +163,8 @@ def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) ->
         "transactionGasLimit": options["transaction_gas_limit"],
         "coinbase": None if coinbase is None else data(coinbase.recipient),
         "codeSizeLimit": options["code_size_limit"],
-        "producer": options["producer"] and data(options["producer"]),
-        "owner": options["owner"] and data(options["owner"]),
+        "producer": data(options["producer"]) if options["producer"] else None,
+        "owner": data(options["owner"]) if options["owner"] else None,
         "spreadContracts": options["spread_contracts"],
         "atBlock": at_block,
     }
@@ -219,10 +219,10 @@ async def _ask(data_dir: Path, method: str, *params: object) -> Any:
 
 def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
     width = max(map(len, _NAMES.values()))
-    for name, words in _NAMES.items():
+    for name, text in _NAMES.items():
         old, new = before.get(name, "none"), after.get(name, "none")
         if old != new:
-            yield f"  {words:{width}}  {_shown(name, old)} → {_shown(name, new)}"
+            yield f"  {text:{width}}  {_shown(name, old)} → {_shown(name, new)}"
         if isinstance(new, list) and new:
             yield from (f"    + {_address(each)}" for each in sorted({*new} - {*old}))
             yield from (f"    - {_address(each)}" for each in sorted({*old} - {*new}))

@@ -15,19 +15,19 @@ from msgspec.structs import replace
 from cluster.command import Command
 from cluster.config import EtcdConfig, check_config, save_config, with_retention
 from cluster.disk.durable import make_folder, sync_tree, write_file
+from cluster.following.keys import KEY_FILE, add_key
 from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
 from cluster.local.shape import RpcPorts
-from cluster.network.keys import KEY_FILE, add_key
 from cluster.options import GenesisPath, data_dir_option, follow_options
 from cluster.progress import progress_bars
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
 
 CERTIFICATE_DAYS: Final = 36_500
-"""Nothing would warn of its end, and only these hosts trust it."""
+"""How long the certificate is valid. Nothing would warn of its end, and only these hosts trust it."""
 
 
 @click.command(cls=Command)

@@ -38,7 +38,7 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
     title = Text.assemble(
         ("block ", "dim"),
         (f"{int(view['epoch'], 16):,}", "bold"),
-        f"   {len(view['shards'])} shards, {replicas} replica{'s' * (replicas > 1)} of each",
+        f"   {len(view['shards'])} shards, {replicas} replica{'s' if replicas > 1 else ''} of each",
     )
     verdict = [Text("Everything works.", "green")] if not problems else []
     return Group(
@@ -55,7 +55,7 @@ def _shards(view: View, now_s: float) -> Table:
     for heading in ("shard", "last block", "term"):
         table.add_column(heading, justify="right")
     table.add_column("leader")
-    table.add_column("followers", overflow="fold")
+    table.add_column("backup replicas", overflow="fold")
     for shard in view["shards"]:
         by_name = {each["name"]: each for each in shard["replicas"]}
         leader = by_name.pop(shard["slave"], None)
@@ -97,8 +97,8 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    for heading, words in (*_rules(view), *_network(view)):
-        table.add_row(heading, Text(words))
+    for heading, text in (*_rules(view), *_network(view)):
+        table.add_row(heading, Text(text))
     return table
 
 
@@ -128,7 +128,9 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
     if network is None or not (network["producer"] or network["sources"]):
         return
     followers = int(network["followers"], 16)
-    role = f"{network['role']}, {followers} follower{'s' * (followers != 1)} at this gateway"
+    role = (
+        f"{network['role']}, {followers} follower{'' if followers == 1 else 's'} at this gateway"
+    )
     is_mute = network["role"] == "producer" and network["trouble"]
     yield "network", f"{role}; {network['trouble']}" if is_mute else role
     if (tenure := network.get("tenure")) and tenure["number"] != "0.0":
@@ -143,7 +145,7 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
 
 def _values(rules: Mapping[str, Any]) -> str:
     return ", ".join(
-        words.format(_value(name, rules[name])) for name, words in _RULES.items() if name in rules
+        text.format(_value(name, rules[name])) for name, text in _RULES.items() if name in rules
     )
 
 

@@ -24,10 +24,10 @@ from cluster.commands.operating.overview import overview
 from cluster.config import load_config
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.layout import DataDirectory
-from cluster.local.rpc_client import RpcClient
 from cluster.options import Url, data_dir_option
+from cluster.rpc_client import RpcClient
 from quarkparsec.errors import QuarkparsecError, Unavailable
-from quarkparsec.network.urls import shown_url
+from quarkparsec.following.urls import shown_url
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 """A gateway first waits for a master that was lost, and then says that there is none."""
@@ -101,14 +101,14 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
         asyncio.create_task(RpcClient(session, url).call("qp_getCluster"), name=url)
         for url in urls
     ]
-    words = f"it didn't answer within {PATIENCE_S:g} s"
+    reason = f"it didn't answer within {PATIENCE_S:g} s"
     try:
         async with asyncio.timeout(PATIENCE_S):
             for answer in asyncio.as_completed(asked):
                 try:
                     view: dict[str, Any] = await answer
                 except QuarkparsecError as error:
-                    words = str(error)
+                    reason = str(error)
                 else:
                     return view
     except TimeoutError:
@@ -118,6 +118,6 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
             task.cancel()
         await asyncio.gather(*asked, return_exceptions=True)
     raise Unavailable(
-        f"no gateway answers at {', '.join(map(shown_url, urls))}: {words}. "
+        f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. "
         f"If the cluster should run on this machine, start it with scripts/run_cluster.py"
     )

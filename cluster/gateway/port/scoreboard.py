@@ -5,7 +5,7 @@ numbers of eight bytes at a time, and reads all columns.
 
 | row | what it is for |
 |---|---|
-| heads | no process answers from an older block than another one has shown (cluster/gateway/root_follower.py) |
+| heads | no process answers from an older block than another one has shown (cluster/gateway/root_tracker.py) |
 | connections, looks | whose turn it is to accept a connection (cluster/gateway/port/acceptor.py) |
 | followers | a follower counts once, whichever processes it asks |
 | a ledger for each client | one rate limit for all processes (quarkparsec/jsonrpc/quotas.py) |
@@ -55,7 +55,7 @@ class Scoreboard:
         self.looks_ms: Final = looks
         """When each process has last looked for new connections; 0 while it takes none."""
         self._followers: Final = numbers[_SINGLE_ROWS * processes :]
-        """The hashes of their names; 0 is nobody."""
+        """The hashes of the followers' names; 0 is nobody."""
         self._ledgers: Final = memoryview(memory)[end_of_rows:].cast("d")
 
     @property

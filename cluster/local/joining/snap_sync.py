@@ -1,7 +1,7 @@
 """`--sync snap`: downloads the databases of a new follower before its processes start.
 
-quarkparsec/network/snapshot.py decides. The databases grow in a folder inside the data directory. While that exists,
-the next start goes on with them, and nothing else uses the directory.
+quarkparsec/following/snap_sync.py decides. The databases grow in a folder inside the data directory. While that
+exists, the next start goes on with them, and nothing else uses the directory.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
+from cluster.following.fetching import highest_tenure, learn_producers
+from cluster.following.source_client import SourceClient
 from cluster.identity import Identity
-from cluster.local.joining.distribution import distribute
+from cluster.local.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
-from cluster.network.client import SourceClient
-from cluster.network.fetching import highest_tenure, learn_producers
 from cluster.open_files import allow_open_files
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import DiskFull, PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.following.producers import Producers
+from quarkparsec.following.snap_sync import RootDownload, ShardDownload
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
-from quarkparsec.network.producers import Producers
-from quarkparsec.network.snapshot import RootDownload, ShardDownload
 from quarkparsec.root.store import RootStore, copied_signatures
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.types import ShardId
@@ -45,7 +45,7 @@ PIVOTS_MAX: Final = 3
 SHARDS_AT_ONCE: Final = 4
 
 _STEPS: Final = 1_000
-"""Of one shard, for the bar."""
+"""The steps that one shard has in the progress bar."""
 
 
 class _Page(msgspec.Struct):
@@ -85,7 +85,7 @@ def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
 
 
 class _Download:
-    """One attempt, with one pivot."""
+    """One attempt at snap sync, with one pivot."""
 
     def __init__(self, console: Console, identity: Identity, folder: Path) -> None:
         self._console, self._folder, self._genesis = console, folder, identity.genesis
@@ -93,7 +93,7 @@ class _Download:
         self._sources: Final = [SourceClient(url) for url in identity.config.follow or ()]
 
     async def run(self) -> int:
-        """Returns the pivot."""
+        """Download the databases, and return the pivot."""
         with ExitStack() as opened:
             root = opened.enter_context(closing(LevelDBStore(self._folder / ROOT_FOLDER)))
             try:
@@ -180,15 +180,15 @@ class _Download:
                     raise
                 except QuarkparsecError as error:
                     errors.append(error)
-                    words = f"{source.name}: {error}"
+                    reason = f"{source.name}: {error}"
                     self._sources.append(self._sources.pop(self._sources.index(source)))
             if any(isinstance(each, RpcError) and each.code == PRUNED_HISTORY for each in errors):
-                raise PrunedHistory(words)
+                raise PrunedHistory(reason)
             if shard is not None and shard.start > furthest:
                 rounds, furthest = 0, shard.start
             if (rounds := rounds + 1) > ROUNDS_MAX:
                 raise Unavailable(
-                    f"no source gives the state ({words}); the same command goes on where this has stopped"
+                    f"no source gives the state ({reason}); the same command goes on where this has stopped"
                 )
             await asyncio.sleep(2**rounds / 8)
 

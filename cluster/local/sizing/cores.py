@@ -62,11 +62,12 @@ def _unescaped(path: str) -> str:
 
 
 def _quota(folder: Path) -> int | None:
-    """None if a cgroup has no quota: version 2 then says "max", and version 1 says -1."""
+    """The cores that a cgroup's quota allows. None if it has no quota: version 2 then says "max", and version 1 says
+    -1."""
     for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
         try:
-            words = [word for name in names for word in (folder / name).read_text().split()]
-            quota_us, period_us = map(int, words)
+            numbers = [each for name in names for each in (folder / name).read_text().split()]
+            quota_us, period_us = map(int, numbers)
         except (OSError, ValueError):
             continue
         if quota_us > 0 and period_us > 0:

@@ -61,9 +61,9 @@ class CopyChain(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Nothing can be done here."""
+    """The step of a master that can do nothing yet."""
 
-    words: str
+    reason: str
 
 
 Step = Union[BeginLog, Lead, JoinLog, CatchUp, CopyChain, Wait]

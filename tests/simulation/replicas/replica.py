@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.slave.replica import REPLICA_RETRY_MS
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.replication.follower import Follower
+from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader, Regrouped, lead
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -17,8 +17,8 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.failure import SHARD_RESTART_DELAY_MS, RestartPolicy, ShardFailure, judge
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore, Store
-from quarkparsec.sync.block_follower import BlockFollower
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.sync.block_replayer import BlockReplayer
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.replication import decode_reached
 from tests.serializability.violation import require
@@ -102,7 +102,7 @@ class Replica(BusyProcess):
             runner = lead(machine, self.disk, group)
             self._begin(machine, runner)
         else:
-            self._begin(None, Follower(self.shard_id, self.disk, group.term))
+            self._begin(None, BackupReplica(self.shard_id, self.disk, group.term))
 
     def step(self, event: Any) -> None:
         try:
@@ -117,7 +117,7 @@ class Replica(BusyProcess):
         if row is not None and before is not None:
             now, last = decode_reached(row), decode_reached(before)
             is_later = now.stream != last.stream or now.number > last.number
-            require(is_later, "a replica applies the same writes again")
+            require(is_later, "a backup replica applies the same writes again")
         return super()._write(effect)
 
     def _close_for_a_while(self, error: Exception) -> None:
@@ -134,7 +134,7 @@ class Replica(BusyProcess):
     def _say_down(self, reason: str) -> None:
         self._world.network.send(self, Down(self.shard_id, reason))
 
-    # --- a replica that lacks more than its leader keeps
+    # --- a backup replica that lacks more than its leader keeps
 
     def fall_behind(self) -> None:
         """Close the database, and execute the blocks that are missing."""
@@ -192,18 +192,20 @@ class Replica(BusyProcess):
 
     def _follow_blocks(self, store: Store, leader: Replica) -> None:
         """Execute the leader's blocks. Raises Corrupt."""
-        copy = BlockFollower(self._world.genesis, self.shard_id, store)
+        copy = BlockReplayer(self._world.genesis, self.shard_id, store)
         copy.check_place(read_place(leader.disk).shard_count)
         blocks, roots = BlockStore(leader.disk), self._world.checker.roots
-        for number in blocks.epochs_after(copy.header.number):
-            block = blocks.block(number)
-            assert block is not None
-            first = copy.first_missing(number)
-            copy.follow(block, [root.hash for root in roots[first : number + 1]])
+
+        def hashes(first: int, last: int) -> list[Hash32]:
+            return [root.hash for root in roots[first : last + 1]]
+
+        missing = [blocks.block(number) for number in blocks.epochs_after(copy.header.number)]
+        assert None not in missing
+        if missing:
+            copy.follow_to(missing[-1].header.number, missing, hashes)
         last, _ = blocks.last_root() or (Epoch(0), b"")
         if last > copy.root.epoch:
-            first = copy.first_missing(last)
-            copy.reach(last, [root.hash for root in roots[first : last + 1]])
+            copy.reach(last, hashes(copy.first_missing(last), last))
         copy.settle()
 
 

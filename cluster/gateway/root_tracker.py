@@ -1,0 +1,364 @@
+"""What the leading master tells a gateway: root blocks, the topology, and current problems.
+
+The gateway caches recent root blocks, and asks the master for older ones.
+
+If there are several masters, the last block that a gateway has heard of may be old: its master may have been replaced
+without noticing. So the gateway asks its master twice a second whether it still leads. The answer says for how long
+no other master can lead, and the gateway counts from before it asked. Without that, it doesn't call any block the
+latest.
+
+If several processes serve one port, a client may get a receipt from one, and ask another that hasn't heard of the
+block yet. So each notes its head on their scoreboard, and a request first waits for the highest one there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Final
+
+from cluster.bus.connection import Connection, Credentials
+from cluster.bus.masters import LeadingMaster
+from cluster.config import MasterConfig
+from cluster.driver import awake_or_asleep_ms, now_ms
+from cluster.gateway.port.scoreboard import Scoreboard
+from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
+from quarkparsec.cache import Cache
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.errors import InvalidInput, Unavailable, answer_of
+from quarkparsec.gateway.resubmission import that_returned
+from quarkparsec.limits import SUCCESSOR_POLL_MS
+from quarkparsec.root.health import NOBODY
+from quarkparsec.root.topology import Topology
+from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.wire.copies import ReadRootHashes, RootHashes
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.member_status import (
+    Measurement,
+    Measurements,
+    MemberStatus,
+    ReadMeasurements,
+)
+from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.queries import Encoded, Nothing
+from quarkparsec.wire.root_queries import (
+    Follow,
+    Lease,
+    ReadLease,
+    ReadRootBlock,
+    RemovedLogs,
+    RootCommitted,
+    TopologyChanged,
+    TroubleChanged,
+    WentBack,
+)
+
+log = logging.getLogger("root")
+
+_LEADERLESS: Final = (
+    "no master leads the chain at present; "
+    "if that lasts, start the masters and the members of etcd that are away"
+)
+
+
+class RootTracker:
+    """Follows the leading master; a `MasterHandler`."""
+
+    def __init__(
+        self,
+        masters: Sequence[MasterConfig],
+        credentials: Credentials,
+        on_block: Callable[[RootBlock], None],
+        on_topology: Callable[[Topology], None],
+        on_return: Callable[[list[ShardId]], None],
+        on_way_back: Callable[[RootBlock, Sequence[RemovedLogs]], None] = lambda *_: None,
+    ) -> None:
+        """`on_return` is called with shards that take part in the epochs again, and `on_way_back` with the last block
+        and the removed logs if a development chain has gone back there."""
+        self._on_way_back: Final = on_way_back
+        self._masters: Final = masters
+        self._credentials: Final = credentials
+        self._on_block: Final = on_block
+        self._on_topology: Final = on_topology
+        self._on_return: Final = on_return
+        self._connection: Connection | None = None
+        self.master = ""
+        """The name of the last master that led."""
+        self._following: asyncio.Task[None] | None = None
+        """The last request for notices. asyncio itself doesn't keep its tasks."""
+        self._trouble = TroubleChanged("", {})
+        self._away: Collection[ShardId] | None = None
+        """The shards that are away, if the master has said so since it was connected."""
+        self.network = NetworkStatus()
+        """The cluster's role and sources, according to the master's last report."""
+        self.on_new_role: Callable[[], None] = lambda: None
+        self.member_status = NOBODY
+        """Who is there, according to the master's last report."""
+        self.measure: Callable[[], Iterable[Measurement]] = tuple
+        """The metrics of this gateway, which the master passes on to the others."""
+        self._is_connected: Final = asyncio.Event()
+        self._led_until_ms = 0
+        """Until then, no other master than the connected one can lead."""
+        self._is_led: Final = asyncio.Event()
+        """Set when a master says that it leads."""
+        self._head: RootBlock | None = None
+        self.scoreboard: Scoreboard | None = None
+        """Set if other processes serve the same port."""
+        self._has_new_head = asyncio.Event()
+        """Set and replaced for each new head."""
+        self._missed = 0
+        """A block that another process has, and for which this one has waited in vain."""
+        self.first_kept = Epoch(0)
+        """Earlier blocks are pruned."""
+        self.backlog_ms = 0
+        """By how much a backlog lengthens the epoch after the head."""
+        self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
+        self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
+        self.upheaval: Final = asyncio.Event()
+        """Set when the trouble or the topology changes."""
+        self.heard_ms: Final[Cache[Epoch, int]] = Cache(ROOT_BLOCK_CACHE_MAX)
+        """When the latest blocks arrived. The first one is left out, because it may be old."""
+
+    async def run(self) -> None:
+        """Stay connected to the leading master until the task is cancelled."""
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(LeadingMaster(self).follow(self._masters, self._credentials))
+            if len(self._masters) > 1:
+                tasks.create_task(self._keep_asking())
+
+    def check_led(self) -> None:
+        """Raise Unavailable if another master may have committed blocks that this gateway hasn't heard of."""
+        if not self._knows_latest():
+            raise Unavailable(
+                "no master leads the chain at present, so its latest block isn't known"
+            )
+        if self._missed and self._lacks(self._missed):
+            raise Unavailable(f"the master hasn't told this gateway of block {self._missed} yet")
+
+    async def until_led(self) -> None:
+        """Wait until the latest block is known. If it hasn't been for a while, don't wait any longer."""
+        if not self._knows_latest():
+            self._is_led.clear()
+            left_ms = self._led_until_ms + MASTER_RESTART_MS - awake_or_asleep_ms()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(max(0, left_ms) / 1000):
+                    await self._is_led.wait()
+        if self.scoreboard is not None and self._lacks(shown := self.scoreboard.head):
+            await self._catch_up(shown)
+
+    def head(self) -> RootBlock:
+        """The last committed root block. Raises Unavailable before the first connection."""
+        if self._head is None:
+            raise Unavailable("the gateway has not reached the master yet")
+        return self._head
+
+    @property
+    def knows_head(self) -> bool:
+        """Whether a master that surely leads has named the latest block."""
+        return self._head is not None and self._knows_latest()
+
+    async def refresh(self) -> None:
+        """Hear of all blocks that the master has committed by now. Its answer comes after its notices."""
+        if self._connection is not None:
+            with contextlib.suppress(Unavailable):
+                await self._connection.request(ReadLease())
+
+    @property
+    def is_connected(self) -> bool:
+        return self._connection is not None
+
+    @property
+    def trouble(self) -> TroubleChanged:
+        """What stops the chain or some of its shards, according to the master's last report."""
+        if self._trouble.chain or (self.is_connected and self._knows_latest()):
+            return self._trouble
+        reason = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
+        return TroubleChanged(reason, self._trouble.shards)
+
+    async def by_number(self, number: Epoch, *, or_earlier: bool = False) -> RootBlock | None:
+        """The root block of an epoch, or None if it doesn't exist yet. Raises PrunedHistory."""
+        found = self._by_number.get(number)
+        if found is not None or number > self.head().number:
+            return found
+        return await self._fetch(ReadRootBlock(number, b"", or_earlier))
+
+    def has_seen(self, block_hash: Hash32) -> bool:
+        """Whether the block with this hash is a recent one, up to the head. Nobody is asked."""
+        found = self._by_hash.get(block_hash)
+        return found is not None and not self._lacks(found.number)
+
+    async def by_hash(self, block_hash: Hash32) -> RootBlock | None:
+        """The root block with this hash."""
+        found = self._by_hash.get(block_hash)
+        return found or await self._fetch(ReadRootBlock(None, block_hash))
+
+    async def hash_of(self, number: Epoch) -> Hash32:
+        """The hash of a committed block, which may be pruned. Raises Unavailable."""
+        if (found := self._by_number.get(number)) is not None:
+            return found.hash
+        answer = await self.request(ReadRootHashes(number, number))
+        if not isinstance(answer, RootHashes) or not answer.hashes:
+            raise Unavailable(f"the hash of block {number} isn't available")
+        return Hash32(answer.hashes[0])
+
+    async def request(self, query: Message) -> Message:
+        """Ask the master something that changes nothing. If it ceases to lead meanwhile, ask the next one.
+
+        Raises the master's error, or Unavailable if there is none for too long.
+        """
+        patience_ends_ms = awake_or_asleep_ms() + MASTER_RESTART_MS
+        while True:
+            master = await self._leading()
+            try:
+                return await master.request(query)
+            except Unavailable:
+                still_leads = self._knows_latest() and not master.lost.is_set()
+                if still_leads or awake_or_asleep_ms() > patience_ends_ms:
+                    raise
+            await asyncio.sleep(SUCCESSOR_POLL_MS / 1000)
+
+    async def order(self, order: Message) -> Message:
+        """Let the master do something. It may have been done even if this raises Unavailable."""
+        return await (await self._leading()).request(order)
+
+    # --- what the bus calls
+
+    def met(self, master: Connection) -> None:
+        self._connection, self.master = master, master.peer.name
+        self._is_connected.set()
+        self._following = asyncio.get_running_loop().create_task(self._follow(master))
+
+    async def handle(self, connection: Connection, message: Message) -> Message:
+        if isinstance(message, ReadMeasurements):
+            return Measurements(list(self.measure()))
+        raise InvalidInput(f"a gateway doesn't answer {type(message).__name__}")
+
+    def notice(self, connection: Connection, message: Message) -> None:
+        self.hear(message)
+
+    def hear(self, message: Message) -> None:
+        """Take a notice of the master."""
+        if isinstance(message, RootCommitted):
+            self.first_kept, self.backlog_ms = Epoch(message.first_kept), message.backlog_ms
+            self._take(self._new_head(message.block))
+        elif isinstance(message, WentBack):
+            self._go_back(self._new_head(message.block), message.removed)
+        elif isinstance(message, TopologyChanged):
+            self._on_topology(Topology.decode(message.topology))
+            self.upheaval.set()
+        elif isinstance(message, TroubleChanged):
+            self._take_trouble(message)
+            self.upheaval.set()
+        elif isinstance(message, MemberStatus):
+            self.member_status = message
+        elif isinstance(message, NetworkStatus):
+            before, self.network = self.network, message
+            if before.follows != message.follows:
+                self.upheaval.set()
+                self.on_new_role()
+
+    def lost(self, master: Connection) -> None:
+        self._connection = self._away = None
+        self._is_connected.clear()
+
+    # --- within
+
+    async def _leading(self) -> Connection:
+        """The leading master. Waits for a moment if it is restarting. Raises Unavailable."""
+        try:
+            async with asyncio.timeout(MASTER_RESTART_MS / 1000):
+                while self._connection is None:
+                    await self._is_connected.wait()
+                return self._connection
+        except TimeoutError as error:
+            raise Unavailable("the master can't be reached") from error
+
+    def _knows_latest(self) -> bool:
+        """Whether no other master can lead than the one that this gateway follows."""
+        return len(self._masters) == 1 or awake_or_asleep_ms() < self._led_until_ms
+
+    def _lacks(self, number: int) -> bool:
+        return number > (0 if self._head is None else self._head.number)
+
+    async def _catch_up(self, number: int) -> None:
+        """Wait for a block that another process has heard of, unless an earlier one is already overdue."""
+        if self._lacks(self._missed):
+            self._missed = max(self._missed, number)
+            return
+        try:
+            async with asyncio.timeout(MASTER_RESTART_MS / 1000):
+                while self._lacks(number):
+                    await self._has_new_head.wait()
+        except TimeoutError:
+            self._missed = max(self._missed, number)
+
+    async def _follow(self, master: Connection) -> None:
+        """Ask for all notices. The lease comes after the head, so that the head is the latest one."""
+        with contextlib.suppress(Unavailable):
+            await master.request(Follow())
+            await self._ask_lease(master)
+
+    async def _keep_asking(self) -> None:
+        while True:
+            await asyncio.sleep(LEASE_RENEWAL_MS / 1000)
+            if self._connection is not None:
+                with contextlib.suppress(Unavailable):
+                    await self._ask_lease(self._connection)
+
+    async def _ask_lease(self, master: Connection) -> None:
+        """Ask a master for how long it surely leads. Raises Unavailable."""
+        began_ms = awake_or_asleep_ms()
+        answer = await master.request(ReadLease(), timeout_ms=2 * LEASE_RENEWAL_MS)
+        if isinstance(answer, Lease) and master is self._connection:
+            self._led_until_ms = began_ms + answer.left_ms
+            self._is_led.set()
+
+    def _new_head(self, encoded: bytes) -> RootBlock:
+        return RootBlock.decode(encoded)
+
+    def _take(self, block: RootBlock) -> None:
+        self._keep(block)
+        if self._head is None or block.number > self._head.number:
+            if self._head is not None:
+                self.heard_ms.put(block.number, now_ms())
+            self._head = block
+            if self.scoreboard is not None:
+                self.scoreboard.hear_of(block.number)
+                self._has_new_head.set()
+                self._has_new_head = asyncio.Event()
+            self._on_block(block)
+
+    def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
+        """Forget everything after `block`. Answers that are still on their way end up in the old caches."""
+        undone = range(block.number + 1, self._head.number + 1 if self._head else 0)
+        is_near = self._head is not None and len(undone) <= ROOT_BLOCK_CACHE_MAX
+        self._by_number = self._by_number.copy() if is_near else Cache(ROOT_BLOCK_CACHE_MAX)
+        for number in undone if is_near else ():
+            self._by_number.pop(Epoch(number))
+        self._by_hash = Cache(ROOT_BLOCK_CACHE_MAX)
+        self._head = block
+        self._keep(block)
+        self._on_way_back(block, removed)
+
+    def _take_trouble(self, message: TroubleChanged) -> None:
+        before, self._trouble, self._away = self._away, message, message.shards
+        returned = that_returned(before, message.shards, self.head().shard_count)
+        if returned:
+            self._on_return(returned)
+
+    def _keep(self, block: RootBlock) -> None:
+        self._by_number.put(block.number, block)
+        self._by_hash.put(block.hash, block)
+
+    async def _fetch(self, query: ReadRootBlock) -> RootBlock | None:
+        by_number, by_hash = self._by_number, self._by_hash
+        answer = await self.request(query)
+        if isinstance(answer, Nothing):
+            return None
+        answer = answer_of("the master", answer, Encoded)
+        block = RootBlock.decode(answer.value)
+        by_number.put(block.number, block)
+        by_hash.put(block.hash, block)
+        return block

@@ -1,0 +1,66 @@
+"""A shard's replica that follows its leader, with its database and its thread. It also answers queries."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any, Final
+
+from cluster.disk.leveldb import LevelDBStore
+from cluster.driver import Driver
+from cluster.slave.open_shard import OpenShard
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.queries.shard import Shard
+from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
+from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.events import SplitDatabase
+from quarkparsec.types import ShardId
+from quarkparsec.wire.replication import StreamReport
+
+
+class BackupShard(OpenShard):
+    """An open shard whose leader is on another slave."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        shard_id: ShardId,
+        store: LevelDBStore,
+        term: int,
+        tell_leader: Callable[[StreamReport], None],
+        half_created: Callable[[ShardId], None],
+    ) -> None:
+        """`term`: that of the leader. Raises Corrupt."""
+        super().__init__(genesis, shard_id, store)
+        open_shard(store, genesis, shard_id)  # a new chain begins with the genesis file
+        self._half_created: Final = half_created
+        self.machine: Final = BackupReplica(shard_id, store, term)
+        self.fell_behind: Final = asyncio.Event()
+        """Set when the leader doesn't keep the writes that this replica lacks."""
+        self.driver = Driver(
+            f"the backup replica of shard {shard_id}",
+            self.machine,
+            store,
+            self._thread,
+            send=tell_leader,
+            announce=self._announced,
+            stepped=self._wake,
+            is_quick=store.is_quick,
+        )
+
+    @property
+    def epoch(self) -> int:
+        return self.machine.applied.epoch
+
+    @property
+    def shard_count(self) -> int:
+        return self.machine.applied.shard_count
+
+    def shard(self, shard_count: int) -> Shard:
+        return Shard(self._genesis, self.shard_id, None, self.store, shard_count)
+
+    def _announced(self, effect: Any) -> None:
+        if isinstance(effect, FellBehind):
+            self.fell_behind.set()
+        elif isinstance(effect, SplitDatabase):
+            self._make_half(effect, self._half_created)

@@ -1,0 +1,193 @@
+"""A shard that a slave leads: its state machine, its thread, and its pool.
+
+If the shard has other replicas, `replication.leader` copies to them what the machine writes.
+
+When the shard is split, its thread makes the database of the new half, so nothing is written meanwhile. Transactions
+in the pool whose accounts belong to the new half are handed over to it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from typing import Any, Final, Protocol
+
+from cluster.disk.leveldb import LevelDBStore
+from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.metrics.slave_meter import SlaveMeter
+from cluster.slave.open_shard import OpenShard
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import Unavailable
+from quarkparsec.queries.shard import Shard
+from quarkparsec.replication.leader import Regrouped, lead
+from quarkparsec.replication.stream import ToReplica
+from quarkparsec.root.topology import ShardGroup
+from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.events import (
+    BlockCommitted,
+    DatabaseSplit,
+    HandOver,
+    SplitDatabase,
+)
+from quarkparsec.shard.machine import ShardMachine
+from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
+from quarkparsec.shard.txpool.starvation import StarvationDetector
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.epoch import FromShard
+from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
+
+
+class Siblings(Protocol):
+    """What a shard needs from its slave."""
+
+    def is_elsewhere(self, shard_id: ShardId) -> bool:
+        """Whether only other slaves hold a shard."""
+
+    def half_created(self, shard_id: ShardId) -> None:
+        """The database of a new half is complete. Open the shard unless it is open."""
+
+    def hand_over(self, effect: HandOver) -> None:
+        """Hand over the waiting transactions of a new half."""
+
+    def tell_replica(self, order: ToReplica) -> None:
+        """Send a message to another replica of a shard."""
+
+
+class LeaderShard(OpenShard):
+    """One shard, with its database and its thread."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        shard_id: ShardId,
+        store: LevelDBStore,
+        group: ShardGroup,
+        send: Callable[[FromShard | LaneMessages], None],
+        siblings: Siblings,
+        meter: SlaveMeter,
+    ) -> None:
+        super().__init__(genesis, shard_id, store)
+        self._siblings: Final = siblings
+        self._meter: Final = meter
+        self._counted_ms = 0.0
+        """The CPU time that the meter knows of."""
+        self.state: Final = open_shard(self.store, genesis, shard_id)
+        self.machine: Final = ShardMachine(
+            genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms()
+        )
+        self.starvation: Final = StarvationDetector(self.machine.pool)
+        self._term: Final = group.term
+        is_alone = len(group.replicas) == 1
+        self.leader: Final = None if is_alone else lead(self.machine, store, group)
+        """Copies the machine's writes; None if this is the only replica."""
+        self.driver = Driver(
+            f"shard {shard_id}",
+            self.leader or self.machine,
+            self.store,
+            self._thread,
+            send=send,
+            announce=self._announced,
+            stepped=self._wake,
+            is_quick=store.is_quick,
+        )
+        self.is_shut = False
+        """Whether the pool is closed because the shard is about to move."""
+
+    @property
+    def epoch(self) -> int:
+        return self.machine.root_head.epoch
+
+    @property
+    def shard_count(self) -> int:
+        return self.state.shard_count
+
+    def shard(self, shard_count: int) -> Shard:
+        return Shard(self._genesis, self.shard_id, self.machine.pool, self.store, shard_count)
+
+    def report(self) -> ReplicaReport:
+        """What the master hears of this shard once a second."""
+        head = self.machine.root_head
+        next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
+        starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
+        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, head.epoch, "", starving)
+
+    def regroup(self, group: ShardGroup) -> bool:
+        """Learn which replicas there are. Returns False if the shard can't lead them: it has to be opened again."""
+        is_alone = len(group.replicas) == 1
+        if group.term != self._term or is_alone != (self.leader is None):
+            return False
+        if not is_alone:
+            self.driver.step(Regrouped(frozenset(group.replicas)))
+        return True
+
+    def admit(self, candidates: Sequence[Candidate]) -> list[str]:
+        """Put transactions into the pool. Returns for each why it is refused, or else "". Raises Unavailable."""
+        refusals: list[str] = []
+
+        def step() -> list[Any]:
+            refusals[:], effects = self.machine.admit(now_ms(), candidates)
+            return effects
+
+        self.driver.run(step)
+        return refusals
+
+    async def caught_up(self) -> None:
+        """Wait until every acknowledged transaction is visible here. Raises Unavailable.
+
+        After a crash, the master first has to decide about the block that was sealed last.
+        """
+        await self._until(lambda: not isinstance(self.machine.state, Absent | Joining | Replaying))
+
+    async def joined(self) -> None:
+        """Wait until the database says which root block names its last block. Raises Unavailable.
+
+        A new half knows that from the beginning. It may have to be copied before it can join.
+        """
+        await self._until(lambda: bool(self.blocks().last_root() or self.blocks().born))
+
+    # --- a move
+
+    def shut(self, block_hash: Hash32) -> bool:
+        """Close the pool if the shard is idle and this is its last block. Returns whether it did."""
+        last = self.blocks().head_header(self.state)
+        self.is_shut = isinstance(self.machine.state, Idle) and last.hash == block_hash
+        return self.is_shut
+
+    def reopen(self) -> None:
+        """Open the pool again."""
+        self.is_shut = False
+        self._wake()
+
+    async def takes_transactions(self) -> None:
+        """Wait until the pool is open. Raises Elsewhere if the shard has moved, Unavailable."""
+        await self._until(lambda: not self.is_shut)
+
+    # --- a split
+
+    def take_over(self, candidates: Sequence[Candidate]) -> None:
+        """Put transactions into the pool that waited elsewhere: in the shard that was split, or on another slave."""
+        with contextlib.suppress(Unavailable):
+            self.admit(candidates)
+
+    def _announced(self, effect: Any) -> None:
+        """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""
+        if isinstance(effect, BlockCommitted):
+            before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
+            self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)
+        elif isinstance(effect, SplitDatabase):
+            self._split(effect)
+        elif isinstance(effect, HandOver):
+            self._siblings.hand_over(effect)
+        elif isinstance(effect, ToReplica):
+            self._siblings.tell_replica(effect)
+
+    def _split(self, effect: SplitDatabase) -> None:
+        if self._siblings.is_elsewhere(
+            effect.shard_id
+        ):  # it was already made, and has moved since
+            asyncio.get_running_loop().call_soon(self.driver.step, DatabaseSplit(effect.shard_id))
+            return
+        self._make_half(effect, self._siblings.half_created)

@@ -1,0 +1,146 @@
+"""A replica that follows its leader: step(now, event) → effects.
+
+It applies the leader's writes in their order. So its database is always one that the leader's has been, and it can
+lead at any time. It reports what it has after each write and twice a second. The leader answers with whatever comes
+next.
+
+A backup replica only attaches where it stands. It ignores the streams of earlier terms, because their leaders may not
+know yet that another one was appointed.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.effects import Effects, Persisted, Tick
+from quarkparsec.errors import invariant
+from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
+from quarkparsec.shard.blocks.rows import FOLLOWED
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
+from quarkparsec.store import Reader, WriteBatch
+from quarkparsec.types import ShardId
+from quarkparsec.wire.replication import (
+    AppliedPosition,
+    Attached,
+    Behind,
+    FromLeader,
+    Reached,
+    SplitWrite,
+    StreamReport,
+    Write,
+    decode_reached,
+    encode_reached,
+    unpack_batch,
+)
+
+FOLLOW_REPORT_MS: Final = 500
+"""How often a backup replica reports to its leader, besides after each write. So the leader notices what was lost."""
+
+
+class FellBehind(NamedTuple):
+    """The leader doesn't keep the writes since this applied position: catch up by blocks or by a copy, and start
+    again."""
+
+    applied_position: AppliedPosition
+
+
+class BackupReplica:
+    """The state machine of one backup replica."""
+
+    def __init__(self, shard_id: ShardId, reader: Reader, term: int) -> None:
+        """`term`: that of the present leader. Raises Corrupt."""
+        self._shard_id: Final = shard_id
+        self._term: Final = term
+        self._applied_position = read_applied_position(reader)
+        self.applied = self._applied_position
+        """The applied position of what this disk has."""
+        self._written = read_reached(reader)
+        """What this disk has."""
+        self._next = self._written.number
+        """The number of the write that comes next."""
+        self._writing: Final[dict[int, tuple[int, AppliedPosition]]] = {}
+        """The writes that aren't finished, by token: their numbers, and the applied position after each."""
+        self._parts: Final[list[bytes]] = []
+        """The first parts of a large write."""
+        self._split_write: int | None = None
+        """The number of a split that isn't finished. Writes that come after it wait for it on the disk."""
+        self._effects: Final = Effects[SplitDatabase | FellBehind]()
+
+    def start(self, now_ms: int) -> list[Any]:
+        """The first step."""
+        return self.step(now_ms, Tick())
+
+    def step(self, now_ms: int, event: FromLeader | Persisted | DatabaseSplit | Tick) -> list[Any]:
+        """Handle one event."""
+        match event:
+            case Tick():
+                self._report()
+                self._effects.wake_at(now_ms + FOLLOW_REPORT_MS)
+            case Persisted():
+                invariant(
+                    event.token == next(iter(self._writing)),
+                    "a backup replica applies writes in their order",
+                )
+                number, self.applied = self._writing.pop(event.token)
+                self._finish(number)
+            case DatabaseSplit() if self._split_write is not None:
+                number, self._split_write = self._split_write, None
+                self._finish(number)
+            case Attached() | Behind():
+                self._hear_where_to_go_on(event)
+            case Write() | SplitWrite():
+                if event.stream == self._written.stream and event.number == self._next:
+                    self._take(event)
+        return self._effects.take()
+
+    def _report(self) -> None:
+        self._effects.send(StreamReport(self._shard_id, self._written, self._applied_position))
+
+    def _finish(self, number: int) -> None:
+        self._written = Reached(self._written.stream, number + 1)
+        self._report()
+
+    def _hear_where_to_go_on(self, event: Attached | Behind) -> None:
+        """The leader doesn't find this backup replica's place in its stream."""
+        is_current = (
+            event.stream.term >= self._term and event.applied_position == self._applied_position
+        )
+        if not is_current or self._writing or self._split_write is not None:
+            return
+        if isinstance(event, Behind):
+            self._effects.announce(FellBehind(self._applied_position))
+        elif event.stream != self._written.stream:
+            self._written, self._next = Reached(event.stream, event.number), event.number
+            self._parts.clear()
+
+    def _take(self, event: Write | SplitWrite) -> None:
+        """The next write, or a part of it."""
+        if isinstance(event, SplitWrite):
+            self._split_write, self._next = self._next, self._next + 1
+            self._effects.announce(SplitDatabase(event.child, event.born))
+            return
+        if event.part != len(self._parts):
+            self._parts.clear()  # one was lost, and the leader will send all of them again
+            return
+        self._parts.append(event.packed)
+        if event.is_last:
+            batch = unpack_batch(b"".join(self._parts))
+            self._parts.clear()
+            self._write(batch, sync=event.sync)
+
+    def _write(self, batch: WriteBatch, *, sync: bool) -> None:
+        """Apply a write batch, and with it the place in the stream.
+
+        After a restart, the backup replica continues there. If it began the stream again, it would overwrite its
+        sealed record with an older one, and a majority could lose the newer one meanwhile.
+        """
+        number, self._next = self._next, self._next + 1
+        self._applied_position = applied_position_after(self._applied_position, batch)
+        batch[FOLLOWED] = encode_reached(Reached(self._written.stream, self._next))
+        self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
+
+
+def read_reached(reader: Reader) -> Reached:
+    """A backup replica's place in the stream of its leader. Raises Corrupt."""
+    row = reader.get(FOLLOWED)
+    return Reached(None, 0) if row is None else decode_reached(row)

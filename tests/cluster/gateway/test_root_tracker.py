@@ -1,0 +1,148 @@
+"""A gateway calls a block the latest only while no other master than its own can lead."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+
+import pytest
+
+from cluster.bus.connection import Connection, listen
+from cluster.config import MasterConfig
+from cluster.gateway import root_tracker
+from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
+from cluster.gateway.root_tracker import RootTracker
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.queries import Nothing
+from quarkparsec.wire.root_queries import Follow, Leading, Lease, ReadLease, RootCommitted
+from quarkparsec.wire.session import Peer, Role
+from tests.chain.blocks import root_block, summary
+from tests.cluster.bus.test_connection import credentials
+from tests.cluster.free_port import free_port
+
+GATEWAY = Peer(Role.GATEWAY, "gateway")
+
+
+class Master:
+    """A master whose lease a test decides."""
+
+    def __init__(self) -> None:
+        self.left_ms = 60_000
+
+    async def opened(self, connection: Connection) -> None:
+        connection.notify(Leading(1))
+
+    async def handle(self, connection: Connection, message: Message) -> Message:
+        if isinstance(message, ReadLease):
+            return Lease(self.left_ms)
+        if isinstance(message, Follow):
+            connection.notify(RootCommitted(root_block(7, summary(0)).encode(), backlog_ms=40))
+            return Nothing()
+        raise InvalidInput("not asked for")
+
+    def notice(self, connection: Connection, message: Message) -> None:
+        raise AssertionError("a gateway tells nothing")
+
+    def closed(self, connection: Connection) -> None:
+        """Gateways come and go."""
+
+
+def is_led(tracker: RootTracker) -> bool:
+    try:
+        tracker.check_led()
+    except Unavailable:
+        return False
+    return True
+
+
+def test_the_latest_block_is_known_only_while_the_lease_holds(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 500)
+
+    async def scene() -> None:
+        names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
+        tracker = RootTracker(
+            names, credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
+        )
+        assert not is_led(tracker)
+        master, me = Master(), credentials(Peer(Role.MASTER, "one"))
+        server = await listen("127.0.0.1", names[0].port, me, master)
+        following = asyncio.create_task(tracker.run())
+        while not is_led(tracker):  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        assert (tracker.head().number, tracker.backlog_ms) == (7, 40)
+
+        master.left_ms = 0
+        while is_led(tracker):  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        began_s = time.monotonic()
+        await tracker.until_led()
+        assert time.monotonic() - began_s > 0.1, "another master may lead soon"
+        assert not is_led(tracker)
+        assert tracker.head().number == 7, "old blocks are still known"
+
+        waiting = asyncio.create_task(tracker.until_led())
+        master.left_ms = 60_000
+        while not is_led(tracker):  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        await waiting
+        following.cancel()
+        await asyncio.gather(following, return_exceptions=True)
+        server.close()
+
+    asyncio.run(scene())
+
+
+def test_a_single_master_is_never_asked() -> None:
+    master = MasterConfig("one", "127.0.0.1", 1)
+    tracker = RootTracker(
+        (master,), credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
+    )
+    assert is_led(tracker)
+    asyncio.run(asyncio.wait_for(tracker.until_led(), 1))
+
+
+def behind_one_port() -> list[RootTracker]:
+    """Two gateway processes. The first has heard of block 8, and the second only of block 7."""
+    memory, followers = bytearray(scoreboard_bytes(2)), []
+    for column, head in enumerate((8, 7)):
+        masters = [MasterConfig("master-0", "127.0.0.1", 1)]
+        tracker = RootTracker(masters, credentials(GATEWAY), *[lambda _: None] * 3)
+        tracker.scoreboard = Scoreboard(memory, 2, column, bytes(32))
+        tracker.hear(RootCommitted(root_block(head, summary(0)).encode()))
+        followers.append(tracker)
+    return followers
+
+
+def test_a_request_waits_for_the_block_that_another_process_of_the_port_has_heard_of() -> None:
+    async def run() -> None:
+        ahead, behind = behind_one_port()
+        await ahead.until_led()
+        request = asyncio.create_task(behind.until_led())
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert not request.done()
+        behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
+        await request
+        assert is_led(behind)
+
+    asyncio.run(run())
+
+
+def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and_waits_only_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def run() -> None:
+        _, behind = behind_one_port()
+        monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 1)
+        await behind.until_led()
+        monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 10**9)
+        await behind.until_led()
+        with pytest.raises(Unavailable, match="of block 8"):
+            behind.check_led()
+        behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
+        assert is_led(behind)
+
+    asyncio.run(run())
