@@ -55,6 +55,10 @@ WRITING_FUNCTIONS: Final = {
     "shutil": {"copy", "copy2", "copyfile", "copytree", "move"},
 }
 WRITING_MODE: Final = re.compile(r"'[rbt]*[wax+][bt+]*'|.*O_(CREAT|WRONLY|RDWR).*")
+LEANING: Final = re.compile(
+    r"(The same|Those|These|That|Of|Its?|They|Their|And|But|Or|So|Then|Such|Also|Likewise|Otherwise)\b"
+)
+"""How a docstring begins that can't be understood alone."""
 
 
 class Source(NamedTuple):
@@ -78,6 +82,7 @@ def complaints(source: Source) -> Iterator[str]:
     yield from _names(source)
     yield from _sizes(source, tree)
     for node in ast.walk(tree):
+        yield from _docstrings(source, node)
         if source.is_product:
             yield from _calls(source, node)
             yield from _asserts(source, node)
@@ -92,6 +97,12 @@ def _names(source: Source) -> Iterator[str]:
     for part in source.path.parts:
         if BANNED_NAMES & set(part.removesuffix(".py").split("_")):
             yield f"{source.path}: `{part}` says nothing; name what it holds"
+
+
+def _docstrings(source: Source, node: ast.AST) -> Iterator[str]:
+    match node:
+        case ast.Expr(value=ast.Constant(value=str(text))) if found := LEANING.match(text):
+            yield f"{source.path}:{node.lineno}: `{found[0]}` needs a neighbour; say what the thing is"
 
 
 def _forks(source: Source, node: ast.AST) -> Iterator[str]:

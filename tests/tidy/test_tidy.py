@@ -83,6 +83,7 @@ def test_the_modules_that_a_package_lists_exist() -> None:
         ("cluster/x.py", "shutil.move(a, b)", "power cut"),
         ("cluster/local/layout.py", "path.write_bytes(a)", "power cut"),
         ("cluster/x.py", "a = fork in ('prague', 'osaka')", "feature"),
+        ("tests/x.py", 'a = 1\n"""Those of a block."""', "neighbour"),
         ("quarkparsec/x.py", "a = 1", "prose"),
     ],
 )
