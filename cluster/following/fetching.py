@@ -150,7 +150,7 @@ def check_chain(genesis: Genesis, genesis_hash: str) -> None:
     """Raise InvalidInput if a source names another chain."""
     if genesis_hash != data(genesis.hash):
         raise InvalidInput(
-            "it has another chain; the genesis file must be the one in its data directory"
+            "it has another chain; a follower needs the genesis file from its source's data directory"
         )
 
 

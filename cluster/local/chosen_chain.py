@@ -92,7 +92,7 @@ def continue_chain(
         nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
         raise InvalidInput(
             f"{stored.parent} holds another chain than {path}: {nearest}. "
-            f"Start it without --genesis, or choose another --data-dir"
+            "Start it without --genesis to keep that chain, or choose another --data-dir"
         )
     settings = {name: getattr(wanted, name) for name in SETTINGS}
     changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
