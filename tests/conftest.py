@@ -1,5 +1,6 @@
 """Settings for all tests."""
 
+import gc
 import os
 import signal
 from importlib.util import find_spec
@@ -10,7 +11,7 @@ import pytest
 from cluster.engine import start_engine
 from cluster.open_files import allow_open_files
 from tests import tiers
-from tests.settings import IS_QUICK, setting
+from tests.settings import IS_QUICK, PART, setting
 
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -21,19 +22,37 @@ start_engine()
 allow_open_files()  # attackers hold thousands of connections
 
 # Only the deep profile tries new examples in each run, so that no other run can fail by chance.
-hypothesis.settings.register_profile("quick", max_examples=20, deadline=None, derandomize=True)
-hypothesis.settings.register_profile("ci", max_examples=200, deadline=None, derandomize=True)
-hypothesis.settings.register_profile("deep", max_examples=20_000, deadline=None)
+UNHURRIED = {"deadline": None, "suppress_health_check": [hypothesis.HealthCheck.too_slow]}
+hypothesis.settings.register_profile("quick", max_examples=20, derandomize=True, **UNHURRIED)
+hypothesis.settings.register_profile("ci", max_examples=200, derandomize=True, **UNHURRIED)
+hypothesis.settings.register_profile("deep", max_examples=20_000, **UNHURRIED)
 hypothesis.settings.load_profile(setting("HYPOTHESIS_PROFILE") or ("quick" if IS_QUICK else "ci"))
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """The collected modules and tests live until the end, so the garbage collector needn't search them."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
+        gc.enable()
+
+
 def pytest_ignore_collect(collection_path, config):
-    if IS_QUICK and not tiers.has_quick_tests(str(collection_path.relative_to(config.rootpath))):
+    path = str(collection_path.relative_to(config.rootpath))
+    if IS_QUICK and not tiers.has_quick_tests(path):
+        return True
+    if PART and path.endswith(".py") and tiers.part_of(path) != PART:
         return True
     return None
 
 
 def pytest_collection_modifyitems(items):
+    if PART:  # a file on the command line is collected in any case
+        items[:] = [item for item in items if tiers.part_of(item.nodeid.split("::")[0]) == PART]
     if IS_QUICK:
         items[:] = [
             item

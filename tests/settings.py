@@ -27,6 +27,9 @@ def setting(name):
 IS_QUICK = setting("TIER") == "quick"
 """Whether only the quick tier runs (tests/tiers.py)."""
 
+PART = setting("PART")
+"""The only part of the tier that runs (tests/tiers.py), or None for both."""
+
 
 def amount(name, usual, *, quick=None):
     """The number in a variable. Without one it is `usual`, or `quick` in the quick tier."""

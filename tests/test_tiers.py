@@ -9,10 +9,10 @@ import pytest
 
 from tests.processes.running_cluster import ROOT
 from tests.settings import amount, setting
-from tests.tiers import CHOSEN, PROMISES, SLOW, has_quick_tests, is_quick
+from tests.tiers import CHOSEN, COMPUTING, PROMISES, SLOW, has_quick_tests, is_quick, part_of
 
 
-@pytest.mark.parametrize("place", [*SLOW, *CHOSEN])
+@pytest.mark.parametrize("place", sorted({*SLOW, *CHOSEN, *COMPUTING}))
 def test_what_the_tier_names_exists(place):
     path, _, name = place.partition("::")
     assert (ROOT / path).exists()
@@ -34,6 +34,21 @@ def test_a_slow_test_is_quick_only_if_it_is_chosen():
     assert not is_quick("tests/faults/test_kill_split.py::test_a", starts_processes=False)
     assert has_quick_tests("tests/faults")
     assert not has_quick_tests("tests/hosts")
+
+
+def test_a_file_is_in_the_computing_part_only_if_it_lies_in_such_a_place():
+    assert part_of("tests/trie/test_trie.py") == "computing"
+    assert part_of("tests/conformance/test_state_tests.py") == "computing"
+    assert part_of("tests/conformance/test_specification.py") == "waiting"
+    assert part_of("tests/tries/test_trie.py") == "waiting"
+
+
+def test_no_test_of_the_computing_part_starts_a_cluster_or_waits_for_a_clock():
+    paths = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py")]
+    computing = [path for path in paths if part_of(str(path)) == "computing"]
+    waiting = re.compile(r"mark\.processes|tests\.patience|^(import|from) time\b", re.MULTILINE)
+    assert computing
+    assert [path for path in computing if waiting.search((ROOT / path).read_text())] == []
 
 
 def test_the_old_name_of_a_variable_counts_unless_the_new_one_is_set(monkeypatch):

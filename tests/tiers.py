@@ -2,6 +2,8 @@
 
 It has every test that neither starts processes nor lies in a `SLOW` place, and besides those a few for each promise
 of the README. Properties and seeds get fewer examples in it (tests/settings.py).
+
+Each tier has two parts, which `scripts/test` runs side by side: the tests in a `COMPUTING` place, and the others.
 """
 
 SLOW = (
@@ -77,6 +79,35 @@ THE_MANUAL = ("tests/scripts/benchmarks/test_report.py", "tests/scripts/test_ref
 CHOSEN = (*(test for tests in PROMISES.values() for test in tests), *THE_MANUAL)
 """Beginnings of test ids."""
 
+COMPUTING = (
+    "tests/audit",
+    "tests/broker",
+    "tests/chain",
+    "tests/codec",
+    "tests/conformance/test_accessed_keys.py",
+    "tests/conformance/test_random_programs.py",
+    "tests/conformance/test_rlp_tests.py",
+    "tests/conformance/test_state_tests.py",
+    "tests/conformance/test_transaction_tests.py",
+    "tests/conformance/test_trie_tests.py",
+    "tests/crypto",
+    "tests/gateway",
+    "tests/moving",
+    "tests/ordering",
+    "tests/replication",
+    "tests/reshard",
+    "tests/root",
+    "tests/runners",
+    "tests/serializability",
+    "tests/shard",
+    "tests/simulation",
+    "tests/sync",
+    "tests/tidy",
+    "tests/trie",
+    "tests/wire",
+)
+"""Places whose tests never wait for a real clock, so they may stand still for minutes while others need the cores."""
+
 
 def has_quick_tests(path):
     """Whether a file or folder, from the root, is worth collecting."""
@@ -88,5 +119,14 @@ def is_quick(test_id, *, starts_processes):
     return test_id.startswith(CHOSEN) or not (starts_processes or _is_slow(test_id.split("::")[0]))
 
 
+def part_of(path):
+    """The part of a tier in which a test file runs: "computing" or "waiting"."""
+    return "computing" if _lies_in(path, COMPUTING) else "waiting"
+
+
 def _is_slow(path):
-    return any(f"{path}/".startswith(f"{place}/") for place in SLOW)
+    return _lies_in(path, SLOW)
+
+
+def _lies_in(path, places):
+    return f"{path}/".startswith(tuple(f"{place}/" for place in places))
