@@ -5,8 +5,6 @@ from __future__ import annotations
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from msgspec.structs import fields
-
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.ordering.machine import destinations
 from quarkparsec.ordering.messages import (
@@ -107,13 +105,16 @@ class AnyOrder:
 
     def _pieces(self, message: Any) -> list[Any]:
         """Split a message about several transactions into several messages."""
-        name = fields(message)[-1].name if fields(message) else ""
+        names = (
+            message.__struct_fields__
+        )  # msgspec's `fields` evaluates all annotations in each call
+        name = names[-1] if names else ""
         items = getattr(message, name, None)
         whole = isinstance(message, SpawnExecutor | TransactionRequest)
         if whole or not isinstance(items, tuple) or self.random.random() < 0.3:
             return [message]
         kind = type(message)
-        rest = {each.name: getattr(message, each.name) for each in fields(message)[:-1]}
+        rest = {each: getattr(message, each) for each in names[:-1]}
         return [kind(**rest, **{name: (item,)}) for item in items]
 
 
