@@ -116,7 +116,7 @@ def _sizes(source: Source, tree: ast.Module) -> Iterator[str]:
     lines = source.text.count("\n")
     if lines > FILE_LINES_MAX:
         yield f"{source.path}: {lines} lines; split it"
-    for node in ast.walk(tree):
+    for node in _walk_statements(tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             length = (node.end_lineno or node.lineno) - node.lineno + 1
             if length > FUNCTION_LINES_MAX:
@@ -125,9 +125,21 @@ def _sizes(source: Source, tree: ast.Module) -> Iterator[str]:
                 yield f"{source.path}:{node.lineno}: {node.name} nests {depth} deep"
 
 
+def _inner_statements(node: ast.AST) -> Iterator[ast.AST]:
+    """The statements and clauses directly in a node. No expression has one, and most nodes are expressions."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        yield from getattr(node, field, ())
+
+
+def _walk_statements(node: ast.AST) -> Iterator[ast.AST]:
+    for child in _inner_statements(node):
+        yield child
+        yield from _walk_statements(child)
+
+
 def _nesting(node: ast.AST) -> int:
     deepest = 0
-    for child in ast.iter_child_nodes(node):
+    for child in _inner_statements(node):
         # `elif` is an If inside the orelse of an If, but it reads as one level.
         is_elif = isinstance(node, ast.If) and child in node.orelse and isinstance(child, ast.If)
         step = isinstance(child, NESTING_NODES) and not is_elif
