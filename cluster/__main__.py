@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import gc
+
+if __name__ == "__main__":
+    # The imports leave little garbage, and looking for it would take a tenth of their time.
+    gc.set_threshold(50_000)
+
+import asyncio
 import logging
 import sys
 import threading

@@ -13,20 +13,12 @@ import sys
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
-from typing import Final, NamedTuple
-
-from rich.console import Console
-from rich.progress import (
-    BarColumn,
-    MofNCompleteColumn,
-    Progress,
-    TaskID,
-    TextColumn,
-    TimeElapsedColumn,
-    TimeRemainingColumn,
-)
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from quarkparsec.progress import Step, Track, untracked
+
+if TYPE_CHECKING:  # rich loads slowly, and masters, slaves and gateways draw nothing
+    from rich.console import Console
 
 PROGRESS_REPORT_MS: Final = 100
 """How often long work reports how far it is: as often as a bar is drawn."""
@@ -63,17 +55,19 @@ class Bars:
     """A bar for each stage that is running, if the console is a terminal. It vanishes when its stage ends."""
 
     def __init__(self, console: Console) -> None:
-        self._progress: Final = Progress(
-            TextColumn("{task.description}", markup=False),
-            BarColumn(),
-            MofNCompleteColumn(),
-            TimeElapsedColumn(),
-            TimeRemainingColumn(),
+        from rich import progress
+
+        self._progress: Final = progress.Progress(
+            progress.TextColumn("{task.description}", markup=False),
+            progress.BarColumn(),
+            progress.MofNCompleteColumn(),
+            progress.TimeElapsedColumn(),
+            progress.TimeRemainingColumn(),
             console=console,
             transient=True,
             redirect_stdout=False,
         )
-        self._rows: Final[dict[str, TaskID]] = {}
+        self._rows: Final[dict[str, progress.TaskID]] = {}
 
     def show(self, progress: StageProgress) -> None:
         """Add a stage's bar, move it, or remove it if the stage is done."""
@@ -102,6 +96,8 @@ class Bars:
 @contextmanager
 def progress_bars() -> Iterator[Track]:
     """Show the stages of a command on standard error, if that is a terminal."""
+    from rich.console import Console
+
     with closing(Bars(Console(stderr=True))) as bars:
         yield _reporting(bars.show)
 
