@@ -81,9 +81,10 @@ def complaints(source: Source) -> Iterator[str]:
     tree = parse(source.text)
     yield from _names(source)
     yield from _sizes(source, tree)
-    for node in ast.walk(tree):
+    for node in _walk_statements(tree):
         yield from _docstrings(source, node)
-        if source.is_product:
+    if source.is_product:
+        for node in ast.walk(tree):
             yield from _calls(source, node)
             yield from _asserts(source, node)
             yield from _excepts(source, node)
