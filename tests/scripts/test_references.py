@@ -63,7 +63,7 @@ class Unexplained(Explained):
 def test_a_field_is_shown_with_its_docstring_and_its_default():
     assert struct_table(Explained).splitlines()[2:] == [
         "| `port` | Where it listens. | required |",
-        '| `hosts` | Its names. | `["localhost"]` |',
+        '| `hosts` | The names of the machine. | `["localhost"]` |',
     ]
 
 
