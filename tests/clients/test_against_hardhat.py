@@ -89,7 +89,7 @@ def tips_ignored(monkeypatch):
 
 
 def snapshot_without_the_pool(monkeypatch):
-    monkeypatch.setattr(DevChain, "_waiting", lambda _: ())
+    monkeypatch.setattr(DevChain, "waiting", lambda _: ())
 
 
 def other_shards_keep_their_words(monkeypatch):
