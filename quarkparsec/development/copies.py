@@ -16,7 +16,7 @@ from quarkparsec.wire.root_queries import RemovedLogs
 
 
 class _Copies(NamedTuple):
-    """`Disks` that are open, and an `Listener` that doesn't listen."""
+    """`Disks` that are open, and a `Listener` that doesn't listen."""
 
     root: Store
     stores: Sequence[Store]
