@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from heapq import nsmallest
 from typing import Final
 
 from cluster.gateway.router import Router
+from quarkparsec.calls.hash_order import first_words
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.node import StoragePage
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.queries.table import read_response
@@ -43,9 +42,8 @@ class RemoteStorage:
         # Each deleted word may be one of those that the shards list.
         count = page.size + sum(not word for word in changed.values())
         words = await self._router.settled(lambda: asking.listed(count)) | changed
-        hashed = ((keccak(slot), Slot(slot), word) for slot, word in words.items() if word)
-        first = nsmallest(page.size, (each for each in hashed if each[0] >= page.start))
-        return [(slot, word) for _, slot, word in first]
+        present = ((slot, word) for slot, word in words.items() if word)
+        return [(Slot(slot), word) for slot, word in first_words(present, page.start, page.size)]
 
 
 class _Asking:

@@ -14,6 +14,7 @@ simulation     answers eth_simulateV1 there
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/
 storage_range  lists a contract's storage before a transaction
+hash_order     the order of that list
 cluster_state  the accounts of all shards as one state
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
 past_epoch     the blocks and the states of an epoch that runs again

@@ -11,10 +11,10 @@ their writes to other shards haven't been given back yet, so only its own shard 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from heapq import nsmallest
 from itertools import islice
 
 from quarkparsec.calls.execution import view_of
+from quarkparsec.calls.hash_order import first_words
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.past_shard import AskAny
@@ -22,7 +22,6 @@ from quarkparsec.calls.tracing import TIMED_OUT
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import TicketLeg
 from quarkparsec.codec.rlp import scalar_bytes
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.blocks.replay import Due, run_lanes
@@ -52,9 +51,7 @@ def answer_storage(
 def list_storage(reader: Reader, query: ListStorage) -> StorageWords:
     """The first words from a hash on, of the accounts that the shard owns."""
     words = view_of(reader, query, Epoch(query.environment.epoch)).own_words(query.holders)
-    hashed = ((keccak(slot), slot, word) for slot, word in words.items())
-    first = nsmallest(query.count, (each for each in hashed if each[0] >= query.start))
-    return StorageWords([(slot, word) for _, slot, word in first])
+    return StorageWords(first_words(words.items(), query.start, query.count))
 
 
 def replay_storage(
