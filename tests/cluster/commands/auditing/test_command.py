@@ -58,6 +58,8 @@ def stopped(running: RunningCluster, tmp_path: Path) -> Path:
 
 
 def test_a_running_cluster_can_be_audited(running: RunningCluster) -> None:
+    if not running.is_launched:  # another test has stopped it
+        running.start()
     command = [sys.executable, "scripts/audit.py", "--data-dir", str(running.data_dir), "--all"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -97,8 +99,14 @@ def test_a_credit_that_differs_from_its_transfer_is_found(stopped: Path) -> None
 def test_a_missing_root_block_is_found(stopped: Path) -> None:
     with_store(stopped / "master-0", lambda store: delete(store, b"rb" + (2).to_bytes(8, "big")))
     found = json.loads(audit(stopped, "--json").stdout)
-    (finding,) = found["findings"]
-    assert (finding["epoch"], finding["shard_id"], finding["check"]) == (2, None, "root chain")
+    assert {(each["shard_id"], each["check"]) for each in found["findings"]} == {(None, "root chain")}
+    missing, *others = ((each["epoch"], each["words"]) for each in found["findings"])
+    assert missing == (2, "the root block is missing")
+    # Empty blocks may have followed it. They are stored as references to it.
+    assert others == [
+        (epoch, f"root block {epoch}: it refers to root block 2, which is missing")
+        for epoch in range(3, 3 + len(others))
+    ]
 
 
 def test_a_root_chain_without_a_head_cannot_be_audited(stopped: Path) -> None:
