@@ -96,6 +96,9 @@ def _past_block(
     if position is None and len(runs) > 1:
         indexes = [each + run.shift.transactions for run in runs for each in run.positions]
     shift = block.order.shift(shard_id, position or 0)
+    other_logs = [shift.logs]
+    if position is None:
+        other_logs = [run.shift.logs for run in runs for _ in run.positions]
     return PastBlock(
         block.number,
         block.hash,
@@ -103,4 +106,5 @@ def _past_block(
         shift.transactions,
         tuple(indexes),
         tuple(block.participants),
+        tuple(other_logs),
     )

@@ -16,6 +16,7 @@ A call is traced as if it were a transaction with the next nonce.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import accumulate
 from typing import Final
 
 from msgspec.structs import replace
@@ -145,6 +146,7 @@ class _Replay:
         past = self._past = PastEpoch(chain, reader, ask, query)
         block = self._block = past.own_block
         self._receipts: Final = BlockStore(reader).receipts(past.number)
+        self._logs_before: Final = [0, *accumulate(len(each.logs) for each in self._receipts)]
         past.before.own.expect(_parties(block, query.position))
         self._draft: Final = BlockDraft(*past.start_of(past.own_id))
         others = ReferredAccounts(past, self._draft, query.environment.participants, out_of_time)
@@ -184,8 +186,16 @@ class _Replay:
             environment.indexes[position]
             if environment.indexes
             else environment.first_index + position,
+            self._first_log_index(position),
         )
         return Trace(transaction.hash, tracer.json(traced))
+
+    def _first_log_index(self, position: int) -> int:
+        """How many logs the cluster's block has before a transaction."""
+        others = self._query.environment.other_logs
+        if not others:  # a gateway of release 0.3.0 doesn't say
+            return self._logs_before[position]
+        return self._logs_before[position] + others[position - (self._query.position or 0)]
 
     def _borrowed(self, due: Due) -> tuple[EntryCopy, ...]:
         """What the transaction sees of other shards."""

@@ -74,6 +74,8 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
     """The index for each position, if no one number gives them all."""
     participants: tuple[int, ...] = ()
     """The shards that have a block in its epoch. A gateway of release 0.3.0 doesn't say."""
+    other_logs: tuple[int, ...] = ()
+    """For each transaction that is traced, how many logs other shards have before it in the block."""
 
 
 class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):

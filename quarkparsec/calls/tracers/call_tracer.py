@@ -21,21 +21,21 @@ class CallTracer(CallTree):
 
     def result(self, traced: Traced) -> Any:
         parts: list[bytes] = []
-        self._write(self.root(traced), parts)
+        self._write(self.root(traced), traced, parts)
         return orjson.Fragment(b"".join(parts))
 
-    def _write(self, call: CallNode, parts: list[bytes]) -> None:
-        view = to_json(self._view(call))
+    def _write(self, call: CallNode, traced: Traced, parts: list[bytes]) -> None:
+        view = to_json(self._view(call, traced))
         if not call.calls:
             parts.append(view)
             return
         parts.append(view[:-1] + b',"calls":')
         for number, each in enumerate(call.calls):
             parts.append(b"," if number else b"[")
-            self._write(each, parts)
+            self._write(each, traced, parts)
         parts.append(b"]}")
 
-    def _view(self, call: CallNode) -> dict[str, Any]:
+    def _view(self, call: CallNode, traced: Traced) -> dict[str, Any]:
         """A call without those that it has made."""
         view: dict[str, Any] = {
             "from": data(call.sender),
@@ -47,7 +47,7 @@ class CallTracer(CallTree):
         view["input"] = data(call.data)
         view |= outcome_view(call)
         if self.options.with_log and call.logs:
-            view["logs"] = list(map(_log_view, call.logs))
+            view["logs"] = [_log_view(each, traced.first_log_index) for each in call.logs]
         if call.kind != "STATICCALL":
             view["value"] = quantity(call.value)
         view["type"] = call.kind
@@ -67,11 +67,12 @@ def outcome_view(call: CallNode) -> dict[str, str]:
     return view
 
 
-def _log_view(placed: PlacedLog) -> dict[str, Any]:
-    log, position = placed
+def _log_view(placed: PlacedLog, first_index: int) -> dict[str, Any]:
+    log, position, logs_before = placed
     return {
         "address": data(log.recipient),
         "topics": [data(topic) for topic in log.topics],
         "data": data(log.data),
+        "index": quantity(first_index + logs_before),
         "position": quantity(position),
     }

@@ -21,10 +21,13 @@ _LEVEL_BYTES: Final = 8
 
 
 class PlacedLog(NamedTuple):
-    """A log, and how many calls its contract had made before it."""
+    """A log, with its place in its call and in its transaction."""
 
     log: Log
     position: int
+    """How many calls its contract had made before it."""
+    logs_before: int
+    """How many logs its transaction had before it, without those of failed calls."""
 
 
 @dataclass(slots=True)
@@ -117,7 +120,7 @@ class CallTree(Tracer):
         """The logs since the last event are from the call that has run since then."""
         if self._open:
             node = self._open[-1]
-            for log in world.logs[self._logs_seen :]:
+            for logs_before, log in enumerate(world.logs[self._logs_seen :], self._logs_seen):
                 self.room.take(_CALL_BYTES + 2 * len(log.data))
-                node.logs.append(PlacedLog(log, len(node.calls)))
+                node.logs.append(PlacedLog(log, len(node.calls), logs_before))
         self._logs_seen = len(world.logs)

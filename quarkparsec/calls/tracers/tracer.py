@@ -28,6 +28,8 @@ class Traced(NamedTuple):
     """The hash of its block; None for a call, which is in no block."""
     position: int
     """The transaction's index in the block."""
+    first_log_index: int = 0
+    """How many logs the block has before the transaction's."""
 
 
 class Tracer:

@@ -37,8 +37,6 @@ def _mend_call(call: dict[str, Any]) -> None:
     if "error" in call:
         call["error"] = WORDS.get(call["error"], call["error"])
         call.pop("logs", None)
-    for log in call.get("logs", ()):
-        del log["index"]
     for each in call.get("calls", ()):
         _mend_call(each)
 

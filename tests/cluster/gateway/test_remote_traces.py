@@ -128,8 +128,14 @@ async def _check_blocks(chain: Chain, mined: Sequence[MinedTransaction]) -> None
         assert [orjson.loads(each.json) for each in traces] == [
             await chain.trace(each) for each in own
         ]
+        logs = [log for each in traces for log in _logs_of(orjson.loads(each.json))]
+        assert [int(log["index"], 16) for log in logs] == list(range(block.order.total.logs))
         with pytest.raises(Unavailable, match="too many large traces"):
             await chain.node.traces(block, None, CALLS, TraceResults("client", lambda _: False))
+
+
+def _logs_of(trace):
+    return [log for each in (trace, *trace.get("calls", ())) for log in each.get("logs", ())]
 
 
 def test_the_recipient_of_a_transfer_is_known_although_it_lives_elsewhere(tmp_path: Path) -> None:

@@ -80,7 +80,8 @@ def check_lookups(rpc, shown):
 def check_traces(rpc, shown):
     """Traces and the explorer's pages."""
     number = shown.block["number"]
-    traces = ask(rpc, "debug_traceBlockByNumber", number, {"tracer": "callTracer"})
+    options = {"tracer": "callTracer", "tracerConfig": {"withLog": True}}
+    traces = ask(rpc, "debug_traceBlockByNumber", number, options)
     shown.expect(
         "debug_traceBlockByNumber",
         [(one["txHash"], one["result"]["gasUsed"], "error" in one["result"]) for one in traces],
@@ -89,11 +90,18 @@ def check_traces(rpc, shown):
             for one in shown.receipts
         ],
     )
+    shown.expect(
+        "the logs of callTracer",
+        sorted(log for one in traces for log in _traced_logs(one["result"])),
+        [_log_summary(log, "logIndex") for log in shown.logs],
+    )
     hashes = [each["hash"] for each in shown.transactions]
     calls = ask(rpc, "trace_block", number)
     places = groupby((each["transactionPosition"], each["transactionHash"]) for each in calls)
     shown.expect("trace_block", [place for place, _ in places], list(enumerate(hashes)))
     if hashes:
+        alone = ask(rpc, "debug_traceTransaction", hashes[-1], options)
+        shown.expect("debug_traceTransaction", alone, traces[-1]["result"])
         own = [each for each in calls if each["transactionHash"] == hashes[-1]]
         shown.expect("trace_transaction", ask(rpc, "trace_transaction", hashes[-1]), own)
         page = ask(rpc, "ots_getBlockTransactions", shown.number, 0, len(hashes))
@@ -111,6 +119,16 @@ def check_searches(rpc, blocks):
         for address in sorted({log["address"] for log in logs}):
             own = [log for log in logs if log["address"] == address]
             assert ask(rpc, "eth_getLogs", span | {"address": address}) == own
+
+
+def _traced_logs(call):
+    yield from (_log_summary(log, "index") for log in call.get("logs", ()))
+    for inner in call.get("calls", ()):
+        yield from _traced_logs(inner)
+
+
+def _log_summary(log, index_name):
+    return int(log[index_name], 16), log["address"], log["topics"], log["data"]
 
 
 def _root(values):

@@ -99,7 +99,9 @@ def test_a_credit_that_differs_from_its_transfer_is_found(stopped: Path) -> None
 def test_a_missing_root_block_is_found(stopped: Path) -> None:
     with_store(stopped / "master-0", lambda store: delete(store, b"rb" + (2).to_bytes(8, "big")))
     found = json.loads(audit(stopped, "--json").stdout)
-    assert {(each["shard_id"], each["check"]) for each in found["findings"]} == {(None, "root chain")}
+    assert {(each["shard_id"], each["check"]) for each in found["findings"]} == {
+        (None, "root chain")
+    }
     missing, *others = ((each["epoch"], each["words"]) for each in found["findings"])
     assert missing == (2, "the root block is missing")
     # Empty blocks may have followed it. They are stored as references to it.
