@@ -468,6 +468,7 @@ class Master:
         slaves = self._slaves.values()
         preparing = (slave.request(MakeReady(), MAKE_READY_MS) for slave in slaves)
         await asyncio.gather(*preparing, return_exceptions=True)  # it only makes the split quicker
+        await self.moves.settle()
         self.moves.check_rest()  # a move may have begun meanwhile
         self.driver.run(lambda: self.machine.reshard(now_ms(), shard_count))
         split = self._splits[shard_count] = asyncio.get_running_loop().create_future()

@@ -46,6 +46,11 @@ from quarkparsec.wire.operations import (
 )
 from quarkparsec.wire.session import Role
 
+SETTLE_MS: Final = 6_000
+"""The longest wait of an operator's request for shards to settle. That is more than a leader's handover may take."""
+
+SETTLE_POLL_MS: Final = 10
+
 log = logging.getLogger("moves")
 
 
@@ -72,12 +77,25 @@ class MasterMoves:
         """Carry out an operator's request. Raises Rejected, Unavailable."""
         match operation:
             case MoveShard():
+                await self.settle()
                 self.begin(Move(operation.shard_id, operation.slave))
             case AddSlave():
                 await self._add(SlavePlace(operation.name, operation.host, operation.port))
             case RemoveSlave():
+                await self.settle()
                 self.dismiss(operation.name)
         return self.mover.view()
+
+    async def settle(self) -> None:
+        """Wait while a shard's leader hands over, or a shard is about to join again after a change.
+
+        Both are brief, and the master begins handovers by itself, so neither may make an operator's request fail.
+        """
+        deadline_ms = now_ms() + SETTLE_MS
+        while not self.mover.under_way and now_ms() < deadline_ms:
+            if not any(member.is_changing(now_ms()) for member in self._machine.members):
+                return
+            await asyncio.sleep(SETTLE_POLL_MS / 1000)
 
     def begin(self, move: Move) -> None:
         """Start to move a shard. If the slave has a replica already, it will only lead. Raises Rejected."""

@@ -85,7 +85,8 @@ class ShardFailover:
             if self._detector.shards:
                 continue
             is_calm = self._detector.is_calm(now_ms())
-            await self._spread(is_calm=is_calm)
+            # Only one shard can be held, so a handover that isn't needed would make a move fail.
+            await self._spread(is_calm=is_calm and not self._moves.mover.under_way)
             if is_calm:
                 self._fill_up()
 
@@ -100,6 +101,8 @@ class ShardFailover:
         shard_id, slave = found
         if not is_close(await self._ask(slave, shard_id), self._machine.head.number):
             self._detector.disturb(now_ms())  # it is being copied, or catches up
+            return
+        if is_calm and self._moves.mover.under_way:  # a move has begun meanwhile
             return
         try:
             self._driver.run(lambda: self._machine.hold(now_ms(), shard_id))

@@ -36,6 +36,9 @@ hour."""
 CALM_LIMITS: Final = 10
 """The limit for a working shard is the usual one again after this many times its length without an overrun."""
 
+REJOIN_MS: Final = 5_000
+"""After a hold, a shard usually joins again at once. One that hasn't by this time is simply away."""
+
 NO_JOIN_ATTEMPT: Final = wire.JoinAttempt(0, 0)
 """Earlier than any shard's first join attempt."""
 
@@ -72,6 +75,8 @@ class Member:
     working_ms: int = 0
     """When it last reported that it is working, or a shard did for which it may be waiting."""
     hold: Hold = Hold.NONE
+    rejoins_by_ms: int = 0
+    """The time by which it should have joined after its last hold."""
     silences: int = 0
     """How often it has been silent for too long, less the quick epochs in which it has taken part since."""
     overruns: int = 0
@@ -102,6 +107,14 @@ class Member:
     def is_caught_up(self, head: Epoch) -> bool:
         """Whether it may take part in the epoch after `head`."""
         return self.joined and self.applied == head
+
+    def is_changing(self, now_ms: int) -> bool:
+        """Whether it is getting another slave or leader, or has just got one and is about to join again."""
+        return self.hold is not Hold.NONE or (not self.joined and now_ms < self.rejoins_by_ms)
+
+    def end_hold(self, now_ms: int) -> None:
+        """Let the shard join again."""
+        self.hold, self.rejoins_by_ms = Hold.NONE, now_ms + REJOIN_MS
 
     def is_lost(self, now_ms: int) -> bool:
         """Whether it has been silent, or working, for too long."""

@@ -10,7 +10,7 @@ stays the last. Once its data has been copied, the new topology is written. That
 hold: the shard is invited at its new place. Until that write, a hold can be released without a trace. Holds live in
 memory, so a restarted master has forgotten them.
 
-*A new leader* is appointed while a shard is away or held (`appointment`). Again, the write of the topology decides.
+*A new leader* is appointed while a shard is away or held (`failover`). Again, the write of the topology decides.
 
 Each change of the topology is announced once it is durable.
 """
@@ -100,7 +100,7 @@ class Rearrangement:
         if member.hold is Hold.MOVED:
             raise Rejected(f"shard {shard_id} has already moved")
         was_held = member.is_held
-        member.hold = Hold.NONE
+        member.end_hold(now_ms)
         if was_held:
             self._members.invite(now_ms, member)
 
@@ -152,7 +152,7 @@ class Rearrangement:
 
     def _settle(self, now_ms: int, member: Member, *, has_new_leader: bool) -> None:
         """The change is done: invite the shard. A new leader counts its join attempts from the beginning."""
-        member.hold = Hold.NONE
+        member.end_hold(now_ms)
         if has_new_leader:
             member.begin_join_attempt(NO_JOIN_ATTEMPT)
         self._members.invite(now_ms, member)

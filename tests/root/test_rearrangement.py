@@ -10,6 +10,7 @@ import pytest
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
 from quarkparsec.effects import Persisted, Tick
 from quarkparsec.errors import Rejected
+from quarkparsec.root.membership import REJOIN_MS
 from quarkparsec.root.states import LinkDown, LinkUp, Rearranged
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace
@@ -278,6 +279,19 @@ def test_a_released_shard_continues_on_its_slave() -> None:
     (welcome,) = driven.join(OTHER, number=2)
     assert isinstance(welcome, wire.Welcome)
     assert driven.rearranged == []
+
+
+def test_a_shard_is_changing_from_its_hold_until_it_has_joined_or_is_overdue() -> None:
+    driven = joined()
+    member = driven.machine.members[OTHER]
+    assert not member.is_changing(driven.now_ms)
+    hold(driven)
+    assert member.is_changing(driven.now_ms + 10 * REJOIN_MS)
+    move(driven)
+    assert member.is_changing(driven.now_ms + REJOIN_MS - 1)
+    assert not member.is_changing(driven.now_ms + REJOIN_MS)
+    driven.join(OTHER, number=2)
+    assert not member.is_changing(driven.now_ms)
 
 
 def test_a_hold_can_be_cancelled_before_it_takes_effect() -> None:

@@ -12,13 +12,14 @@ import pytest
 
 from cluster.bus.connection import Credentials, listen
 from cluster.config import SlaveConfig
+from cluster.driver import now_ms
 from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.slave.process import run_slave
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.types import Hash32
 from quarkparsec.wire import session
-from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave
+from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, Reshard
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.bus.test_connection import Recorder
 from tests.cluster.free_port import free_port
@@ -70,6 +71,28 @@ def test_a_slave_joins_takes_a_shard_and_leaves_again(tmp_path: Path) -> None:
             assert NEW not in cluster.holders
             with pytest.raises(Removed, match="slave-2 was removed from the cluster"):
                 await process
+
+    asyncio.run(scene())
+
+
+@pytest.mark.parametrize("order", [MoveShard(2, "slave-1"), RemoveSlave("slave-0"), Reshard(8)])
+def test_an_order_waits_for_a_shard_that_is_held_for_a_handover(tmp_path, monkeypatch, order):
+    monkeypatch.setattr("cluster.master.moves.SETTLE_MS", 1_000 * PATIENCE_S)
+    monkeypatch.setattr("quarkparsec.root.membership.REJOIN_MS", 1_000 * PATIENCE_S)
+
+    async def scene():
+        async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
+            master, machine = cluster.master, cluster.master.machine
+            await until(lambda: all(member.joined for member in machine.members))
+            master.driver.run(lambda: machine.hold(now_ms(), 1))
+            await until(lambda: machine.members[1].is_held)
+            obeying = asyncio.create_task(master._obey(order))
+            await asyncio.wait([obeying], timeout=0.2)
+            assert not obeying.done()
+            master.driver.run(lambda: machine.release(now_ms(), 1))
+            await obeying
+            await until(lambda: not master.moves.mover.under_way)
+            assert machine.head.shard_count == 8 or cluster.holders[2] == "slave-1"
 
     asyncio.run(scene())
 
