@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from typing import Any, Final
 
@@ -19,6 +19,7 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Encoded, FindTransaction, Nothing
 from quarkparsec.wire.root_queries import Follow
 from quarkparsec.wire.session import HandshakeRefused, Peer, Role
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 LOOPBACK = "127.0.0.1"
@@ -135,10 +136,6 @@ async def relayed(port: int) -> AsyncIterator[tuple[int, asyncio.Event]]:
         await asyncio.gather(*running)
 
 
-def run(work: Coroutine[Any, Any, None]) -> None:
-    asyncio.run(work)
-
-
 def test_both_ends_know_their_peer() -> None:
     async def scene() -> None:
         service = Recorder()
@@ -146,7 +143,7 @@ def test_both_ends_know_their_peer() -> None:
             await service.met()
             assert (connection.peer, service.connections[0].peer) == (MASTER, SLAVE)
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_requests_are_answered_in_any_order_and_both_ways() -> None:
@@ -162,7 +159,7 @@ def test_requests_are_answered_in_any_order_and_both_ways() -> None:
             assert await asyncio.gather(*map(connection.request, asked)) == asked
             assert await service.connections[0].request(Encoded(b"back")) == Encoded(b"back")
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_notices_arrive_in_order() -> None:
@@ -175,7 +172,7 @@ def test_notices_arrive_in_order() -> None:
             await service.noticed(len(sent))
             assert service.heard == sent
 
-    run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize("kind", [InvalidInput, Rejected, Unavailable])
@@ -189,7 +186,7 @@ def test_an_error_is_raised_at_the_requester(kind: type[QuarkparsecError]) -> No
                 await connection.request(Follow())
             assert not connection.lost.is_set()
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_messages_of_a_newer_release_do_not_end_the_connection() -> None:
@@ -209,7 +206,7 @@ def test_messages_of_a_newer_release_do_not_end_the_connection() -> None:
             assert await connection.request(Nothing()) == Nothing()
             assert not service.heard
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_bug_in_a_handler_is_unavailable_without_details() -> None:
@@ -222,7 +219,7 @@ def test_a_bug_in_a_handler_is_unavailable_without_details() -> None:
             with pytest.raises(Unavailable, match="the log has the details"):
                 await connection.request(Follow())
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_request_without_an_answer_times_out() -> None:
@@ -231,7 +228,7 @@ def test_a_request_without_an_answer_times_out() -> None:
             with pytest.raises(Unavailable, match="master didn't answer within 20 ms"):
                 await connection.request(Follow(), timeout_ms=20)
 
-    run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize("way", ["it is cancelled", "its time is up"])
@@ -257,7 +254,7 @@ def test_work_on_a_request_ends_when_the_requester_stops_waiting(way: str) -> No
             await asyncio.gather(request, return_exceptions=True)
             assert not connection.lost.is_set()
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_late_answer_is_dropped_and_the_connection_stays_open() -> None:
@@ -272,7 +269,7 @@ def test_a_late_answer_is_dropped_and_the_connection_stays_open() -> None:
             await asyncio.sleep(0.06)
             assert await connection.request(Nothing()) == Nothing()
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_requests_fail_when_the_connection_is_lost() -> None:
@@ -289,7 +286,7 @@ def test_requests_fail_when_the_connection_is_lost() -> None:
             connection.notify(Nothing())  # dropped
             assert service.gone == service.connections
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_requests_over_the_limit_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -305,7 +302,7 @@ def test_requests_over_the_limit_are_refused_at_once(monkeypatch: pytest.MonkeyP
                 task.cancel()
             await asyncio.gather(*waiting, return_exceptions=True)
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_peer_that_does_not_read_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -319,7 +316,7 @@ def test_a_peer_that_does_not_read_is_disconnected(monkeypatch: pytest.MonkeyPat
                 connection.notify(Encoded(bytes(2**18)))
             await connection.lost.wait()
 
-    run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(
@@ -338,7 +335,7 @@ def test_a_peer_with_another_secret_or_chain_is_disconnected(stranger: Credentia
                 await connect(LOOPBACK, port, stranger, Recorder())
             assert not service.connections
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_peer_that_the_handler_refuses_is_disconnected() -> None:
@@ -350,14 +347,14 @@ def test_a_peer_that_the_handler_refuses_is_disconnected() -> None:
                 await connection.lost.wait()
             assert service.gone == service.connections
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_peer_is_disconnected_once_nothing_arrives_from_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(bus, "BEAT_MS", 20)
-    monkeypatch.setattr(bus, "SILENCE_MS", 2_000)  # a busy machine may pause this process
+    monkeypatch.setattr(bus, "SILENCE_MS", 2_000)
 
     async def scene() -> None:
         service = Recorder()
@@ -372,7 +369,7 @@ def test_a_peer_is_disconnected_once_nothing_arrives_from_it(
                 await connection.lost.wait()
                 await service.connections[0].lost.wait()
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_peer_that_never_proves_itself_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -386,7 +383,7 @@ def test_a_peer_that_never_proves_itself_is_disconnected(monkeypatch: pytest.Mon
             writer.close()
             await asyncio.gather(writer.wait_closed(), return_exceptions=True)
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_new_peer_displaces_the_oldest_unauthenticated_one_and_no_authenticated_one(
@@ -409,7 +406,7 @@ def test_a_new_peer_displaces_the_oldest_unauthenticated_one_and_no_authenticate
             for _, writer in silent:
                 writer.close()
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads() -> None:
@@ -426,7 +423,7 @@ def test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads() -> 
             )
             assert answers == [megabyte] * queries
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_lost_connection_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -444,7 +441,7 @@ def test_a_lost_connection_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
             link.cancel()
             await asyncio.gather(link, return_exceptions=True)
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_a_closing_port_takes_all_its_connections_along() -> None:
@@ -461,7 +458,7 @@ def test_a_closing_port_takes_all_its_connections_along() -> None:
         async with asyncio.timeout(PATIENCE_S):
             await connection.lost.wait()
 
-    run(scenario())
+    run_steadily(scenario())
 
 
 def test_a_closed_port_is_unavailable() -> None:
@@ -471,7 +468,7 @@ def test_a_closed_port_is_unavailable() -> None:
         with pytest.raises(Unavailable, match="can't connect to"):
             await connect(LOOPBACK, port, credentials(SLAVE), Recorder())
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_an_impossible_host_name_is_unavailable() -> None:
@@ -479,7 +476,7 @@ def test_an_impossible_host_name_is_unavailable() -> None:
         with pytest.raises(Unavailable, match="can't connect to"):
             await connect("f" * 64, 1, credentials(SLAVE), Recorder())
 
-    run(scene())
+    run_steadily(scene())
 
 
 async def read_until_cut(reader: asyncio.StreamReader) -> None:

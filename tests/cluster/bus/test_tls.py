@@ -33,8 +33,8 @@ from tests.cluster.bus.test_connection import (
     Recorder,
     credentials,
     read_until_cut,
-    run,
 )
+from tests.cluster.steady_loop import run_steadily
 
 ELSEWHERE = "127.1"
 """This machine, under a name that the bus takes for another host."""
@@ -93,7 +93,7 @@ def test_an_eavesdropper_reads_along_only_on_loopback(host: str, is_readable: bo
             assert await connection.request(Encoded(PAYMENT)) == Encoded(PAYMENT)
             connection.close()
 
-    run(scene())
+    run_steadily(scene())
     for words in (PAYMENT, MAGIC, GENESIS, b"slave-0", b"master"):
         assert (words in seen) == is_readable
 
@@ -109,7 +109,7 @@ def test_a_man_in_the_middle_is_refused_before_he_hears_anything() -> None:
                 await connect(ELSEWHERE, tap, credentials(SLAVE), Recorder())
         assert (bytes(seen), service.connections) == (b"", [])
 
-    run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(("listens", "calls"), [(ELSEWHERE, LOOPBACK), (LOOPBACK, ELSEWHERE)])
@@ -123,7 +123,7 @@ def test_neither_end_does_without_tls_even_for_a_peer_with_the_secret(
                 await connect(calls, port, credentials(SLAVE), Recorder())
         assert not service.connections
 
-    run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_a_stranger_hears_nothing_and_the_log_says_why(
                     writer.write(credentials(SLAVE).session(initiator=True).bytes_to_send())
                     assert MAGIC not in await reader.read(1024)
 
-    run(scene())
+    run_steadily(scene())
     assert "a peer at 127.0.0.1" in caplog.text
     assert words in caplog.text
 
@@ -194,7 +194,7 @@ def test_unfinished_handshakes_make_room_for_a_real_peer(monkeypatch: pytest.Mon
             for _, writer in stalled:
                 writer.close()
 
-    run(scene())
+    run_steadily(scene())
 
 
 def test_the_limits_on_time_and_on_unsent_bytes_hold(monkeypatch: pytest.MonkeyPatch) -> None:

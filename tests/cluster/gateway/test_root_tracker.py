@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 import pytest
 
@@ -20,6 +19,7 @@ from quarkparsec.wire.session import Peer, Role
 from tests.chain.blocks import root_block, summary
 from tests.cluster.bus.test_connection import credentials
 from tests.cluster.free_port import free_port
+from tests.cluster.steady_loop import run_steadily
 
 GATEWAY = Peer(Role.GATEWAY, "gateway")
 
@@ -48,6 +48,10 @@ class Master:
         """Gateways come and go."""
 
 
+def loop_ms() -> int:
+    return int(asyncio.get_running_loop().time() * 1_000)
+
+
 def is_led(tracker: RootTracker) -> bool:
     try:
         tracker.check_led()
@@ -60,6 +64,7 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 500)
+    monkeypatch.setattr(root_tracker, "awake_or_asleep_ms", loop_ms)
 
     async def scene() -> None:
         names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
@@ -77,9 +82,9 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
         master.left_ms = 0
         while is_led(tracker):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
-        began_s = time.monotonic()
+        began_ms = loop_ms()
         await tracker.until_led()
-        assert time.monotonic() - began_s > 0.1, "another master may lead soon"
+        assert loop_ms() - began_ms > 100, "another master may lead soon"
         assert not is_led(tracker)
         assert tracker.head().number == 7, "old blocks are still known"
 
@@ -92,7 +97,7 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
         await asyncio.gather(following, return_exceptions=True)
         server.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_single_master_is_never_asked() -> None:
@@ -101,7 +106,7 @@ def test_a_single_master_is_never_asked() -> None:
         (master,), credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
     )
     assert is_led(tracker)
-    asyncio.run(asyncio.wait_for(tracker.until_led(), 1))
+    run_steadily(asyncio.wait_for(tracker.until_led(), 1))
 
 
 def behind_one_port() -> list[RootTracker]:

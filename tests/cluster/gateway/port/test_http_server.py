@@ -27,6 +27,7 @@ from quarkparsec.jsonrpc.pages import Page
 from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.types import ShardKey
 from tests.cluster.free_port import free_port
+from tests.cluster.steady_loop import run_steadily
 
 JSON = {"Content-Type": "application/json"}
 PAGE = "https://wallet.example"
@@ -96,7 +97,7 @@ async def post(url: str, body: Any, **headers: str) -> tuple[int, bytes]:
 
 
 def run(scene: Callable[[], Coroutine[Any, Any, None]]) -> None:
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_body_of_the_largest_size_is_answered() -> None:
