@@ -19,7 +19,7 @@ from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.session import Role
-from tests.cluster.one_loop import settled, until_connected
+from tests.cluster.one_loop import settled, unhurried, until_started
 from tests.patience import PATIENCE_S
 
 
@@ -60,8 +60,9 @@ async def running(identity: Identity) -> AsyncIterator[MovingCluster]:
     admission = Admission(router)
     links = asyncio.create_task(router.run())
     try:
-        await until_connected(router, names)
-        yield MovingCluster(master, router, admission)
+        with unhurried():
+            await until_started(router, names)
+            yield MovingCluster(master, router, admission)
     finally:
         await settled()
         links.cancel()

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any
 
 import orjson
+import pytest
 
 from cluster.config import ClusterConfig, MasterConfig, SlaveConfig, save_config
 from cluster.gateway.admission import Admission
@@ -89,8 +90,9 @@ async def running(identity: Identity) -> AsyncIterator[tuple[Router, Admission]]
     admission = Admission(router)
     links = asyncio.create_task(router.run())
     try:
-        await until_connected(router, [slave.name for slave in identity.config.slaves])
-        yield router, admission
+        with unhurried():
+            await until_started(router, [slave.name for slave in identity.config.slaves])
+            yield router, admission
     finally:
         await settled()
         links.cancel()
@@ -98,6 +100,19 @@ async def running(identity: Identity) -> AsyncIterator[tuple[Router, Admission]]
         stop.set()
         await asyncio.gather(*processes, links, return_exceptions=True)
         await settled()
+
+
+@contextmanager
+def unhurried() -> Iterator[None]:
+    """Lift the short deadlines between processes. In one loop, they stand still together and blame each other."""
+    with pytest.MonkeyPatch.context() as patch:
+        for limit in (
+            "cluster.bus.connection.SILENCE_MS",
+            "cluster.gateway.router.MENTIONED_CODE_TIMEOUT_MS",
+            "cluster.slave.sandbox.ASKING_TIMEOUT_MS",
+        ):
+            patch.setattr(limit, int(1_000 * PATIENCE_S))
+        yield
 
 
 async def settled() -> None:
@@ -113,6 +128,14 @@ async def until_connected(router: Router, slaves: Sequence[str]) -> None:
     """Wait until a router knows the head and is connected to some slaves."""
     async with asyncio.timeout(PATIENCE_S):
         while not _is_connected(router, slaves):  # noqa: ASYNC110 - a router tells nobody
+            await asyncio.sleep(0.01)
+
+
+async def until_started(router: Router, slaves: Sequence[str]) -> None:
+    """Wait until all shards take part in the epochs. A slave may let a router in before it has reached the master."""
+    await until_connected(router, slaves)
+    async with asyncio.timeout(PATIENCE_S):
+        while router.root.trouble.shards:  # noqa: ASYNC110 - a router tells nobody
             await asyncio.sleep(0.01)
 
 

@@ -22,6 +22,7 @@ from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
 from tests.patience import PATIENCE_S
 
 HOME, OTHER = "192.0.2.1", "192.0.2.2"
+ENDLESS_MS = 10**9
 
 
 async def send(node: ClusterNode, nonce: int = 0) -> Hash32:
@@ -33,7 +34,7 @@ async def send(node: ClusterNode, nonce: int = 0) -> Hash32:
 
 def test_a_request_waits_until_the_block_of_its_transaction_is_the_head(tmp_path: Path) -> None:
     async def scene(node: ClusterNode) -> None:
-        mined = await node.committed(await send(node), HOME, 5_000)
+        mined = await node.committed(await send(node), HOME, ENDLESS_MS)
         assert mined is not None
         assert 0 < mined.block.epoch <= node.head().number
 
@@ -44,8 +45,8 @@ def test_nobody_waits_for_an_unknown_transaction_and_not_for_ever_for_a_queued_o
     tmp_path: Path,
 ) -> None:
     async def scene(node: ClusterNode) -> None:
-        async with asyncio.timeout(5):
-            assert await node.committed(Hash32(bytes(32)), HOME, 60_000) is None
+        async with asyncio.timeout(PATIENCE_S):
+            assert await node.committed(Hash32(bytes(32)), HOME, ENDLESS_MS) is None
             queued = await send(node, nonce=1)
             assert await node.committed(queued, HOME, 50) is None
         assert isinstance(await node.find_transaction(queued), BodyEntry)
@@ -57,15 +58,15 @@ def test_one_client_takes_at_most_half_of_the_places(tmp_path: Path) -> None:
     async def scene(node: ClusterNode) -> None:
         queued = await send(node, nonce=1)
         waiting = [
-            asyncio.create_task(node.committed(queued, HOME, 60_000))
+            asyncio.create_task(node.committed(queued, HOME, ENDLESS_MS))
             for _ in range(BLOCK_WAITS_MAX // 2)
         ]
         await asyncio.sleep(0)
-        async with asyncio.timeout(5):
-            assert await node.committed(queued, HOME, 60_000) is None
+        async with asyncio.timeout(PATIENCE_S):
+            assert await node.committed(queued, HOME, ENDLESS_MS) is None
             await send(node)
             assert all(await asyncio.gather(*waiting))
-            assert await node.committed(queued, OTHER, 60_000) is not None
+            assert await node.committed(queued, OTHER, ENDLESS_MS) is not None
 
     ask(tmp_path, scene)
 
@@ -89,7 +90,7 @@ def with_still_chain(
 
 @pytest.fixture
 def _endless_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(block_waits, "NAMED_BLOCK_WAIT_MS", 10**9)
+    monkeypatch.setattr(block_waits, "NAMED_BLOCK_WAIT_MS", ENDLESS_MS)
 
 
 @pytest.mark.usefixtures("_endless_waits")

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Final
+from unittest.mock import patch
 
 import pytest
 
@@ -48,12 +49,14 @@ QUERIES: Final[tuple[Message, ...]] = (
 async def connected(identity: Identity, name: str) -> AsyncIterator[Connection]:
     """A connection to the master, from a slave that knows the secret."""
     where, credentials = identity.config.masters[0], identity.credentials(Role.SLAVE, name)
-    connection = await connect(where.host, where.port, credentials, Recorder())
-    try:
-        yield connection
-    finally:
-        connection.close()
-        await connection.lost.wait()
+    # A real slave of that name is displaced. If it came back, it would displace this connection.
+    with patch("cluster.bus.connection.RECONNECT_DELAY_MS", 10**9):
+        connection = await connect(where.host, where.port, credentials, Recorder())
+        try:
+            yield connection
+        finally:
+            connection.close()
+            await connection.lost.wait()
 
 
 async def refusal(connection: Connection, query: Message) -> str:
