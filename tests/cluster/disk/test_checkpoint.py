@@ -92,9 +92,9 @@ def test_tables_are_shared_as_hard_links(tmp_path: Path) -> None:
     store = LevelDBStore(tmp_path / "db")
     for _ in range(80):
         write_some(store, chance, {})
+    store.close()  # otherwise a compaction may delete the original of a table
     copy_database(store.path, tmp_path / "copy")
-    assert all(path.stat().st_nlink == 2 for path in (tmp_path / "copy").glob("*.ldb"))
-    store.close()
+    assert {path.stat().st_nlink for path in (tmp_path / "copy").glob("*.ldb")} == {2}
 
 
 def test_without_links_tables_are_copied(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -22,7 +22,7 @@ from cluster.disk.binding import plyvel
 from cluster.disk.cursor import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US, Cursor
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Damaged
-from tests.patience import PATIENCE_S
+from tests.patience import PATIENCE_S, wait_for
 from tests.processes.running_cluster import ROOT
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
@@ -91,8 +91,11 @@ def test_only_the_lookups_of_leveldb_make_it_merge_tables(
     monkeypatch.setattr("cluster.disk.cursor.thread_time", lambda: 0)  # no seek is slow
     tables = {_write_table(store, dict.fromkeys(KEYS[start::2], b"x")) for start in (0, 1)}
     assert set(map(lookup(store), KEYS)) == {b"x"}
-    wait_for_compactions()
-    assert (set(store.path.glob("*.ldb")) != tables) == merges
+    if merges:  # a compaction that gets no core looks like one that is over
+        wait_for(lambda: not tables <= set(store.path.glob("*.ldb")), "no tables are merged")
+    else:
+        wait_for_compactions()
+        assert set(store.path.glob("*.ldb")) == tables
 
 
 def test_damage_never_uncovers_an_older_value_and_spares_other_keys(tmp_path: Path) -> None:

@@ -58,8 +58,20 @@ def test_the_manifest_of_a_closed_database_lists_all_its_files(tmp_path: Path) -
 
 
 def test_all_tables_in_the_manifest_of_an_open_database_exist(database: Path) -> None:
-    manifest = read_manifest(database)
-    sizes = {number: (database / f"{number:06}.ldb").stat().st_size for number in manifest.tables}
+    def look() -> tuple[Manifest, dict[int, int]] | None:
+        """A manifest and the sizes of its tables; None if a compaction has changed it meanwhile."""
+        manifest = read_manifest(database)
+        try:
+            return manifest, {
+                number: (database / f"{number:06}.ldb").stat().st_size
+                for number in manifest.tables
+            }
+        except FileNotFoundError:
+            if read_manifest(database) == manifest:
+                raise
+            return None
+
+    manifest, sizes = wait_for(look, "the compactions didn't end")
     assert sizes == manifest.tables
     assert len(manifest.tables) > 1
 

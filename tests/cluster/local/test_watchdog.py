@@ -104,7 +104,7 @@ def test_closing_the_watchdog_stops_every_child(directory: DataDirectory) -> Non
         async with one:
             pids = [int(await written(directory.logs / f"{name}.log")) for name in ("one", "two")]
             assert pids == [
-                int((directory.run / f"{name}.pid").read_text()) for name in ("one", "two")
+                int(await written(directory.run / f"{name}.pid")) for name in ("one", "two")
             ]
             assert all(is_alive(pid) for pid in pids)
         return pids
