@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import random
 import shutil
 import signal
 import subprocess
@@ -22,9 +21,13 @@ from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import PortReservations
 from cluster.master.etcd import Access, Etcd, get
 from quarkparsec.errors import Unavailable
+from tests.cluster.free_port import free_cluster_port
 from tests.patience import PATIENCE_S, wait_for
 
 ROOT: Final = Path(__file__).parents[2]
+
+ANSWER_MS: Final = int(1_000 * PATIENCE_S)
+"""The time for a request that must succeed. It may meet a slow disk, or an election."""
 
 
 class RunningEtcd:
@@ -91,7 +94,7 @@ def running_etcd(identity: Identity, count: int = 3) -> Iterator[tuple[Identity,
     if shutil.which("etcd") is None:
         pytest.skip("etcd isn't installed")
     ports = PortReservations()
-    row = ports.next_row("127.0.0.1", random.randrange(10_000, 30_000), 2 * count, ())
+    row = ports.next_row("127.0.0.1", free_cluster_port(), 2 * count, ())
     endpoints = [Endpoint("127.0.0.1", port) for port in row[::2]]
     path = identity.folder / "cluster.json"
     save_config(

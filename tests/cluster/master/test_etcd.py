@@ -30,52 +30,58 @@ from cluster.master.etcd import (
 )
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from tests.cluster.free_port import free_cluster_port, free_port
-from tests.cluster.running_etcd import RunningEtcd
+from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.patience import PATIENCE_S
 
 
 @pytest.fixture
-def client(etcd: RunningEtcd) -> Iterator[Etcd]:
+def sent_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A request to a slow member isn't repeated at the next one, where it would meet its own effect."""
+    monkeypatch.setattr("cluster.master.etcd.ETCD_ATTEMPT_MS", ANSWER_MS)
+
+
+@pytest.fixture
+def client(etcd: RunningEtcd, sent_once: None) -> Iterator[Etcd]:
     client = Etcd(etcd.access)
-    client.commit([], [delete("a", "z")], [], 5_000)
+    client.commit([], [delete("a", "z")], [], ANSWER_MS)
     yield client
     client.close()
 
 
 def test_changes_are_made_together_or_not_at_all(client: Etcd) -> None:
     changes = [put("one", b"1"), put("two", b"\xff")]
-    assert client.commit([was_created("one", 0)], changes, [], 5_000)[0]
+    assert client.commit([was_created("one", 0)], changes, [], ANSWER_MS)[0]
     is_done, read = client.commit(
-        [was_created("one", 0)], [put("one", b"3")], [get("one"), get("none")], 5_000
+        [was_created("one", 0)], [put("one", b"3")], [get("one"), get("none")], ANSWER_MS
     )
     assert not is_done
     assert [[found.value for found in some] for some in read] == [[b"1"], []]
-    is_done, _ = client.commit([has_value("one", b"1")], [delete("one", "two")], [], 5_000)
+    is_done, _ = client.commit([has_value("one", b"1")], [delete("one", "two")], [], ANSWER_MS)
     assert is_done
-    (left,) = client.read([get_range("a", "z", 9)], 5_000)
+    (left,) = client.read([get_range("a", "z", 9)], ANSWER_MS)
     assert [(found.key, found.value) for found in left] == [("two", b"\xff")]
 
 
 def test_a_change_ends_the_wait_for_it_even_if_it_came_first(
     client: Etcd, etcd: RunningEtcd
 ) -> None:
-    client.read([get("k")], 5_000)
+    client.read([get("k")], ANSWER_MS)
     assert not client.wait_for_change("k", "l", 100)
     with closing(Etcd(etcd.access)) as other:
-        other.commit([], [put("k", b"v")], [], 5_000)
+        other.commit([], [put("k", b"v")], [], ANSWER_MS)
     assert client.wait_for_change("k", "l", 60_000)
-    client.read([get("k")], 5_000)
+    client.read([get("k")], ANSWER_MS)
     assert not client.wait_for_change("k", "l", 100)
 
 
 def test_the_next_member_answers_for_one_that_is_down_or_hangs(etcd: RunningEtcd) -> None:
     nowhere = Endpoint("127.0.0.1", free_port())
     client = Etcd(Access((nowhere, *etcd.access.endpoints), None, None))
-    client.commit([], [put("k", b"v")], [], 5_000)
+    client.commit([], [put("k", b"v")], [], ANSWER_MS)
     etcd.pause(0)
     try:
         for _ in range(3):
-            (found,) = client.read([get("k")], 5_000)
+            (found,) = client.read([get("k")], ANSWER_MS)
             assert found[0].value == b"v"
     finally:
         etcd.resume(0)
@@ -128,7 +134,7 @@ def test_nothing_is_written_to_a_damaging_release() -> None:
         client = Etcd(Access((Endpoint("127.0.0.1", server.server_port),), None, None))
         for _ in range(2):
             with pytest.raises(Rejected, match=r"etcd 3\.5\.1 can lose data"):
-                client.commit([], [put("k", b"v")], [], 5_000)
+                client.commit([], [put("k", b"v")], [], ANSWER_MS)
         server.shutdown()
 
 
@@ -160,7 +166,7 @@ def test_the_error_says_how_to_set_up_etcd_for_masters(
         Thread(target=server.serve_forever, daemon=True).start()
         client = Etcd(Access((Endpoint("127.0.0.1", server.server_port),), None, None))
         with closing(client), pytest.raises(Rejected, match=advice):
-            client.read([get("k")], 5_000)
+            client.read([get("k")], ANSWER_MS)
         server.shutdown()
 
 
@@ -202,11 +208,13 @@ def test_the_next_member_is_asked_unless_a_refusal_is_final(
 def test_a_cancelled_watch_is_no_change(client: Etcd, etcd: RunningEtcd) -> None:
     with closing(Etcd(etcd.access)) as other:
         for value in (b"1", b"2", b"3"):
-            header = other.request("kv/txn", {"success": [put("other", value)]}, 5_000)["header"]
+            header = other.request("kv/txn", {"success": [put("other", value)]}, ANSWER_MS)[
+                "header"
+            ]
         other.request("kv/compaction", {"revision": header["revision"], "physical": True}, 60_000)
         assert not client.wait_for_change("k", "l", 60_000)
-        client.read([get("k")], 5_000)
-        other.commit([], [put("k", b"v")], [], 5_000)
+        client.read([get("k")], ANSWER_MS)
+        other.commit([], [put("k", b"v")], [], ANSWER_MS)
     assert client.wait_for_change("k", "l", 60_000)
 
 
@@ -232,7 +240,7 @@ def test_a_client_with_a_certificate_can_use_tls(tmp_path: Path, etcd: RunningEt
         member = subprocess.Popen(["etcd", *options.split()], stdout=log, stderr=log)
     try:
         with closing(Etcd(load_access(tmp_path, config))) as client:
-            client.commit([], [put("k", b"v")], [], PATIENCE_S * 1_000)
+            client.commit([], [put("k", b"v")], [], ANSWER_MS)
         without = EtcdConfig(endpoints, ca="cert.pem")
         with closing(Etcd(load_access(tmp_path, without))) as client, pytest.raises(Unavailable):
             client.read([get("k")], 500)
@@ -250,6 +258,7 @@ def test_the_configuration_names_files_for_tls_and_the_password(tmp_path: Path) 
         load_access(tmp_path, EtcdConfig(config.endpoints, ca="missing.pem"))
 
 
+@pytest.mark.usefixtures("sent_once")
 def test_a_user_logs_in_with_a_password(etcd: RunningEtcd) -> None:
     member = etcd.access.endpoints
     admin, root = Etcd(etcd.access), {"name": "root", "password": "hush"}
@@ -257,19 +266,19 @@ def test_a_user_logs_in_with_a_password(etcd: RunningEtcd) -> None:
         Etcd(Access(member, None, root | {"password": word})) for word in ("hush", "wrong")
     )
     try:
-        admin.request("auth/user/add", root, 5_000)
-        admin.request("auth/role/add", {"name": "root"}, 5_000)
-        admin.request("auth/user/grant", {"user": "root", "role": "root"}, 5_000)
-        admin.request("auth/enable", {}, 5_000)
-        user.commit([], [put("k", b"v")], [], 5_000)
+        admin.request("auth/user/add", root, ANSWER_MS)
+        admin.request("auth/role/add", {"name": "root"}, ANSWER_MS)
+        admin.request("auth/user/grant", {"user": "root", "role": "root"}, ANSWER_MS)
+        admin.request("auth/enable", {}, ANSWER_MS)
+        user.commit([], [put("k", b"v")], [], ANSWER_MS)
         with pytest.raises(Rejected, match="authentication failed"):
-            stranger.read([get("k")], 5_000)
+            stranger.read([get("k")], ANSWER_MS)
         with pytest.raises(Rejected, match="user name is empty"):
-            admin.read([get("k")], 5_000)
-        user.request("auth/disable", {}, 5_000)  # which makes all tokens invalid
-        admin.request("auth/enable", {}, 5_000)
-        assert user.read([get("k")], 5_000)[0][0].value == b"v"
+            admin.read([get("k")], ANSWER_MS)
+        user.request("auth/disable", {}, ANSWER_MS)  # which makes all tokens invalid
+        admin.request("auth/enable", {}, ANSWER_MS)
+        assert user.read([get("k")], ANSWER_MS)[0][0].value == b"v"
     finally:
-        user.request("auth/disable", {}, 5_000)
+        user.request("auth/disable", {}, ANSWER_MS)
         for client in (admin, user, stranger):
             client.close()

@@ -28,7 +28,7 @@ from quarkparsec.root.root_log import (
 from quarkparsec.root.store import term_batch, tickets_batch, upgrade_batch
 from quarkparsec.types import Hash32
 from quarkparsec.versions import FIRST_MARK, FORMAT_MARK
-from tests.cluster.running_etcd import RunningEtcd
+from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.root.two_shards import GENESIS, SLAVES
 
 
@@ -36,7 +36,7 @@ class Scene:
     """A leading master whose lease never ends."""
 
     def __init__(self, etcd: Etcd, database: LevelDBStore) -> None:
-        etcd.commit([], [delete("/", "0")], [], 5_000)
+        etcd.commit([], [delete("/", "0")], [], ANSWER_MS)
         self.etcd = etcd
         self.database = database
         self.log = EtcdLog(etcd, Hash32(bytes(32)))
@@ -49,20 +49,21 @@ class Scene:
     def win(self) -> Claim:
         """Create the leader key anew, as the next master does."""
         key = self.log.leader_key
-        self.etcd.commit([], [delete(key, key + "~")], [], 5_000)
-        self.etcd.commit([], [put(key, b"master-0")], [], 5_000)
-        ((leader,),) = self.etcd.read([get(key)], 5_000)
-        return Claim(leader.created, lambda: 5_000)
+        self.etcd.commit([], [delete(key, key + "~")], [], ANSWER_MS)
+        self.etcd.commit([], [put(key, b"master-0")], [], ANSWER_MS)
+        ((leader,),) = self.etcd.read([get(key)], ANSWER_MS)
+        return Claim(leader.created, lambda: ANSWER_MS)
 
     def numbers(self) -> list[int]:
         """The entries that etcd has."""
         folder = self.log.leader_key.removesuffix("leader") + "entries/"
-        (entries,) = self.etcd.read([get_range(folder, folder + "~", 0)], 5_000)
+        (entries,) = self.etcd.read([get_range(folder, folder + "~", 0)], ANSWER_MS)
         return [int(entry.key.rpartition("/")[2]) for entry in entries]
 
 
 @pytest.fixture
-def scene(etcd: RunningEtcd, tmp_path: Path) -> Iterator[Scene]:
+def scene(etcd: RunningEtcd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Scene]:
+    monkeypatch.setattr("cluster.master.etcd_log.ETCD_TIMEOUT_MS", ANSWER_MS)
     with (
         closing(Etcd(etcd.access)) as client,
         closing(LevelDBStore(tmp_path / "master-0")) as database,
@@ -161,13 +162,12 @@ def test_every_entry_is_written_once_while_the_members_restart(
 ) -> None:
     start = read_position(scene.database)
     assert start is not None
-    store = LogStore(scene.database, scene.log, scene.claim._replace(left_ms=lambda: 60_000))
     lease, count = scene.etcd.request("lease/grant", {"TTL": 600}, 60_000)["ID"], 0
     with ThreadPoolExecutor(1) as thread:
         restarts = thread.submit(lambda: list(map(etcd.restart, range(3))))
         while not restarts.done():
             count += 1
-            store.write(tickets_batch(count), sync=True)
+            scene.store.write(tickets_batch(count), sync=True)
             assert int(scene.etcd.request("lease/keepalive", {"ID": lease}, 60_000)["TTL"]) > 0
         restarts.result()
     last = scene.log.state().last
@@ -177,7 +177,7 @@ def test_every_entry_is_written_once_while_the_members_restart(
 
 def test_a_full_etcd_says_so_and_the_log_goes_on_afterwards(scene: Scene) -> None:
     before = scene.log.state().last
-    member = scene.etcd.request("maintenance/status", {}, 5_000)["header"]["member_id"]
+    member = scene.etcd.request("maintenance/status", {}, ANSWER_MS)["header"]["member_id"]
     alarm = {"memberID": member, "alarm": "NOSPACE"}
     scene.etcd.request("maintenance/alarm", alarm | {"action": "ACTIVATE"}, 60_000)
     try:
@@ -199,7 +199,7 @@ def test_etcd_keeps_only_the_last_entries(scene: Scene) -> None:
     scene.log.begin(scene.claim, start, skipped)
     scene.database.write(position_batch(skipped), sync=True)
     scene.etcd.commit(
-        [], [put(scene.log.leader_key[:-6] + "entries/000000000009", b"")], [], 5_000
+        [], [put(scene.log.leader_key[:-6] + "entries/000000000009", b"")], [], ANSWER_MS
     )
     for bound in range(TRIM_INTERVAL):
         scene.store.write(tickets_batch(bound), sync=True)
@@ -208,13 +208,13 @@ def test_etcd_keeps_only_the_last_entries(scene: Scene) -> None:
 
 def test_a_log_without_a_mark_gets_one_and_a_newer_log_is_refused(scene: Scene) -> None:
     key = scene.log.leader_key.removesuffix("leader") + "format"
-    scene.etcd.commit([], [delete(key, key + "~")], [], 5_000)
+    scene.etcd.commit([], [delete(key, key + "~")], [], ANSWER_MS)
     assert scene.log.state().last is not None
     scene.store.write(term_batch(2), sync=True)
-    assert scene.etcd.read([get(key)], 5_000)[0][0].value == FIRST_MARK
+    assert scene.etcd.read([get(key)], ANSWER_MS)[0][0].value == FIRST_MARK
     for batch in (upgrade_batch(), term_batch(3)):
         scene.store.write(batch, sync=True)
-        assert scene.etcd.read([get(key)], 5_000)[0][0].value == FORMAT_MARK
-    scene.etcd.commit([], [put(key, b"99")], [], 5_000)
+        assert scene.etcd.read([get(key)], ANSWER_MS)[0][0].value == FORMAT_MARK
+    scene.etcd.commit([], [put(key, b"99")], [], ANSWER_MS)
     with pytest.raises(Incompatible, match="the root log in etcd has data format 99"):
         scene.log.state()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 
@@ -16,11 +17,11 @@ from tests.patience import PATIENCE_S
 async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
     """Wait until a master leads."""
     async with asyncio.timeout(PATIENCE_S):
-        while (  # noqa: ASYNC110 - etcd tells nobody
-            leadership := await Leadership.win(etcd.access, key, name)
-        ) is None:
+        while True:
+            with suppress(Unavailable):  # etcd's members may be choosing a leader of their own
+                if leadership := await Leadership.win(etcd.access, key, name):
+                    return leadership
             await asyncio.sleep(0.01)
-    return leadership
 
 
 def test_one_of_many_masters_wins_and_the_next_one_when_it_resigns(etcd: RunningEtcd) -> None:

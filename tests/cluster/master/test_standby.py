@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
@@ -33,6 +34,12 @@ BLOCKS = 3_000
 @pytest.fixture(autouse=True)
 def _log_everything(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO")
+
+
+@pytest.fixture
+def _lasting_lease(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first master keeps the lead, even if the machine stands still for seconds."""
+    monkeypatch.setattr("cluster.master.leadership.LEASE_S", 30)
 
 
 @pytest.fixture
@@ -73,10 +80,11 @@ async def running(identity: Identity, name: str) -> AsyncIterator[asyncio.Task[N
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def until_logged(caplog: pytest.LogCaptureFixture, words: str) -> str:
-    """Returns what was logged since the last call."""
+async def until_logged(caplog: pytest.LogCaptureFixture, *phrases: str) -> str:
+    """Wait for phrases in this order. Returns what was logged since the last call, and forgets it."""
+    wanted = re.compile(".*".join(map(re.escape, phrases)), re.DOTALL)
     async with asyncio.timeout(PATIENCE_S):
-        while words not in caplog.text:  # noqa: ASYNC110 - a log tells nobody
+        while not wanted.search(caplog.text):  # noqa: ASYNC110 - a log tells nobody
             await asyncio.sleep(0.02)
     said = caplog.text
     caplog.clear()
@@ -106,6 +114,7 @@ def test_a_chain_made_by_one_master_is_copied_and_continued(
     assert len(blocks(identity, "master-1")) == BLOCKS + 1
 
 
+@pytest.mark.usefixtures("_lasting_lease")
 def test_an_emptied_disk_is_filled_again(
     identity: Identity, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -114,8 +123,11 @@ def test_an_emptied_disk_is_filled_again(
             await until_logged(caplog, "master-0 leads in term")
             for _ in range(2):
                 async with running(identity, "master-1"):
-                    await until_logged(caplog, "copying the root chain from the leading master")
-                    await until_logged(caplog, "following master-0")
+                    await until_logged(
+                        caplog,
+                        "copying the root chain from the leading master",
+                        "following master-0",
+                    )
                 assert len(blocks(identity, "master-1")) == 11
                 shutil.rmtree(identity.folder / "master-1")
 
@@ -123,6 +135,7 @@ def test_an_emptied_disk_is_filled_again(
     asyncio.run(scene())
 
 
+@pytest.mark.usefixtures("_lasting_lease")
 def test_a_damaged_chain_is_put_aside_and_copied_from_the_others(
     identity: Identity, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -130,8 +143,7 @@ def test_a_damaged_chain_is_put_aside_and_copied_from_the_others(
         async with running(identity, "master-0"):
             await until_logged(caplog, "master-0 leads in term")
             async with running(identity, "master-1"):
-                await until_logged(caplog, "the other masters have copies")
-                await until_logged(caplog, "following master-0")
+                await until_logged(caplog, "the other masters have copies", "following master-0")
 
     for name in ("master-0", "master-1"):
         extend(identity, name, 10)
@@ -141,6 +153,7 @@ def test_a_damaged_chain_is_put_aside_and_copied_from_the_others(
     assert (identity.folder / "master-1.damaged" / "CURRENT").read_text() == "nonsense"
 
 
+@pytest.mark.usefixtures("_lasting_lease")
 def test_a_chain_with_other_blocks_is_never_overwritten(
     identity: Identity, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -198,8 +211,9 @@ def test_one_master_goes_on_alone_and_others_can_join_it_again(
         async with running(identity, "master-1"):
             await until_logged(caplog, "master-0 went on without the log")
             async with running(identity, "master-0"):
-                await until_logged(caplog, "copying the root chain from the leading master")
-                await until_logged(caplog, "following master-0")
+                await until_logged(
+                    caplog, "copying the root chain from the leading master", "following master-0"
+                )
         assert len(blocks(identity, "master-1")) == 11
 
     asyncio.run(scene())
