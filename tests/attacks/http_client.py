@@ -11,10 +11,12 @@ from typing import Any, NamedTuple
 
 import orjson
 
-TIMEOUT_S = 20.0
+from tests.patience import PATIENCE_S
+
 SILENCE_S = 0.5
 RETRY_S = 0.2
 JSON = "application/json"
+END_OF_HEAD = b"\r\n\r\n"
 
 
 class Reply(NamedTuple):
@@ -33,7 +35,7 @@ def post(port: int, body: bytes, headers: Mapping[str, str], *, method: str = "P
     """Send a complete body. `headers` replace the usual ones."""
     ordinary = {"Host": f"127.0.0.1:{port}", "Content-Type": JSON}
     ordinary |= {"Content-Length": str(len(body))}
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
     try:
         connection.putrequest(method, "/", skip_host=True, skip_accept_encoding=True)
         for name, value in (ordinary | dict(headers)).items():
@@ -46,14 +48,14 @@ def post(port: int, body: bytes, headers: Mapping[str, str], *, method: str = "P
         connection.close()
 
 
-def exchange(port: int, sent: bytes) -> bytes:
-    """Send only these bytes. Returns everything received until the peer closes the connection or is silent."""
-    with socket.create_connection(("127.0.0.1", port), TIMEOUT_S) as connection:
+def exchange(port: int, sent: bytes, awaited: bytes = b"") -> bytes:
+    """Send only these bytes. Returns what `read_all` receives."""
+    with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as connection:
         with contextlib.suppress(
             ConnectionError
         ):  # the peer closed the connection before everything was sent
             connection.sendall(sent)
-        return read_all(connection)
+        return read_all(connection, awaited)
 
 
 @contextlib.contextmanager
@@ -91,7 +93,7 @@ def holding(port: int, count: int, source: str = "127.0.0.1") -> Iterator[None]:
 
 
 def _connect(port: int, source: str) -> socket.socket:
-    return socket.create_connection(("127.0.0.1", port), TIMEOUT_S, (source, 0))
+    return socket.create_connection(("127.0.0.1", port), PATIENCE_S, (source, 0))
 
 
 def _is_closed(connection: socket.socket) -> bool:
@@ -104,11 +106,13 @@ def _is_closed(connection: socket.socket) -> bool:
         return True
 
 
-def read_all(connection: socket.socket) -> bytes:
-    """Everything that is received until the peer closes the connection or is silent."""
-    connection.settimeout(SILENCE_S)
+def read_all(connection: socket.socket, awaited: bytes = b"") -> bytes:
+    """Everything that is received until the peer closes the connection, or is silent after the `awaited` bytes."""
     received = bytearray()
     with contextlib.suppress(ConnectionError, TimeoutError):
-        while chunk := connection.recv(65_536):
+        while True:
+            connection.settimeout(SILENCE_S if awaited in received else PATIENCE_S)
+            if not (chunk := connection.recv(65_536)):
+                break
             received += chunk
     return bytes(received)

@@ -12,8 +12,7 @@ from typing import Final, Self
 from cluster.identity import Identity
 from quarkparsec.types import Hash32
 from quarkparsec.wire.session import Peer, Phase, Role, Session
-
-CONNECT_TIMEOUT_S: Final = 5.0
+from tests.patience import PATIENCE_S
 
 
 class Intruder:
@@ -35,7 +34,7 @@ class Intruder:
             nonce=secrets.token_bytes(32),
             initiator=True,
         )
-        self._socket: Final = socket.create_connection(("127.0.0.1", port), CONNECT_TIMEOUT_S)
+        self._socket: Final = socket.create_connection(("127.0.0.1", port), PATIENCE_S)
 
     def __enter__(self) -> Self:
         return self
@@ -75,12 +74,12 @@ class Intruder:
         """Whether the peer closes the connection within this time, whatever it sends before."""
         deadline = time.monotonic() + seconds
         try:
-            while (left := deadline - time.monotonic()) > 0:
-                self._socket.settimeout(left)
+            while True:
+                # What has arrived counts, even if this process has stood still until after the deadline.
+                self._socket.settimeout(max(deadline - time.monotonic(), 0.001))
                 if not self._socket.recv(65_536):
                     return True
         except ConnectionError:
             return True
         except TimeoutError:
-            pass
-        return False
+            return False

@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND
 from tests.attacks.bodies import request
-from tests.attacks.http_client import Reply, exchange, post
+from tests.attacks.http_client import END_OF_HEAD, Reply, exchange, post
 from tests.attacks.target import Target
 
 pytestmark = pytest.mark.processes
@@ -73,7 +73,7 @@ def test_a_token_with_a_byte_beyond_ascii_in_its_payload_is_refused(target: Targ
     head = f"POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(STATUS)}\r\n"
     head += "Content-Type: application/json\r\n"
     token = f"Authorization: Bearer {HS256_HEADER}.".encode() + b"\xe9.AA\r\n"
-    answer = exchange(target.admin_port, head.encode() + token + b"\r\n" + STATUS)
+    answer = exchange(target.admin_port, head.encode() + token + b"\r\n" + STATUS, END_OF_HEAD)
     assert answer.startswith((b"HTTP/1.1 401 ", b"HTTP/1.1 400 "))
 
 

@@ -26,9 +26,9 @@ from tests.attacks.bodies import (
     mutants,
     request,
 )
-from tests.attacks.http_client import TIMEOUT_S, read_all
+from tests.attacks.http_client import END_OF_HEAD, read_all
 from tests.attacks.target import Target
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 
 pytestmark = pytest.mark.processes
 
@@ -114,7 +114,7 @@ def test_a_streamed_body_is_refused_at_the_limit_and_its_client_disconnected(
     head += b"Transfer-Encoding: chunked\r\n\r\n"
     chunk = b"10000\r\n" + b" " * 65_536 + b"\r\n"
     with socket.create_connection(
-        ("127.0.0.1", target.port), TIMEOUT_S, next(NEW_CLIENTS)
+        ("127.0.0.1", target.port), PATIENCE_S, next(NEW_CLIENTS)
     ) as connection:
         connection.sendall(head)
         sent, deadline = 0, time.monotonic() + 10
@@ -136,7 +136,7 @@ def test_the_sender_of_a_too_large_streamed_body_can_read_the_error(target: Targ
     size = RPC_BODY_BYTES_MAX + 1
     body = b"%x\r\n" % size + b" " * size + b"\r\n"
     with socket.create_connection(
-        ("127.0.0.1", target.port), TIMEOUT_S, next(NEW_CLIENTS)
+        ("127.0.0.1", target.port), PATIENCE_S, next(NEW_CLIENTS)
     ) as connection:
         connection.sendall(head + body)
-        assert read_all(connection).startswith(b"HTTP/1.1 413 ")
+        assert read_all(connection, END_OF_HEAD).startswith(b"HTTP/1.1 413 ")

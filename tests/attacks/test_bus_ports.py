@@ -14,7 +14,7 @@ from cluster.limits import HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX
 from cluster.master.leading import STRANGE_SLAVES_MAX
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.types import Hash32, ShardId
-from quarkparsec.wire.envelope import NOTICE, Envelope, Message, encode_envelope
+from quarkparsec.wire.envelope import NOTICE, Beat, Envelope, Message, encode_envelope
 from quarkparsec.wire.epoch import HasWork, Work
 from quarkparsec.wire.frames import frame
 from quarkparsec.wire.moves import Arrived, MoveId, PoolClosed
@@ -24,6 +24,7 @@ from quarkparsec.wire.session import Peer, Role
 from tests.attacks.http_client import holding
 from tests.attacks.intruder import Intruder
 from tests.attacks.target import Target
+from tests.patience import wait_for
 from tests.processes.running_cluster import RunningCluster
 
 pytestmark = pytest.mark.processes
@@ -166,7 +167,9 @@ def test_a_slave_that_was_not_added_waits_at_the_master_and_changes_nothing(
         for number, order in enumerate(orders):
             envelope = Envelope(2 * number + 1, order)
             slave.send(slave.session.send(encode_envelope(envelope)))
-        assert not slave.is_closed_within(AT_ONCE_S)
+        for _ in range(4):  # without beats, it would soon be disconnected for its silence
+            slave.send(slave.session.send(encode_envelope(Envelope(NOTICE, Beat()))))
+            assert not slave.is_closed_within(AT_ONCE_S / 4)
         target.transfer()
     after = target.request("qp_getCluster")["result"]
     assert [after[name] for name in ("shardCount", "slaves")] == [
@@ -192,9 +195,9 @@ def test_the_number_of_slaves_that_wait_to_be_added_is_limited(
 
 
 def test_silent_peers_are_disconnected_at_the_handshakes_deadline(target: Target) -> None:
+    started = time.monotonic()
     silent = [Intruder(target.identity, port) for port in target.bus_ports.values()]
     half = [Intruder(target.identity, port) for port in target.bus_ports.values()]
-    started = time.monotonic()
     for one in half:
         one.say_hello()
     for one in (*silent, *half):
@@ -221,7 +224,10 @@ def test_a_slave_can_reconnect_while_attackers_hold_every_port(tmp_path: Path) -
         time.sleep(0.5)
         cluster.kill("slave-0")
         killed = time.monotonic()
-        cluster.wait_until_ready()
+        wait_for(
+            lambda: all(shard["available"] for shard in cluster.rpc("qp_getCluster")["shards"]),
+            "the slave doesn't come back",
+        )
         target.transfer()
         assert (
             time.monotonic() - killed < 30

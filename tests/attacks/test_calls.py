@@ -12,9 +12,9 @@ from contextlib import contextmanager
 import pytest
 
 from tests.attacks.bodies import request
-from tests.attacks.http_client import JSON, TIMEOUT_S
+from tests.attacks.http_client import JSON
 from tests.attacks.target import HONEST, Target
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 from tests.processes.payers import Payers
 from tests.runners.assembler import assemble
 
@@ -57,7 +57,7 @@ def calls_under_way(
     def work(source: str) -> None:
         while not stop.is_set():
             connection = http.client.HTTPConnection(
-                "127.0.0.1", port, TIMEOUT_S, source_address=(source, 0)
+                "127.0.0.1", port, PATIENCE_S, source_address=(source, 0)
             )
             connection.request("POST", "/", body, {"Content-Type": JSON})
             connection.getresponse().read()

@@ -9,7 +9,7 @@ import re
 import pytest
 
 from tests.attacks.bodies import VALID
-from tests.attacks.http_client import JSON, exchange, post
+from tests.attacks.http_client import END_OF_HEAD, JSON, exchange, post
 from tests.attacks.target import Target
 
 pytestmark = pytest.mark.processes
@@ -159,15 +159,15 @@ def test_a_foreign_web_page_gets_no_websocket(target: Target) -> None:
     upgrade = b"Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
     upgrade += b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
     sent = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n" + upgrade
-    assert exchange(target.port, sent + b"\r\n").startswith(b"HTTP/1.1 101 ")
+    assert exchange(target.port, sent + b"\r\n", END_OF_HEAD).startswith(b"HTTP/1.1 101 ")
     foreign = sent + b"Origin: https://evil.example\r\n\r\n"
-    assert exchange(target.port, foreign).startswith(b"HTTP/1.1 403 ")
+    assert exchange(target.port, foreign, END_OF_HEAD).startswith(b"HTTP/1.1 403 ")
 
 
 def test_pipelined_requests_are_answered_once_each_and_in_order(target: Target) -> None:
     body = VALID.replace(b'"id":1', b'"id":%d')
     requests = [HEAD + LENGTH + b"\r\n" + body % number for number in range(1, 10)]
-    answer = exchange(target.port, b"".join(requests))
+    answer = exchange(target.port, b"".join(requests), b'"id":9')
     ids = [int(part.split(b",")[0]) for part in answer.split(b'"id":')[1:]]
     assert ids == list(range(1, 10))
 

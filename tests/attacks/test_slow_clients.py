@@ -36,9 +36,7 @@ def is_alive(connection: socket.socket) -> bool:
 def ask(connection: socket.socket) -> None:
     """Send a request, which must be answered."""
     connection.sendall(HEAD + b"Content-Length: %d\r\n\r\n" % len(VALID) + VALID)
-    connection.settimeout(PATIENCE_S)
-    connection.recv(1, socket.MSG_PEEK)
-    assert b"0x5143" in read_all(connection)
+    assert b"0x5143" in read_all(connection, b"0x5143")
 
 
 def peak_bytes(pid: int) -> int:
