@@ -50,6 +50,7 @@ SETTLE_MS: Final = 6_000
 """The longest wait of an operator's request for shards to settle. That is more than a leader's handover may take."""
 
 SETTLE_POLL_MS: Final = 10
+"""How often a waiting request looks whether the shards have settled."""
 
 log = logging.getLogger("moves")
 
