@@ -20,6 +20,7 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
+from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.transactions import send_raw_transaction_sync
 from quarkparsec.jsonrpc.node import Node
@@ -119,9 +120,9 @@ def faucet_method(cluster: Node, key: bytes) -> Method:
             limiter.take(now_ms(), recipient, network_of(client.network_address))
             fees = 0, 2 * head.header.base_fee
             gift = Unsigned(cluster.chain_id, nonce, *fees, _GAS_LIMIT, recipient, GIFT_WEI)
-            try:
+            try:  # a gift that times out is still paid, but doesn't count
                 receipt = await send_raw_transaction_sync(
-                    cluster, client, sign_dynamic_fee(gift, key), 0
+                    cluster, client, sign_dynamic_fee(gift, key), SYNC_WAIT_MS_MAX
                 )
             except QuarkparsecError as error:
                 limiter.undo()

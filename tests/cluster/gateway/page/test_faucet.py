@@ -1,9 +1,11 @@
-"""The faucet's rate limiter."""
+"""The faucet: its rate limiter, and how long it waits for a gift."""
 
 import pytest
 
-from cluster.gateway.page.faucet import CLIENT_GIFTS_MAX, PERIOD_MS, GiftLimiter
+from cluster.gateway.page.faucet import CLIENT_GIFTS_MAX, PERIOD_MS, GiftLimiter, faucet_method
+from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.rpc_error import RpcError
+from tests.jsonrpc.cluster import Did, Door, MemoryCluster
 
 
 def test_an_address_gets_one_gift_in_a_period():
@@ -35,3 +37,12 @@ def test_a_refused_gift_counts_for_the_client_but_not_for_the_address():
     limiter.take(1, b"a", "elsewhere")
     with pytest.raises(RpcError, match="this address has had"):
         limiter.take(PERIOD_MS, b"a", "here")
+
+
+def test_the_faucet_waits_for_a_slow_block_as_long_as_any_request_may():
+    cluster = MemoryCluster()
+    cluster.on_wait = lambda: cluster.seal({0: [Did(*cluster.submitted[-1])]})
+    faucet = faucet_method(cluster, bytes([1]) * 32)
+    receipt = Door(cluster, methods={faucet.name: faucet}).request(faucet.name, "0x" + "ab" * 20)
+    assert receipt["to"] == "0x" + "ab" * 20
+    assert [limit_ms for _, _, limit_ms in cluster.waits] == [SYNC_WAIT_MS_MAX]
